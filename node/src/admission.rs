@@ -1,20 +1,20 @@
-//! Whether a node takes on what clients ask of it: by how long its inputs wait for their turn, it sees that more comes than
-//! it can do, and refuses requests before all of them are late; what it does for the cluster's sake it puts off earlier.
+//! Admission control: a node detects overload from its queueing delay, and refuses some requests before all of them become late.
+//! Background work is postponed at a lower threshold.
 //!
-//! What waits is told by its least wait: a burst or a sync makes some inputs wait, but not all for a whole interval. While
-//! even the least is above the target, requests that have waited twice as long as that are refused. Nothing else is: what
-//! peers send belongs to requests that were taken on, and to refuse it would waste what has been done for them.
+//! The signal is the minimum delay in an interval: a burst or a sync delays some inputs, but not all of them for a whole interval.
+//! While the minimum exceeds the target, requests that have waited more than twice the target are refused. Messages from peers are
+//! never refused: they belong to admitted requests, and refusing them would waste work that is already done.
 //!
-//! So the queue tells late how much has been taken on, since most of what a request costs comes when the replicas are asked:
-//! by its wait alone, a node would take on far too much and then nothing, in turns. Therefore the requests that are not
-//! answered yet have a limit too. Overload sets it to the rate of answers times the latency that is meant (Little, 1961);
-//! each interval without overload raises it by a tenth, until it limits nothing.
+//! Queueing delay is a lagging signal, because most of a request's cost arises when the replicas are asked. With that signal alone,
+//! a node would alternate between admitting far too much and admitting nothing. So the number of unanswered requests is limited
+//! too. Overload sets the limit to the answer rate times the target latency (Little, 1961). Each interval without overload raises
+//! the limit by 10%, until it is lifted.
 //!
-//! Reference: Nichols and Jacobson, Controlling queue delay, ACM Queue 2012 (the least delay within an interval); Maurer,
-//! Fail at scale, ACM Queue 2015 (for requests, of servers; twice the target is folly's); Zhou et al., Overload control for
-//! scaling WeChat microservices (DAGOR), SoCC 2018, §4.1 (the time in the queue, not the time of the response, tells; 20 ms).
-//! Departs from CoDel: what comes to a queue that is too long is refused at once, not one by one at a growing rate, since
-//! clients of an open system do not slow down when they are refused.
+//! Reference: Nichols and Jacobson, Controlling queue delay, ACM Queue 2012 (the least delay within an interval); Maurer, Fail at
+//! scale, ACM Queue 2015 (for requests, of servers; twice the target is folly's); Zhou et al., Overload control for scaling WeChat
+//! microservices (DAGOR), SoCC 2018, §4.1 (the signal is queueing time, not response time; 20 ms). Departs from CoDel: late
+//! requests are all refused at once, not one by one at a growing rate, because clients of an open system do not slow down when they
+//! are refused.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,7 @@ impl Default for AdmissionOptions {
 }
 
 impl AdmissionOptions {
-    /// Multiplies every time.
+    /// Multiplies every duration by `scale`.
     pub fn stretch(&mut self, scale: f64) {
         for span in [
             &mut self.target,
@@ -79,26 +79,26 @@ impl AdmissionOptions {
     }
 }
 
-/// What a node knows of how long its inputs wait.
+/// Tracks a node's queueing delay and decides which requests to admit.
 #[derive(Clone, Debug)]
 pub struct Admission {
     options: AdmissionOptions,
-    /// The least wait of the last interval.
+    /// The minimum delay in the previous interval.
     last: Duration,
-    /// The least wait of this interval so far.
+    /// The minimum delay in this interval so far.
     least: Duration,
-    /// When this interval is over.
+    /// When this interval ends.
     until: Duration,
-    /// Requests that were taken on and not answered yet.
+    /// Requests that were admitted and not answered yet.
     unanswered: u64,
-    /// How many they may be; none: there was no overload for long.
+    /// The limit on `unanswered`; `None` if there was no recent overload.
     most: Option<u64>,
     /// Requests that were carried out and answered in this interval so far.
     answered: u64,
 }
 
 impl Admission {
-    /// One that has seen nothing wait.
+    /// Starts with no observed delay and no limit.
     #[must_use]
     pub fn new(options: AdmissionOptions) -> Self {
         Self {
@@ -112,7 +112,7 @@ impl Admission {
         }
     }
 
-    /// Hears how long an input has waited that has its turn now.
+    /// Records the queueing delay of the input that is handled now.
     pub fn hear(&mut self, now: Duration, waited: Duration) {
         if now < self.until {
             self.least = self.least.min(waited);
@@ -122,7 +122,7 @@ impl Admission {
             self.last = self.least;
             self.most = self.next_most();
         } else {
-            // Where nothing came for a whole interval, nothing waited.
+            // No input arrived for a whole interval, so the queue was empty.
             (self.last, self.most) = (Duration::ZERO, None);
         }
         self.least = waited;
@@ -130,7 +130,7 @@ impl Admission {
         self.until = now + self.options.interval.0;
     }
 
-    /// Takes a request on that has waited so long; or tells that it is not taken on.
+    /// Admits a request that was queued for `waited`. Returns `false` if it must be refused.
     #[must_use]
     pub fn admit(&mut self, waited: Duration) -> bool {
         let is_late = self.is_overloaded() && waited > 2 * self.options.target.0;
@@ -140,7 +140,7 @@ impl Admission {
         admits
     }
 
-    /// A request was answered.
+    /// Records that a request was answered.
     pub fn answered(&mut self, outcome: Answered) {
         self.unanswered = self.unanswered.saturating_sub(1);
         self.answered += u64::from(outcome == Answered::Ok);
@@ -150,7 +150,7 @@ impl Admission {
         self.last > self.options.target.0
     }
 
-    /// How many requests may be unanswered, now that an interval is over.
+    /// The limit on unanswered requests for the next interval.
     fn next_most(&self) -> Option<u64> {
         if !self.is_overloaded() {
             let more = self.most.map(|most| most + most / 10 + 1);
@@ -162,37 +162,37 @@ impl Admission {
         Some(self.most.map_or(most, |old| old.min(most)))
     }
 
-    /// Whether clients wait for so long that background work had better not be done now.
+    /// Whether the queueing delay is high enough to postpone background work.
     #[must_use]
     pub fn yields(&self, now: Duration) -> bool {
         self.last > self.options.yield_above.0 && now < self.until + self.options.interval.0
     }
 
-    /// For how long a step of background work is put off, at most.
+    /// The longest time for which a step of background work is postponed.
     #[must_use]
     pub fn patience(&self) -> Duration {
         self.options.patience.0
     }
 }
 
-/// What came of a request.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answered {
     /// It was carried out.
     Ok,
-    /// It was not, or not in time.
+    /// It was refused or timed out.
     Refused,
 }
 
-/// The next step of some background work, which is put off while clients wait, though not for ever.
+/// Postpones the next step of background work while clients are waiting, for a limited time.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Turn {
-    /// Since when it has been put off.
+    /// When the step was first postponed.
     since: Option<Duration>,
 }
 
 impl Turn {
-    /// Tells when to ask again, if the step is not to be taken now.
+    /// Returns when to try again, or `None` if the step may run now.
     pub fn put_off(&mut self, now: Duration, admission: &Admission) -> Option<Duration> {
         let since = *self.since.get_or_insert(now);
         if !admission.yields(now) || now >= since + admission.patience() {
@@ -203,25 +203,25 @@ impl Turn {
     }
 }
 
-/// How often a request waits for as long as the target: at its coordinator, at a replica, and at its coordinator again.
+/// How many times a request is queued: at its coordinator, at a replica, and at its coordinator again.
 const WAITS: u32 = 3;
-/// A limit that has grown so far is none any more.
+/// The limit on unanswered requests is lifted when it reaches this value.
 const LIMITS_NOTHING: u64 = 10_000;
-/// How long a step is put off while clients come first, until it is looked at again.
+/// How long a postponed step waits before it is tried again.
 pub(crate) const PUT_OFF: Duration = Duration::from_millis(20);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Hears of an input a millisecond for so long, which waits as `waited` says.
+    /// Records one input per millisecond, each with the delay that `waited` returns.
     fn run(admission: &mut Admission, from: u64, until: u64, waited: impl Fn(u64) -> u64) {
         for ms in from..until {
             admission.hear(Duration::from_millis(ms), Duration::from_millis(waited(ms)));
         }
     }
 
-    /// Otherwise a burst, or every group commit, would have clients refused; or overload never would.
+    /// If this fails, a burst or a group commit causes refusals, or overload causes none.
     #[test]
     fn requests_are_refused_once_even_the_least_wait_of_an_interval_is_above_the_target() {
         let long = Duration::from_millis(41);
@@ -243,7 +243,7 @@ mod tests {
         }
     }
 
-    /// Otherwise a node would take on more than it can answer, since peers are asked later; or it would answer ever fewer.
+    /// If this fails, a node admits more requests than it can answer, or its throughput never recovers.
     #[test]
     fn overload_limits_what_is_unanswered_and_its_end_lifts_the_limit() {
         let mut admission = Admission::new(AdmissionOptions::default());
@@ -255,7 +255,7 @@ mod tests {
             all
         };
         assert_eq!(taken_on(&mut admission), 100_000);
-        // Ten answers in 50 ms, and 60 ms are meant.
+        // Ten answers in 50 ms, with a target latency of 60 ms.
         run(&mut admission, 0, 50, |_| 30);
         (0..10).for_each(|_| assert!(admission.admit(Duration::ZERO)));
         (0..10).for_each(|_| admission.answered(Answered::Ok));
@@ -269,7 +269,7 @@ mod tests {
         assert_eq!(taken_on(&mut admission), 100_000);
     }
 
-    /// Otherwise the first request after a silence would be judged by what was long ago.
+    /// If this fails, the first request after an idle period is judged by outdated delays.
     #[test]
     fn silence_is_no_overload() {
         let mut admission = Admission::new(AdmissionOptions::default());
@@ -281,7 +281,7 @@ mod tests {
         assert!(admission.admit(Duration::from_millis(50)));
     }
 
-    /// Otherwise the comparison with a node that refuses nothing would compare nothing.
+    /// If this fails, the `open` policy is useless as a baseline without admission control.
     #[test]
     fn a_node_that_is_open_takes_on_everything() {
         let mut admission = Admission::new(AdmissionOptions {

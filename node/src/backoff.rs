@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Doubles with each of the first tries: a slow link is not flooded, and one that is back is noticed soon.
+/// Doubles the wait for the first few tries only, so that a slow link is not flooded and a restored link is noticed soon.
 pub(crate) fn backoff(wait: Duration, tries: u32) -> Duration {
     wait.saturating_mul(1 << tries.min(MOST_DOUBLINGS))
 }

@@ -15,7 +15,7 @@ pub struct Conditions {
     pub slow_sync: Duration,
     /// Whether its disk is full.
     pub disk_full: bool,
-    /// The seed of bits that flip on its disk. This happens once.
+    /// The seed that chooses which bits flip on its disk. They flip only once.
     pub rot: Option<u64>,
 }
 
@@ -26,7 +26,7 @@ pub struct Shared(Arc<State>);
 #[derive(Debug, Default)]
 struct State {
     conditions: Mutex<Conditions>,
-    /// A copy, because every write asks for it.
+    /// A lock-free copy of `disk_full`, because every write checks it.
     is_disk_full: AtomicBool,
 }
 
@@ -40,7 +40,7 @@ impl Shared {
         is_full.store(conditions.disk_full, Ordering::Relaxed);
     }
 
-    /// Returns the conditions. Only the first call returns what happens once.
+    /// Returns the conditions and clears `rot`, so that it is applied only once.
     #[must_use]
     pub fn take(&self) -> Conditions {
         let mut current = self.conditions();

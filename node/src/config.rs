@@ -1,4 +1,4 @@
-//! What a node is to be: the strategies for each component, chosen by name, and what bounds its tables.
+//! A node's configuration: a strategy for each component, chosen by name, and its limits.
 
 use crate::admission::AdmissionOptions;
 use crate::deletion;
@@ -24,7 +24,7 @@ pub struct Choice {
 }
 
 impl Choice {
-    /// N of a replication: how many nodes hold a key; `None` if its options do not say.
+    /// The N of a replication strategy: how many nodes hold a key. `None` if its options do not set it.
     #[must_use]
     pub fn replicas(&self) -> Option<usize> {
         let n = self.options.get("n")?.as_u64()?;
@@ -32,48 +32,48 @@ impl Choice {
     }
 }
 
-/// What a node is to be: the same for all nodes of a cluster.
+/// A node's configuration. It is the same for all nodes of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {
     /// The run's seed.
     pub seed: u64,
-    /// The first members: the nodes that hold keys.
+    /// The initial members: the nodes that hold keys.
     pub nodes: Vec<NodeId>,
     /// The nodes that may become members.
     #[serde(default)]
     pub spares: Vec<NodeId>,
-    /// The nodes that coordinate and hold none.
+    /// The gateways, which coordinate requests and hold no keys.
     pub gateways: Vec<NodeId>,
     /// Which nodes hold a key.
     pub partitioner: Choice,
-    /// What makes one version newer.
+    /// How versions are ordered.
     pub versioning: Choice,
-    /// Who is in the cluster.
+    /// How nodes detect failures.
     pub membership: Choice,
     /// How a write reaches its replicas.
     pub replication: Choice,
     /// How replicas are made equal again.
     pub repair: Vec<Choice>,
-    /// What becomes of tombstones.
+    /// When tombstones are collected.
     #[serde(default = "default_deletion")]
     pub deletion: Choice,
-    /// Where versions rest.
+    /// The storage engine.
     pub storage: Choice,
     /// How keys move when members come and go.
     #[serde(default)]
     pub handover: HandoverOptions,
-    /// What bounds tables.
+    /// Limits on tables and queues.
     pub limits: Limits,
-    /// What is done under overload.
+    /// How overload is handled.
     #[serde(default)]
     pub admission: AdmissionOptions,
-    /// The least level of detail of the notes that somebody keeps: others are not made.
+    /// The level of detail that is recorded. More detailed events are not emitted.
     #[serde(default)]
     pub detail: Detail,
 }
 
 impl Config {
-    /// N: how many nodes hold a key, as the replication's options say; all, if they do not.
+    /// N: how many nodes hold a key. Defaults to all nodes if the replication options do not set it.
     #[must_use]
     pub fn replicas(&self) -> usize {
         self.replication.replicas().unwrap_or(self.nodes.len())
@@ -86,19 +86,19 @@ pub enum ConfigError {
     /// A seam has no such entry.
     #[error(transparent)]
     Kind(#[from] UnknownKind),
-    /// An entry cannot take its options.
+    /// An entry rejects its options.
     #[error("{seam} {kind:?}: {error}")]
     Options {
         /// The seam.
         seam: &'static str,
         /// The entry.
         kind: String,
-        /// What is wrong.
+        /// The reason.
         error: OptionError,
     },
 }
 
-/// The partitioner of a cluster, also for clients that know the ring.
+/// Builds the cluster's partitioner. Clients that know the ring use it too.
 ///
 /// # Errors
 /// As [`Replica::new`](crate::replica::Replica::new).
@@ -106,7 +106,7 @@ pub fn partitioner(config: &Config) -> Result<Box<dyn Partitioner>, ConfigError>
     partitioner_of(config, &Roster::of(config.nodes.iter().copied()))
 }
 
-/// The partitioner of a cluster whose nodes are those of a roster.
+/// Builds the partitioner for the members in `roster`.
 ///
 /// # Errors
 /// As [`Replica::new`](crate::replica::Replica::new).
@@ -135,7 +135,7 @@ pub fn storage(
     })
 }
 
-/// The storage of a simulated node: every engine that keeps what it holds through a crash is served by the model of one.
+/// Builds the storage of a simulated node. Any engine that survives crashes is replaced by a model.
 ///
 /// # Errors
 /// As [`Replica::new`](crate::replica::Replica::new).
@@ -171,7 +171,6 @@ pub(crate) fn build<B: Copy, T>(
     })
 }
 
-/// The deletion strategy of a configuration that names none.
 fn default_deletion() -> Choice {
     Choice {
         kind: deletion::DEFAULT.to_owned(),

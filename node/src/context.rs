@@ -21,46 +21,46 @@ use tidemark_proto::message::{Message, Method};
 use tidemark_proto::time::Now;
 use tidemark_proto::upkeep::{Chore, Upkeep};
 
-/// One node's seams and outbox, lent for the time of one input.
+/// A node's components and outbox, borrowed while it handles one input.
 pub struct Context<'a> {
-    /// The time as this node's clocks show it. Decisions and timers go by it.
+    /// The time on this node's clocks, used for decisions and timers.
     pub now: Now,
-    /// The time on the run's clock. Notes carry it.
+    /// The time on the run's clock, used for events.
     pub(crate) at: Duration,
     /// This node.
     pub id: NodeId,
-    /// Which of its lives this is, from 1: a life begins with every start.
+    /// The node's current life, counted from 1. Every start begins a new life.
     pub life: u32,
-    /// What bounds its tables.
+    /// Limits on its tables and queues.
     pub limits: &'a Limits,
-    /// How long its inputs wait for their turn.
+    /// Its admission control.
     pub admission: &'a mut Admission,
-    /// What makes one version newer.
+    /// Its versioning strategy.
     pub versioning: &'a mut dyn Versioning,
-    /// What it knows of the cluster.
+    /// Its view of the cluster.
     pub view: &'a mut View,
-    /// What this node holds.
+    /// Its storage.
     pub storage: &'a mut dyn Storage,
-    /// What it keeps in other nodes' places.
+    /// The hints that it keeps for other nodes.
     pub hints: &'a mut Hints,
-    /// How many requests of clients it coordinates. Only set for repairs, when their alarm or a message has come.
+    /// How many client requests it is coordinating. Only set for alarms and repair messages.
     pub in_flight: usize,
-    /// The level below which notes are not worth making.
+    /// The level of detail that is recorded.
     pub(crate) detail: Detail,
     pub(crate) outputs: &'a mut Vec<Output>,
-    /// What the repair strategies have not heard yet.
+    /// News that the strategies have not received yet.
     pub(crate) news: &'a mut VecDeque<News>,
-    /// Whether one of them wants to hear of every change of what is held.
+    /// Whether any repair strategy wants news of every change to a stored key.
     pub(crate) follows_stores: bool,
-    /// Whether one of the repairs wants replicas that are behind to hold what was read before a read is answered.
+    /// Whether a read must repair stale replicas before it replies.
     pub blocks_reads: bool,
     /// Whether deleted keys leave a tombstone.
     pub(crate) keeps_tombstones: bool,
     /// N: how many nodes hold a key.
     pub(crate) replicas: usize,
-    /// While members change: the least roll by which a write was begun that is in flight here.
+    /// During a membership change: the lowest roll number among this node's writes in flight.
     pub(crate) oldest_write: Option<u64>,
-    /// How many members that are believed to be down a change need not wait for.
+    /// How many members may be believed down without blocking a membership change.
     pub(crate) may_leave_behind: usize,
 }
 
@@ -79,7 +79,7 @@ impl Context<'_> {
         self.outputs.push(Output::Reply(ticket, reply));
     }
 
-    /// Notes that something was refused or ignored.
+    /// Records that something was refused or ignored.
     pub fn refuse(&mut self, operation: OperationId, reason: impl Into<Cow<'static, str>>) {
         let (at, node) = (self.at, self.id);
         self.outputs.push(Output::Note(Event::Refused {
@@ -90,13 +90,13 @@ impl Context<'_> {
         }));
     }
 
-    /// Notes that no part of this node handles a message.
+    /// Records that no component of this node handles a message.
     pub(crate) fn ignore(&mut self, message: &Message) {
         let reason = format!("this node does not handle {} messages", message.method());
         self.refuse(message.operation(), reason);
     }
 
-    /// Notes something that was done for the cluster's sake; of no key and no operation unless it is changed.
+    /// Records a chore. The event has no key and no operation unless `change` sets them.
     pub fn note_chore(&mut self, chore: Chore, peer: NodeId, change: impl FnOnce(&mut Upkeep)) {
         let mut upkeep = Upkeep {
             at: self.at,
@@ -113,12 +113,11 @@ impl Context<'_> {
             .push(Output::Note(Event::Upkeep(Box::new(upkeep))));
     }
 
-    /// Goes by another roll of the members from now on, durably. Tells whether it can: keys may not be laid out over its
-    /// members, or the disk may be full.
+    /// Adopts a roll and persists it. Returns `false` if the roll is invalid, the partitioner rejects it or the disk is full.
     pub(crate) fn enrol(&mut self, roll: Roll) -> bool {
         let (number, bytes) = (roll.number, roll.to_bytes());
         let before = self.view.roll().clone();
-        // First whether it can be: what is on the disk is what the next life starts with.
+        // Validate before writing: the next life starts with the roll that is on disk.
         let taken = self.view.enrol(roll).and_then(|()| {
             let written = self.storage.write_record(ROLL, Some(bytes.into()));
             written.map_err(|full| {
@@ -138,7 +137,7 @@ impl Context<'_> {
         true
     }
 
-    /// Believes something of another node from now on.
+    /// Updates this node's belief about another node.
     pub fn believe(&mut self, node: NodeId, belief: Belief) {
         if self.view.believe(node, belief) {
             let chore = match belief {
@@ -151,7 +150,7 @@ impl Context<'_> {
         }
     }
 
-    /// Notes which nodes are to hold a key.
+    /// Records which nodes should hold a key.
     pub fn place(&mut self, key: &Bytes, replicas: &[NodeId]) {
         if self.detail < Detail::Arrivals {
             return;
@@ -161,21 +160,21 @@ impl Context<'_> {
             .push(Output::Note(Event::Placed { key, nodes }));
     }
 
-    /// Whether what is stored now is on the disk when it is acknowledged.
+    /// Whether writes are on disk by the time they are acknowledged.
     #[must_use]
     pub fn is_durable(&self) -> bool {
         self.storage.durability().sync == Sync::Batch
     }
 
-    /// Hands a read that is over to the repair strategies.
+    /// Passes a finished read to the repair and deletion strategies.
     pub fn finish_read(&mut self, read: FinishedRead) {
         self.news.push_back(News::ReadFinished(read));
     }
 
-    /// What this node holds of a key.
+    /// Loads this node's versions of a key.
     ///
     /// # Errors
-    /// It is damaged, which is noted.
+    /// The stored copy is damaged. The error is also recorded.
     pub fn load(&mut self, key: &[u8], operation: OperationId) -> Result<Versions, Refusal> {
         self.storage.load(key).map_err(|Damage| {
             let name = String::from_utf8_lossy(key);
@@ -189,7 +188,7 @@ impl Context<'_> {
         })
     }
 
-    /// Returns `true` if versions from a peer can be joined with those of this node; otherwise, the reason is noted.
+    /// Returns `true` if a peer's versions can be joined with this node's. Otherwise, records the reason.
     pub(crate) fn accepts(&mut self, versions: &Versions, operation: OperationId) -> bool {
         let accepts = self.versioning.accepts_versions(versions);
         if !accepts {
@@ -207,7 +206,7 @@ impl Context<'_> {
         is_after || self.view.preference(key, self.replicas).contains(&node)
     }
 
-    /// What this node tells of a key: what it holds and, if it is none of the key's own replicas, what it keeps for them.
+    /// The versions that this node returns for a key: its own, joined with its hints if it is not a replica of the key.
     ///
     /// # Errors
     /// As [`Context::load`].
@@ -221,8 +220,8 @@ impl Context<'_> {
         Ok(self.hints.of_key(key).fold(held, join))
     }
 
-    /// Takes versions of a key in another node's place: as a hint for it, or as this node's own where nobody would
-    /// deliver hints.
+    /// Stores versions on behalf of `replica`, as a hint. They are stored as this node's own if it is that replica, or if no repair
+    /// strategy delivers hints.
     ///
     /// # Errors
     /// As [`Context::keep_hint`] and [`Context::hold`].
@@ -239,10 +238,10 @@ impl Context<'_> {
         self.keep_hint(replica, key, versions, operation)
     }
 
-    /// Keeps versions of a key for another node until that can be reached.
+    /// Keeps versions of a key as a hint until `replica` is reachable.
     ///
     /// # Errors
-    /// There is no room for them, or nobody would deliver them; the reason is noted.
+    /// There is no room for the hint, or no repair strategy delivers hints. The reason is recorded.
     pub fn keep_hint(
         &mut self,
         replica: NodeId,
@@ -295,11 +294,11 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// Holds what versioning makes of versions that came and those held of a key. Damage is only for a repair to mend:
-    /// any other writer has not heard from the peers what was lost.
+    /// Joins incoming versions with the stored ones, and stores the result. Only a repair may overwrite a damaged copy, because
+    /// other writers have not recovered the lost versions from peers.
     ///
     /// # Errors
-    /// They cannot be held; the reason is noted.
+    /// The versions cannot be stored. The reason is recorded.
     pub fn hold(
         &mut self,
         key: &Bytes,
@@ -321,7 +320,7 @@ impl Context<'_> {
         self.replace(key, joined, operation, by)
     }
 
-    /// Holds versions of a key in place of those held.
+    /// Overwrites the stored versions of a key.
     ///
     /// # Errors
     /// As [`Context::hold`].
@@ -360,7 +359,7 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// Holds nothing of a key any more, whose tombstone was written by this operation.
+    /// Removes a deleted key for good. `operation` is the delete that wrote its tombstone.
     ///
     /// # Errors
     /// As [`Context::hold`].
@@ -379,7 +378,7 @@ impl Context<'_> {
         format!("the disk of {} is full", self.id)
     }
 
-    /// A refusal, and a note of it.
+    /// Records a refusal and returns it as an error.
     fn refusal(
         &mut self,
         operation: OperationId,

@@ -1,7 +1,7 @@
-//! When what was written reaches the engine and the disk, and what may leave before that: group commit.
+//! Group commit: when writes reach the engine and the disk, and which outputs may be sent before then.
 //!
-//! Reference: Gray and Reuter, Transaction Processing, 1993, §9.4.7. A batch of inputs is handled, what it wrote is made
-//! durable at once, and then everything leaves that somebody could take for a promise.
+//! Reference: Gray and Reuter, Transaction Processing, 1993, §9.4.7. A node handles a batch of inputs, makes all their writes
+//! durable together, and only then sends the outputs that imply durability.
 
 use crate::input::Output;
 use schemars::JsonSchema;
@@ -23,33 +23,33 @@ pub enum Sync {
     Off,
 }
 
-/// How durable an engine is asked to be.
+/// The durability settings of an engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durability {
-    /// What acknowledgements wait for.
+    /// When a write may be acknowledged.
     pub sync: Sync,
-    /// How long what was written may wait for the disk, if they wait for the kernel alone.
+    /// With [`Sync::Interval`], the longest time for which a write stays unsynced.
     pub interval: Duration,
 }
 
-/// What is to be done with what was written.
+/// The action that pending writes need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
     /// Nothing.
     Nothing,
-    /// Hand it to the engine. No output waits for that.
+    /// Hand them to the engine. No output waits for that.
     WriteBehind,
-    /// Hand it to the engine, before any output leaves that claims durability.
+    /// Hand them to the engine before sending any output that claims durability.
     Commit,
-    /// The same, and on to the disk.
+    /// As `Commit`, and also sync them to disk.
     Sync,
 }
 
 impl Durability {
-    /// What an engine's options ask for.
+    /// Validates an engine's durability options.
     ///
     /// # Errors
-    /// The interval is none.
+    /// The interval is zero.
     pub fn new(sync: Sync, interval: Span) -> Result<Self, OptionError> {
         if interval.0.is_zero() {
             let reason = "interval is 0s; choose sync = \"batch\" to sync always";
@@ -60,7 +60,7 @@ impl Durability {
     }
 }
 
-/// The interval of who names none.
+/// The default sync interval.
 #[must_use]
 pub fn default_interval() -> Span {
     Span(Duration::from_secs(1))
@@ -76,5 +76,5 @@ pub(crate) fn claims_durability(output: &Output) -> bool {
     }
 }
 
-/// Inputs handled between two syncs, at most. Fewer: more syncs; more: the first of them waits longer for the last.
+/// The maximum number of inputs between two syncs. A smaller batch means more syncs; a larger one delays its first input longer.
 pub const BATCH: usize = 512;

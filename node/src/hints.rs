@@ -1,9 +1,9 @@
-//! Versions that a node keeps in other nodes' places, apart from what it holds for itself, until they can be reached.
+//! Hints: versions that a node keeps for unreachable nodes, separately from its own data.
 //!
-//! They are records of its storage, so they outlive a crash as far as that does.
+//! Hints are storage records, so they survive a crash if the storage does.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6: hints are kept "in a separate local database that is scanned
-//! periodically". Limits of their number, bytes and age are Cassandra's and Voldemort's.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6: hints are kept "in a separate local database that is scanned periodically".
+//! The limits on their number, size and age follow Cassandra and Voldemort.
 
 use crate::storage::{Full, Storage};
 use crate::versioning::{Versions, bytes_of};
@@ -23,30 +23,30 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Hints {
     limits: Option<HintLimits>,
     kept: BTreeMap<NodeId, BTreeMap<Bytes, Hint>>,
-    /// The same, the oldest first.
+    /// An index of `kept`, oldest first.
     ages: BTreeSet<(Duration, NodeId, Bytes)>,
     bytes: u64,
 }
 
-/// What is kept of a key for a node.
+/// The versions of one key that are kept for one node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Hint {
-    /// All that it was to hold, joined.
+    /// All versions that the node missed, joined.
     pub versions: Versions,
-    /// The latest operation that brought some of it.
+    /// The latest operation that added to this hint.
     pub operation: OperationId,
-    /// When the first was kept.
+    /// When the hint was created.
     pub since: Duration,
 }
 
 /// How many hints a node keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HintLimits {
-    /// Keys, counted for each node that they are kept for.
+    /// The number of hints. There is one per key and target node.
     pub hints: usize,
     /// Bytes of keys, values and clocks.
     pub bytes: u64,
-    /// What becomes of one more.
+    /// How a hint beyond these limits is handled.
     pub overflow: Overflow,
 }
 
@@ -62,7 +62,7 @@ pub enum Overflow {
 }
 
 impl Hints {
-    /// What a storage has of them. Without limits nobody delivers hints, and none are kept.
+    /// Loads the hints from storage. `limits` is `None` if no strategy delivers hints; then no new ones are kept.
     #[must_use]
     pub fn new(limits: Option<HintLimits>, storage: &dyn Storage) -> Self {
         let mut hints = Self {
@@ -88,55 +88,55 @@ impl Hints {
         }
     }
 
-    /// What bounds them; none: none are kept.
+    /// The limits; `None` if hints are disabled.
     #[must_use]
     pub fn limits(&self) -> Option<HintLimits> {
         self.limits
     }
 
-    /// How many there are.
+    /// The number of hints.
     #[must_use]
     pub fn len(&self) -> usize {
         self.ages.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no hints.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.ages.is_empty()
     }
 
-    /// The nodes that something is kept for, and how many keys.
+    /// Each node that has hints waiting, with their number.
     pub fn replicas(&self) -> impl Iterator<Item = (NodeId, usize)> {
         self.kept
             .iter()
             .map(|(replica, keys)| (*replica, keys.len()))
     }
 
-    /// What is kept for a node, in the order of keys.
+    /// The hints for a node, in key order.
     pub fn of(&self, replica: NodeId) -> impl Iterator<Item = (&Bytes, &Hint)> {
         self.kept.get(&replica).into_iter().flatten()
     }
 
-    /// What is kept of a key, for whomever.
+    /// The hints for a key, across all nodes.
     pub fn of_key(&self, key: &[u8]) -> impl Iterator<Item = &Hint> {
         self.kept.values().filter_map(move |keys| keys.get(key))
     }
 
-    /// What is kept of a key for a node.
+    /// The hint for a node and key.
     #[must_use]
     pub fn get(&self, replica: NodeId, key: &[u8]) -> Option<&Hint> {
         self.kept.get(&replica)?.get(key)
     }
 
-    /// The one that has been kept for longest.
+    /// The creation time, node and key of the oldest hint.
     #[must_use]
     pub fn oldest(&self) -> Option<(Duration, NodeId, &Bytes)> {
         let (since, replica, key) = self.ages.first()?;
         Some((*since, *replica, key))
     }
 
-    /// Whether there is room for a hint in place of what is kept of the key for the node.
+    /// Whether `hint` fits within the limits if it replaces any existing hint for the same node and key.
     #[must_use]
     pub fn has_room(&self, replica: NodeId, key: &Bytes, hint: &Hint) -> bool {
         let old = self.get(replica, key);
@@ -147,10 +147,10 @@ impl Hints {
             .is_some_and(|limits| count <= limits.hints && bytes <= limits.bytes)
     }
 
-    /// Keeps a hint in place of what was kept of the key for the node.
+    /// Stores a hint, replacing any existing one for the same node and key.
     ///
     /// # Errors
-    /// The disk is full, and what was kept is kept as before.
+    /// The disk is full. The existing hint is unchanged.
     pub fn keep(
         &mut self,
         storage: &mut dyn Storage,
@@ -164,14 +164,14 @@ impl Hints {
         Ok(())
     }
 
-    /// Forgets what is kept of a key for a node.
+    /// Removes and returns the hint for a node and key.
     pub fn forget(
         &mut self,
         storage: &mut dyn Storage,
         replica: NodeId,
         key: &Bytes,
     ) -> Option<Hint> {
-        // A disk that is full cannot be so by what is taken away.
+        // Removing a record needs no disk space.
         let _ = storage.write_record(&name(replica, key), None);
         self.remove(replica, key)
     }
@@ -197,7 +197,7 @@ impl Hints {
     }
 }
 
-/// The name of a hint's record: whom it is for, then the key.
+/// The name of a hint's record: the prefix, the target node, then the key.
 fn name(replica: NodeId, key: &[u8]) -> Vec<u8> {
     let mut name = PREFIX.to_vec();
     name.put_u16(replica.bits());
@@ -205,7 +205,7 @@ fn name(replica: NodeId, key: &[u8]) -> Vec<u8> {
     name
 }
 
-/// A hint's record: since when, in nanoseconds, then the message that will deliver it.
+/// A hint's record: its creation time in nanoseconds, then the message that will deliver it.
 fn encode(key: &Bytes, hint: &Hint) -> Bytes {
     let handoff = wire::Handoff {
         key: key.clone(),
@@ -217,7 +217,7 @@ fn encode(key: &Bytes, hint: &Hint) -> Bytes {
     record.into()
 }
 
-/// None: not what was written.
+/// Returns `None` if the record is malformed.
 fn decode(name: &Bytes, mut record: Bytes) -> Option<(NodeId, Bytes, Hint)> {
     let mut name = name.slice(PREFIX.len()..);
     let replica = NodeId::from_bits(name.try_get_u16().ok()?);

@@ -1,4 +1,4 @@
-//! What every replica does whoever coordinates: holds what it is sent, tells what it holds.
+//! The replica side of reads and writes, shared by all replication strategies: storing versions and returning them.
 
 use crate::context::Context;
 use crate::handover::{self, Handover};
@@ -8,7 +8,7 @@ use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire;
 
-/// Does what every replica does whoever coordinates: holds what it is sent, tells what it holds.
+/// Handles a peer's request to store or fetch versions.
 pub(crate) fn message(
     context: &mut Context<'_>,
     handover: &mut Handover,
@@ -43,20 +43,20 @@ pub(crate) fn message(
         }
         Message::Repair(repair) => {
             if context.accepts(&repair.versions, operation) {
-                // A refusal is noted, and whoever waits is told.
+                // `hold` records a refusal, and the sender is told if it expects a reply.
                 let held = context.hold(&repair.key, &repair.versions, operation, Method::Repair);
                 let held = held.map(|()| false);
                 acknowledge(context, from, repair.request, operation, held);
             }
         }
-        // The sender goes by an old roll. Once it knows the new one, it finds the nodes that hold the key.
+        // The sender uses an old roll. With the new one, it can find the nodes that hold the key.
         Message::Handoff(hint) if !context.is_holder(context.id, &hint.key) => {
             context.refuse(operation, MOVED);
             handover::tell(context, from);
         }
         Message::Handoff(hint) => {
             if context.accepts(&hint.versions, operation) {
-                // What cannot be held is noted, and the hint stays where it is.
+                // On failure, `hold` records the reason and the sender keeps the hint.
                 if (context.hold(&hint.key, &hint.versions, operation, Method::Handoff)).is_ok() {
                     let reply = wire::HandoffReply {
                         key: hint.key.clone(),
@@ -76,13 +76,13 @@ pub(crate) fn message(
     }
 }
 
-/// The node of the cluster with these bits.
+/// Decodes a node id; `None` if the cluster has no such node.
 fn node(context: &Context<'_>, bits: u32) -> Option<NodeId> {
     let node = NodeId::from_bits(u16::try_from(bits).ok()?);
     context.view.known().contains(&node).then_some(node)
 }
 
-/// Tells who waits for it that versions are held and whether durably, or why they are not.
+/// Replies to a write, unless `request` is 0. `held` is either whether the write is durable, or why it was refused.
 fn acknowledge(
     context: &mut Context<'_>,
     to: NodeId,
@@ -102,7 +102,7 @@ fn acknowledge(
     }
 }
 
-/// Answers who asks what is held; a hash is enough where only that is wanted.
+/// Replies to a fetch with the versions, or with only their digest if the fetch asks for that.
 fn answer(
     context: &mut Context<'_>,
     to: NodeId,
@@ -124,8 +124,8 @@ fn answer(
     context.send(to, Message::FetchReply(reply));
 }
 
-/// Gives a request back unless its coordinator goes by a roll of members that is more than a step behind: its quorum need
-/// not meet those of today. It is refused, and told the roll.
+/// Returns the message unless its coordinator's roll is more than one step behind. Such a coordinator's quorum may not overlap the
+/// current ones, so it gets a refusal and the current roll.
 fn up_to_date(context: &mut Context<'_>, from: NodeId, message: Message) -> Option<Message> {
     let now = context.view.roll().number;
     let (roll, operation) = match &message {

@@ -1,4 +1,4 @@
-//! What goes into a node, and what comes out.
+//! The inputs and outputs of a node.
 
 use crate::partitioner::Change;
 use crate::request::{Enrolled, Refusal, Reply, Request, Ticket};
@@ -6,14 +6,14 @@ use tidemark_proto::event::Event;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
 
-/// What comes in.
+/// An input to a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// A client asks; the ticket stands for its open call.
+    /// A client's request. The ticket identifies its open call.
     Request(Ticket, Request),
-    /// Another node says something.
+    /// A message from another node.
     Message(NodeId, Message),
-    /// Somebody asks who the members are, or wants that changed.
+    /// A request to list or change the members.
     Enrol(Ticket, Option<Change>),
     /// The alarm that [`Replica::next_timeout`](crate::replica::Replica::next_timeout) asked for is due.
     Timeout,
@@ -32,15 +32,15 @@ impl Input {
     }
 }
 
-/// What goes out.
+/// An output of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
-    /// To the client that holds the ticket.
+    /// A reply to the client that holds the ticket.
     Reply(Ticket, Reply),
-    /// To whom asked for the members, or for a change of them.
+    /// The reply to [`Input::Enrol`].
     Enrolled(Ticket, Result<Box<Enrolled>, Refusal>),
-    /// To another node.
+    /// A message to another node.
     Send(NodeId, Message),
-    /// To whom it may concern.
+    /// An event for the history.
     Note(Event),
 }

@@ -1,5 +1,5 @@
-//! One node of the store: a pure library that decides, with a thin shell. Outside the shell it knows nothing of
-//! clocks, threads, sockets or ambient chance.
+//! One node of the store: a pure core that makes the decisions, and a thin shell. Only the shell uses clocks, threads, sockets or
+//! unseeded randomness.
 
 #[macro_use]
 pub mod planted;

@@ -1,4 +1,4 @@
-//! What bounds the tables and queues of a node.
+//! Limits on the tables and queues of a node.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,47 +1,47 @@
-//! What happened at a node that its strategies react to.
+//! Notifications inside a node, which its strategies react to.
 
 use crate::versioning::Versions;
 use crate::view::Belief;
 use bytes::Bytes;
 use tidemark_proto::id::{NodeId, OperationId};
 
-/// What a repair strategy hears of.
+/// A notification for repair strategies.
 #[derive(Clone, Debug)]
 pub enum News {
-    /// A read that this node coordinated has heard from all replicas that it will hear from.
+    /// A read that this node coordinated expects no more answers.
     ReadFinished(FinishedRead),
-    /// What this node holds of a key has changed; only told to repairs that follow stores.
+    /// The stored versions of a key changed. Only sent if a repair follows stores.
     Stored(Change),
-    /// What this node holds of a key was found damaged; only told to repairs that follow stores.
+    /// The stored copy of a key was found damaged. Only sent if a repair follows stores.
     Damaged(Bytes),
-    /// This node keeps one hint more for that node.
+    /// This node stored a hint for the given node.
     HintKept(NodeId),
-    /// What this node believes of another is no longer what it was.
+    /// This node changed its belief about another.
     Believed(NodeId, Belief),
-    /// The members are no longer those that they were.
+    /// This node adopted a new roll.
     Enrolled,
 }
 
-/// What the replicas of a key answered to one read.
+/// The replicas' answers to one read.
 #[derive(Clone, Debug)]
 pub struct FinishedRead {
     /// The read.
     pub operation: OperationId,
     /// Its key.
     pub key: Bytes,
-    /// Who answered what, in the order in which the answers came.
+    /// Each node's answer, in order of arrival.
     pub answers: Vec<(NodeId, Versions)>,
-    /// Who answered that what it holds is damaged.
+    /// The nodes that reported a damaged copy.
     pub damaged: Vec<NodeId>,
 }
 
-/// What a node holds of a key, and what it held before.
+/// A change to the stored versions of a key.
 #[derive(Clone, Debug)]
 pub struct Change {
     /// The key.
     pub key: Bytes,
-    /// Empty: nothing was held.
+    /// The old versions; empty if the key was absent.
     pub before: Versions,
-    /// Empty: nothing is held any more.
+    /// The new versions; empty if the key was removed.
     pub after: Versions,
 }

@@ -1,4 +1,4 @@
-//! A table of keys that is fast by key, and ordered by the keys' places.
+//! A table with fast lookup by key, ordered by the keys' places.
 
 use bytes::Bytes;
 use foldhash::fast::FixedState;
@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::{Bound, RangeInclusive};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Where a key stands among all keys: XXH3 of it. Ranges of places are what replicas compare and hand over.
+/// A key's position in the key space: its XXH3 hash. Replicas compare and hand over ranges of places.
 #[must_use]
 pub fn place(key: &[u8]) -> u64 {
     xxh3_64(key)
 }
 
-/// Something of each key.
+/// A map from keys to `T` that can be scanned in order of place.
 pub struct Placed<T> {
     /// Never iterated.
     held: HashMap<Bytes, T, FixedState>,
@@ -29,13 +29,13 @@ impl<T> Default for Placed<T> {
 }
 
 impl<T> Placed<T> {
-    /// What there is of a key.
+    /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<&T> {
         self.held.get(key)
     }
 
-    /// Puts something, or nothing, in place of what there was of a key, and gives that back.
+    /// Sets a key's value, or removes it if `value` is `None`. Returns the old value.
     pub fn replace(&mut self, key: &Bytes, value: Option<T>) -> Option<T> {
         let Some(value) = value else {
             let old = self.held.remove(key);
@@ -51,7 +51,7 @@ impl<T> Placed<T> {
         self.held.insert(key.clone(), value)
     }
 
-    /// At most `limit` keys whose places are within the range, in their order, behind `after`.
+    /// Up to `limit` keys within `places`, in order of place, starting after `after`.
     #[must_use]
     pub fn keys(
         &self,
@@ -73,7 +73,7 @@ impl<T> Placed<T> {
     }
 }
 
-/// At most `limit` of a table's records whose names begin so, in the order of their names; those behind `after`.
+/// Up to `limit` records whose names start with `prefix`, in name order, starting after `after`.
 #[must_use]
 pub fn records(
     table: &BTreeMap<Bytes, Bytes>,
@@ -93,7 +93,7 @@ pub fn records(
         .collect()
 }
 
-/// Puts something, or nothing, under a name in place of what was there, and gives that back.
+/// Sets a record, or removes it if `value` is `None`. Returns the old value.
 pub fn write_record(
     table: &mut BTreeMap<Bytes, Bytes>,
     name: &[u8],

@@ -1,13 +1,13 @@
 //! Bugs that are planted on purpose, to test that the search for broken promises finds them.
 //!
-//! `planted!("name")` stands where such a bug would really be. It is `false` unless the program was built with the cargo feature `planted`
-//! and the bug is switched on.
+//! `planted!("name")` marks the place where such a bug would occur. It is `false` unless the program was built with the cargo
+//! feature `planted` and the bug is switched on.
 
 use std::cell::Cell;
 use std::env;
 use tidemark_proto::registry::Promise;
 
-/// Whether a bug is switched on. With two more arguments: the first of them if it is, otherwise the second, which is the right value.
+/// Whether a bug is switched on. With three arguments, evaluates to `$wrong` if it is on, and to `$right` otherwise.
 macro_rules! planted {
     ($bug:literal) => {
         $crate::planted::is_on($bug)
@@ -22,7 +22,7 @@ macro_rules! planted {
 pub struct Bug {
     /// Its name.
     pub name: &'static str,
-    /// What is wrong.
+    /// A description of the wrong behaviour.
     pub about: &'static str,
     /// The promise whose check must find it.
     pub breaks: Promise,
@@ -45,7 +45,7 @@ thread_local! {
     static ON: Cell<Option<&'static str>> = Cell::new(at_start());
 }
 
-/// The bug that the environment names, so that it is also in the processes of a real cluster.
+/// The bug named by the environment variable, which is how the processes of a real cluster receive it.
 fn at_start() -> Option<&'static str> {
     let name = env::var(VARIABLE).ok()?;
     let names: Vec<&str> = BUGS.iter().map(|bug| bug.name).collect();
@@ -227,7 +227,7 @@ pub const BUGS: &[Bug] = &[
     },
 ];
 
-/// What else breaks if replicas drop a version that nothing superseded.
+/// Other promises that break if replicas drop a version that was not superseded.
 const AFTER_LOST_VERSIONS: &[Promise] = &[
     Promise::KeepsAcknowledged,
     Promise::FreshWhenQuorumsOverlap,
@@ -235,7 +235,7 @@ const AFTER_LOST_VERSIONS: &[Promise] = &[
     Promise::Converges,
 ];
 
-/// What else breaks if two writes have the same dot.
+/// Other promises that break if two writes have the same dot.
 const AFTER_REUSED_DOTS: &[Promise] = &[
     Promise::KeepsConcurrent,
     Promise::FreshWhenQuorumsOverlap,

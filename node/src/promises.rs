@@ -1,11 +1,11 @@
-//! What the strategies of a cluster promise together: a promise holds where the other strategies keep what it rests on.
+//! The combined promises of a cluster's strategies: a promise holds only if the promises that it depends on hold too.
 
 use crate::config::{Choice, Config};
 use crate::{deletion, membership, partitioner, repair, replication, storage, versioning};
 use std::collections::BTreeSet;
 use tidemark_proto::registry::{Entry, Promise};
 
-/// The promises of a cluster, if its clients delete or if they never do.
+/// The promises of a cluster. `deletes` is whether its clients ever delete keys.
 #[must_use]
 pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
     let mut promises = BTreeSet::new();
@@ -33,7 +33,7 @@ pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
     }
 }
 
-/// What a strategy promises with its options.
+/// A strategy's promises, except those that its options break.
 fn of<'a, B>(entries: &'a [Entry<B>], choice: &'a Choice) -> impl Iterator<Item = Promise> + 'a {
     let entry = entries.iter().find(|entry| entry.name == choice.kind);
     let promises = entry.map_or(&[][..], |entry| entry.promises);

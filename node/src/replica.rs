@@ -1,4 +1,4 @@
-//! The core of a node or gateway: it decides what comes of each input, and leaves all I/O to its shell.
+//! The core of a node or gateway: it turns inputs into outputs, and leaves all I/O to its shell.
 
 use crate::admission::Admission;
 use crate::config::{Config, ConfigError, build, partitioner, partitioner_of};
@@ -55,14 +55,14 @@ pub struct Replica {
     replicas: usize,
     storage: Box<dyn Storage>,
     durability: Durability,
-    /// When what the kernel has is to be on the disk, by the node's clock.
+    /// When committed writes must be synced to disk, on the node's clock.
     sync_due: Option<Duration>,
     /// Outputs that wait for the disk, in order.
     held: Vec<Output>,
     hints: Hints,
-    /// What the repairs have not heard yet; empty between inputs.
+    /// News that the strategies have not received yet; empty between inputs.
     news: VecDeque<News>,
-    /// When the first strategy has something to do, by the node's clock.
+    /// The earliest timeout of any strategy, on the node's clock.
     alarm: Option<Duration>,
     follows_stores: bool,
     blocks_reads: bool,
@@ -71,13 +71,13 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// A node in its `life`, on what its storage holds.
+    /// Starts a node's `life` with the contents of `storage`.
     ///
-    /// Lives count from 1, and every start is a new one, also on storage that was kept: the counters of a coordinator
-    /// that holds no replica are gone, and versions whose sync a power loss forestalled may be with the peers already.
+    /// Lives count from 1. Every start begins a new life, even if the storage survived: a coordinator loses its counters for keys
+    /// that it does not store, and peers may already hold versions that a power loss erased here.
     ///
     /// # Errors
-    /// A seam has no entry of the name that was asked for, or the entry refuses its options.
+    /// A strategy's name is unknown, or the strategy rejects its options.
     pub fn new(
         config: &Config,
         id: NodeId,
@@ -155,8 +155,8 @@ impl Replica {
         Ok(replica)
     }
 
-    /// Handles an input that has waited this long for its turn. Adds to `out` what the node wants done, in order. While
-    /// something must reach the disk, outputs that claim durability wait for [`Replica::end_batch`].
+    /// Handles an input that was queued for `waited`, and appends the outputs to `out` in order. While writes are pending, outputs
+    /// that claim durability wait for [`Replica::end_batch`].
     pub fn handle(&mut self, now: Now, waited: Duration, input: Input, out: &mut Vec<Output>) {
         if !matches!(input, Input::Timeout) {
             self.hear_wait(now.elapsed, waited);
@@ -167,13 +167,13 @@ impl Replica {
         }
     }
 
-    /// Learns how long an input has waited for its turn. Alarms do not count.
+    /// Records an input's queueing delay. Do not call this for alarms.
     pub fn hear_wait(&mut self, now: Duration, waited: Duration) {
         self.admission.hear(self.clock.read(now), waited);
     }
 
-    /// Returns `false` if the node refuses an input that has waited this long, and adds the refusal to `out`. An overloaded
-    /// node refuses requests of clients, and nothing else.
+    /// Returns `false` if the node refuses an input that was queued for `waited`, and adds the refusal to `out`. An overloaded node
+    /// refuses only client requests.
     pub fn admit(
         &mut self,
         now: Duration,
@@ -199,7 +199,7 @@ impl Replica {
         admits
     }
 
-    /// Carries out an input. Adds to `out` everything that the node wants done, in order, even what must wait for the disk.
+    /// Carries out an input and appends all outputs to `out` in order, including those that must wait for the disk.
     pub fn carry_out(&mut self, now: Now, input: Input, out: &mut Vec<Output>) {
         let at = now.elapsed;
         let now = Now {
@@ -297,7 +297,7 @@ impl Replica {
                 }
             }
         }
-        // What one repair does may be news to the others. This ends, because no strategy stores anything when it hears of a store.
+        // One repair may produce news for the others. The loop ends because no strategy stores anything in response to a store.
         while let Some(news) = context.news.pop_front() {
             if let News::Believed(node, belief) = news {
                 self.replication.believed(&mut context, node, belief);
@@ -313,7 +313,7 @@ impl Replica {
         self.alarm = self.next_alarm();
     }
 
-    /// Takes from `out` what must wait for the disk, and keeps it until [`Replica::end_batch`].
+    /// Removes the outputs that must wait for the disk from `out`, and keeps them until [`Replica::end_batch`].
     pub fn hold_back(&mut self, out: &mut Vec<Output>) {
         if self.durability.sync != Sync::Off && self.storage.is_dirty() {
             self.held
@@ -321,7 +321,7 @@ impl Replica {
         }
     }
 
-    /// Returns what is to be done with what was written.
+    /// Returns the action that pending writes need.
     #[must_use]
     pub fn due(&self, now: Duration) -> Due {
         let is_sync_due = |due: Duration| due <= self.clock.read(now);
@@ -334,11 +334,11 @@ impl Replica {
         }
     }
 
-    /// Ends a batch of inputs: does what is [due](Replica::due), and adds to `out` what had to wait for that. Returns what was
-    /// due.
+    /// Ends a batch of inputs: performs the action that is [due](Replica::due), and adds the held-back outputs to `out`. Returns
+    /// that action.
     ///
     /// # Errors
-    /// The storage has failed. What waits may never leave.
+    /// The storage has failed. The held-back outputs must never be sent.
     pub fn end_batch(&mut self, now: Duration, out: &mut Vec<Output>) -> Result<Due, Failed> {
         let due = self.due(now);
         match due {
@@ -355,7 +355,7 @@ impl Replica {
         Ok(due)
     }
 
-    /// Makes durable what was written.
+    /// Makes all writes durable.
     ///
     /// # Errors
     /// The storage has failed.
@@ -387,7 +387,7 @@ impl Replica {
         others.into_iter().chain(repairs).flatten().min()
     }
 
-    /// The process dies: what its storage keeps is left.
+    /// Simulates a process crash and returns the storage that survives.
     #[must_use]
     pub fn crash(mut self) -> (Box<dyn Storage>, Kept) {
         if planted!("crash-loses-writes") {
@@ -397,19 +397,19 @@ impl Replica {
         (self.storage, kept)
     }
 
-    /// The machine loses power: what its storage keeps through that is left.
+    /// Simulates a power loss and returns the storage that survives.
     #[must_use]
     pub fn power_loss(mut self) -> (Box<dyn Storage>, Kept) {
         let kept = self.storage.power_loss();
         (self.storage, kept)
     }
 
-    /// What this node holds, for what a machine does to its disk.
+    /// Mutable access to the storage, for injecting disk faults.
     pub fn disk(&mut self) -> &mut dyn Storage {
         &mut *self.storage
     }
 
-    /// What this node holds of every key, as events: what a start finds, whoever thinks that more was there.
+    /// One event per stored key. At startup, these tell the history which versions actually survived.
     pub fn inventory(&self, at: Duration) -> impl Iterator<Item = Event> + '_ {
         let mut page = Vec::new().into_iter();
         let mut last: Option<Bytes> = None;
@@ -436,14 +436,14 @@ impl Replica {
         })
     }
 
-    /// What this node holds.
+    /// This node's storage.
     #[must_use]
     pub fn storage(&self) -> &dyn Storage {
         &*self.storage
     }
 }
 
-/// What a node knows of the cluster when it starts: the roll of its last life, or in its first that of the plan.
+/// A node's view at startup. It uses the stored roll if there is one, and otherwise the plan's initial members.
 fn view(config: &Config, storage: &dyn Storage) -> Result<View, ConfigError> {
     let own = config.clone();
     let lists =
@@ -470,7 +470,7 @@ fn view(config: &Config, storage: &dyn Storage) -> Result<View, ConfigError> {
     })
 }
 
-/// Tells the members, after a change of them was begun if one is wanted.
+/// Begins `change`, if there is one, and returns the members.
 fn enrol(
     context: &mut Context<'_>,
     handover: &mut Handover,
@@ -483,5 +483,5 @@ fn enrol(
     Ok(Box::new(handover.enrolled(context)))
 }
 
-/// Keys that an inventory asks its storage for at once.
+/// How many keys an inventory reads from storage at a time.
 const PAGE: usize = 1_024;

@@ -1,4 +1,4 @@
-//! What a client asks of a node and what it is told, in the core's own words.
+//! Client requests and replies, as the core represents them.
 
 mod wire;
 
@@ -9,27 +9,27 @@ use std::time::Duration;
 use tidemark_proto::id::{Actor, NodeId, OperationId};
 use tidemark_proto::message::Method;
 
-/// Stands for a client's open call; the reply carries it back.
+/// Identifies a client's open call. The reply carries it back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
 /// A client's request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// The operation it belongs to; none: the coordinator names one.
+    /// The operation it belongs to. If there is none, the coordinator assigns one.
     pub operation: OperationId,
-    /// Of which key.
+    /// The key.
     pub key: Bytes,
-    /// How long to wait for the quorum; none: the cluster's timeout.
+    /// How long to wait for the quorum; `None` for the cluster's timeout.
     pub timeout: Option<Duration>,
     /// Whether the client may send this write again: the store then remembers that it was applied.
     pub may_repeat: bool,
-    /// What is asked.
+    /// The kind of request and its arguments.
     pub call: Call,
 }
 
 impl Request {
-    /// The method by which it comes.
+    /// The method that carries this request.
     #[must_use]
     pub fn method(&self) -> Method {
         match self.call {
@@ -40,7 +40,7 @@ impl Request {
     }
 }
 
-/// What a request asks for.
+/// A kind of request, with its arguments.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Call {
     /// Read every concurrent version.
@@ -48,33 +48,33 @@ pub enum Call {
         /// Which answers to wait for.
         needs: ReadNeeds,
     },
-    /// Read what the node that is asked holds itself.
+    /// Read only the receiving node's own copy.
     Probe,
     /// Write a value.
     Put {
-        /// What to write.
+        /// The value to write.
         value: Bytes,
-        /// What the write supersedes; empty: nothing.
+        /// The context that the write supersedes; empty to supersede nothing.
         context: Bytes,
         /// Which acknowledgements to wait for.
         needs: WriteNeeds,
-        /// XXH3 of the value; none: not checked.
+        /// XXH3 of the value; `None` skips the check.
         checksum: Option<u64>,
-        /// Whether to answer what the coordinator holds after the write.
+        /// Whether to return the coordinator's versions after the write.
         siblings: Siblings,
     },
     /// Write a tombstone.
     Delete {
-        /// What the delete supersedes; `None`: what a read quorum holds now.
+        /// The context that the delete supersedes. If `None`, a quorum read obtains it first.
         context: Option<Bytes>,
-        /// How many replicas must answer the read that a delete without a context begins with; `None`: the cluster's R.
+        /// The quorum for that read; `None` for the cluster's R.
         read_quorum: Option<u32>,
         /// Which acknowledgements to wait for.
         needs: WriteNeeds,
     },
 }
 
-/// Which answers a read waits for; what is absent is the cluster's.
+/// Which answers a read waits for. Unset fields use the cluster's settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadNeeds {
     /// How many replicas must answer.
@@ -83,13 +83,13 @@ pub struct ReadNeeds {
     pub primaries: Option<u32>,
     /// How many distinct nodes must answer.
     pub nodes: Option<u32>,
-    /// Whether a replica that holds nothing counts before all have answered.
+    /// Whether a "not found" answer counts towards the quorum before all replicas have answered.
     pub not_found_ok: Option<bool>,
-    /// Where it does not: whether most replicas that hold nothing end the read.
+    /// If `not_found_ok` is off: whether a majority of "not found" answers ends the read.
     pub basic_quorum: Option<bool>,
 }
 
-/// Which acknowledgements a write waits for; what is absent is the cluster's.
+/// Which acknowledgements a write waits for. Unset fields use the cluster's settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WriteNeeds {
     /// How many replicas must acknowledge.
@@ -102,7 +102,7 @@ pub struct WriteNeeds {
     pub nodes: Option<u32>,
 }
 
-/// Whether a put answers the versions held after it.
+/// Whether a put returns the versions that are held after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Siblings {
     /// The reply and its context cover the write alone.
@@ -111,55 +111,55 @@ pub enum Siblings {
     Returned,
 }
 
-/// What a client is told.
+/// The reply to a client.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
-    /// Of a get.
+    /// The result of a get.
     Got(Answer),
-    /// Of a put or a delete; the versions are empty unless siblings were asked for.
+    /// The result of a put or a delete. It has no versions unless siblings were requested.
     Written(Answer),
-    /// It was not carried out, or not in time.
+    /// The request was refused or timed out.
     Refused(Refusal),
 }
 
 /// The members as a node knows them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Enrolled {
-    /// Who they are, and what is under way.
+    /// The members and the change in progress.
     pub roll: Roll,
     /// Which of them the node believes to be down.
     pub down: Vec<NodeId>,
-    /// Whom it takes for the registrar.
+    /// The member that the node believes to be the registrar.
     pub registrar: Option<NodeId>,
-    /// If that is itself: those of whom it does not know that they have taken the present step, and moved all keys.
+    /// On the registrar: the nodes that have yet to confirm the current step, or to finish moving keys.
     pub awaited: Vec<NodeId>,
-    /// While keys move: how much of what it holds it has gone through.
+    /// While keys move: the percentage of its keys that the node has processed.
     pub moved_percent: Option<u32>,
 }
 
-/// What came of a request that was carried out.
+/// The result of a successful request.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Answer {
     /// Concurrent versions, tombstones left out, in a stable order.
     pub versions: Vec<AnsweredVersion>,
-    /// Covers them, and tombstones too.
+    /// A context that covers these versions and any tombstones.
     pub context: Bytes,
     /// The context in readable form.
     pub clock: Vec<(Actor, u64)>,
     /// The replicas that had answered, in the order in which they did.
     pub answered: Vec<NodeId>,
-    /// Who coordinated; none only in a malformed message.
+    /// The coordinator; `None` only in a malformed message.
     pub coordinator: Option<NodeId>,
 }
 
 /// A version as a client sees it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AnsweredVersion {
-    /// What was written.
+    /// The value.
     pub value: Bytes,
-    /// By which operation.
+    /// The operation that wrote it.
     pub operation: OperationId,
-    /// Its clock in readable form; of siblings that share a clock, only the dot that each has for itself.
+    /// Its clock in readable form. Siblings that share a clock show only their own dot.
     pub clock: Vec<(Actor, u64)>,
 }
 
@@ -168,7 +168,7 @@ pub struct AnsweredVersion {
 pub struct Refusal {
     /// The kind of reason.
     pub code: Code,
-    /// The thing, the value and the choices.
+    /// An explanation that names the problem, the offending value and the valid choices.
     pub message: Cow<'static, str>,
 }
 
@@ -181,11 +181,11 @@ pub enum Code {
     DeadlineExceeded = 4,
     /// A limit is reached, or the disk is full.
     ResourceExhausted = 8,
-    /// The cluster is not laid out for it, or not as many nodes are up: nothing was done.
+    /// The cluster is not configured for the request, or too few nodes are up. Nothing was done.
     FailedPrecondition = 9,
     /// The node is not able to serve now.
     Unavailable = 14,
-    /// A value, or what a replica holds of the key, does not match its checksum.
+    /// A value, or a replica's copy of the key, does not match its checksum.
     DataLoss = 15,
 }
 
@@ -212,7 +212,7 @@ impl Code {
         }
     }
 
-    /// Whether a write that was refused so may take effect all the same.
+    /// Whether a write that was refused with this code may still take effect.
     #[must_use]
     pub fn leaves_unknown(self) -> bool {
         match self {

@@ -1,14 +1,14 @@
-//! The roll: who the members are, as all nodes agree on it, and which change of it is under way.
+//! The roll: the agreed list of members, and the change that is in progress.
 //!
-//! A change takes steps, and the next is taken when everybody who is waited for has taken the last. First writes go to
-//! those who held a key before *and* to those who will, with a quorum of each; reads go on as before. Then keys move.
-//! When all of them have, reads go to the new holders. Then nothing changes for a step; at last writes go to the new
-//! holders alone, and who no longer holds a key gives it up.
+//! A change proceeds in steps. Each step begins when all awaited nodes have confirmed the previous one. First, writes go to both
+//! the old *and* the new holders of a key and need a quorum of each, while reads are unchanged. Then keys move. Once all have
+//! moved, reads go to the new holders. The next step changes nothing. Finally, writes go only to the new holders, and nodes drop
+//! the keys that they no longer own.
 //!
-//! Not everybody is waited for: not who is believed to be down, who has left or who is yet to join, and each of them may
-//! coordinate. A replica refuses what goes by a roll more than one step behind its own, so what such a node does has an
-//! effect among others who are two steps ahead at most. Any two rolls that are two steps apart have quorums that overlap,
-//! or the later one's keys have yet to move: so no read misses a write because of the change.
+//! A change does not wait for nodes that are believed to be down, have left or have yet to join, although any of them may
+//! coordinate. A replica refuses requests whose roll is more than one step behind its own, so such a request only takes effect
+//! while other nodes are at most two steps ahead. For any two rolls that are two steps apart, either their quorums overlap or the
+//! later roll's keys have yet to move. So the change never makes a read miss a write.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.8.1, §4.9. Departs from it: there, an administrator's change spreads
 //! by gossip, and a node that has not heard of it asks the wrong replicas. The joint quorums are those of Ongaro &
@@ -18,39 +18,39 @@
 use crate::partitioner::{Change, Roster};
 use serde::{Deserialize, Serialize};
 
-/// The members, and what is happening to them. Of two rolls the one with the greater number is newer.
+/// The members and the change in progress. A roll with a higher number is newer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Roll {
     /// Counts the steps since the cluster's start.
     pub number: u64,
-    /// The members before the change that is under way, or for good.
+    /// The members, not counting any change in progress.
     pub roster: Roster,
-    /// What is under way.
+    /// The change in progress, if any.
     pub under_way: Option<UnderWay>,
 }
 
-/// A change of the members that is under way.
+/// A membership change in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnderWay {
-    /// Who comes or goes.
+    /// Which node joins, leaves or is replaced.
     pub change: Change,
-    /// How far it is.
+    /// The current step.
     pub step: Step,
 }
 
-/// How far a change is.
+/// A step of a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
-    /// Writes go to both; reads go to who held the keys before.
+    /// Writes go to the old and new holders; reads go to the old ones.
     Announced,
-    /// The same, and keys move.
+    /// As `Announced`, and keys move.
     Moving,
-    /// Writes go to both; reads go to who holds the keys from now on.
+    /// Writes go to the old and new holders; reads go to the new ones.
     Settling,
-    /// The same: who still reads from those who held the keys before is refused by now.
+    /// As `Settling`, but coordinators that still read from the old holders are now refused.
     Closing,
 }
 
@@ -66,7 +66,7 @@ impl Step {
         }
     }
 
-    /// Whether reads go to who holds the keys from now on.
+    /// Whether reads go to the new holders.
     #[must_use]
     pub const fn reads_after(self) -> bool {
         matches!(self, Self::Settling | Self::Closing)
@@ -83,7 +83,7 @@ impl Step {
 }
 
 impl Roll {
-    /// The roll of a cluster's first members.
+    /// The roll of a cluster's initial members.
     #[must_use]
     pub fn of(roster: Roster) -> Self {
         Self {
@@ -93,7 +93,7 @@ impl Roll {
         }
     }
 
-    /// The roll with a change begun.
+    /// The roll that announces `change`.
     #[must_use]
     pub fn begin(&self, change: Change) -> Self {
         Self {
@@ -106,7 +106,7 @@ impl Roll {
         }
     }
 
-    /// The roll one step on; itself if nothing is under way.
+    /// The roll of the next step, or the same roll if no change is in progress.
     #[must_use]
     pub fn next(&self) -> Self {
         let Some(UnderWay { change, step }) = self.under_way else {
@@ -123,7 +123,7 @@ impl Roll {
         }
     }
 
-    /// The members once what is under way is over.
+    /// The members once the current change completes.
     #[must_use]
     pub fn coming(&self) -> Roster {
         match self.under_way {
@@ -132,18 +132,18 @@ impl Roll {
         }
     }
 
-    /// The roll as its bytes.
+    /// Serializes the roll.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("it has no map whose keys are not text")
     }
 
-    /// The roll that bytes hold.
+    /// Parses a roll; `None` if the bytes are malformed.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         serde_json::from_slice(bytes).ok()
     }
 }
 
-/// The storage's record of the roll.
+/// The name of the storage record that holds the roll.
 pub(crate) const ROLL: &[u8] = b"roll";

@@ -4,24 +4,24 @@ use crate::chance;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use tidemark_proto::id::NodeId;
 
-/// Which node it is that a strategy is built for.
+/// Identifies the node that a strategy is built for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seat {
     /// The run's seed.
     pub seed: u64,
     /// The node.
     pub id: NodeId,
-    /// Which of its lives, from 1.
+    /// Its current life, counted from 1.
     pub life: u32,
 }
 
 impl Seat {
-    /// This life's stream of chance for one purpose.
+    /// This life's random stream for one purpose.
     pub(crate) fn chance(self, purpose: &str) -> Xoshiro256PlusPlus {
         chance::stream(self.seed, &format!("{purpose} {}", self.life), self.id)
     }
 
-    /// The first number of this life, by which what was said in it is told from what was said earlier.
+    /// The first sequence number of this life. It separates this life's messages from those of earlier lives.
     pub(crate) fn first_number(self) -> u64 {
         u64::from(self.life) << 32
     }

@@ -1,8 +1,7 @@
-//! What a node knows of the cluster: who holds keys, who coordinates, who is believed to be up, and where keys belong.
+//! A node's view of the cluster: the members, the gateways, which nodes it believes to be up, and where keys belong.
 //!
-//! Membership strategies change what is believed through [`Context::believe`](crate::context::Context::believe), and
-//! [`crate::handover`] who the members are; everybody else only looks. Two nodes may see the cluster differently: that is
-//! what an experiment is about.
+//! Membership strategies change beliefs through [`Context::believe`](crate::context::Context::believe), and [`crate::handover`]
+//! changes the members. All other code only reads the view. Two nodes may have different views, and experiments study the effects.
 
 use crate::partitioner::{Partitioner, PreferenceList, Roster};
 use crate::roll::{Roll, UnderWay};
@@ -12,40 +11,40 @@ use tidemark_proto::id::NodeId;
 /// One node's view of the cluster.
 pub struct View {
     roll: Roll,
-    /// All that the plan has, members or not.
+    /// Every node in the plan, member or not.
     known: Vec<NodeId>,
     /// The members before and after the change that is under way.
     nodes: Vec<NodeId>,
     gateways: Vec<NodeId>,
     build: BuildLists,
-    /// The lists of the members before the change that is under way.
+    /// The partitioner for the members before the change in progress.
     before: Box<dyn Partitioner>,
-    /// Those of the members after it.
+    /// The partitioner for the members after it.
     after: Option<Box<dyn Partitioner>>,
-    /// Of whom it does not believe that they are up.
+    /// The nodes that are suspected or believed to be down.
     doubted: BTreeMap<NodeId, Belief>,
 }
 
-/// Lays keys out over the members of a roster.
+/// Builds a partitioner for the members of a roster.
 pub type BuildLists = Box<dyn Fn(&Roster) -> Result<Box<dyn Partitioner>, String> + Send>;
 
-/// What a node believes of another.
+/// One node's belief about another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Belief {
     /// It answers, as far as is known.
     #[default]
     Up,
-    /// It may be down: it has a while to prove the contrary, and is treated as up meanwhile.
+    /// It may be down. It has some time to refute the suspicion, and is treated as up meanwhile.
     Suspected,
-    /// It is down, and nobody waits for it.
+    /// It is considered down, and is not waited for.
     Down,
 }
 
 impl View {
-    /// The view of a node that knows this roll, with everybody believed to be up.
+    /// Creates a view from a roll, with all nodes believed to be up.
     ///
     /// # Errors
-    /// Keys cannot be laid out over its members.
+    /// The roll is invalid, or the partitioner rejects its members.
     pub fn new(
         roll: Roll,
         known: Vec<NodeId>,
@@ -72,25 +71,25 @@ impl View {
         &self.roll
     }
 
-    /// Every node that the plan has, member or not.
+    /// Every node in the plan, member or not.
     #[must_use]
     pub fn known(&self) -> &[NodeId] {
         &self.known
     }
 
-    /// The nodes that hold keys, in the order in which they joined; while a change is under way, those before and after.
+    /// The members, in the order in which they joined. During a change, this includes both old and new members.
     #[must_use]
     pub fn nodes(&self) -> &[NodeId] {
         &self.nodes
     }
 
-    /// The gateways, in their order.
+    /// The gateways, in configuration order.
     #[must_use]
     pub fn gateways(&self) -> &[NodeId] {
         &self.gateways
     }
 
-    /// The first `n` distinct nodes for a key, up or not, or all nodes if there are fewer: whom a read asks.
+    /// The nodes that a read asks: the first `n` distinct nodes for a key, up or not, or all nodes if there are fewer.
     #[must_use]
     pub fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
         match (&self.roll.under_way, &self.after) {
@@ -101,8 +100,7 @@ impl View {
         }
     }
 
-    /// The first `n` nodes for a key before and, where they are others, after the change that is under way: whom a write
-    /// goes to.
+    /// The nodes that a write goes to: the first `n` for a key before the change in progress and, if they differ, after it.
     #[must_use]
     pub fn holders(&self, key: &[u8], n: usize) -> (PreferenceList, Option<PreferenceList>) {
         let before = self.before.preference(key, n);
@@ -113,8 +111,8 @@ impl View {
         (before, after)
     }
 
-    /// Those who hold a key on the other side of the change that is under way, seen from where reads look, if they are
-    /// others: a write needs a quorum of them as well.
+    /// During a change: the old or the new holders of a key, whichever reads do not use. A write needs a quorum of them too. `None`
+    /// if the key's holders do not change.
     #[must_use]
     pub fn other_side(&self, key: &[u8], n: usize) -> Option<PreferenceList> {
         let step = self.roll.under_way?.step;
@@ -123,15 +121,15 @@ impl View {
         Some(if step.reads_after() { before } else { after })
     }
 
-    /// Lays keys out over the members of a roster.
+    /// Builds a partitioner for the members of a roster.
     ///
     /// # Errors
-    /// The partitioner cannot.
+    /// The partitioner rejects the roster.
     pub fn lists(&self, roster: &Roster) -> Result<Box<dyn Partitioner>, String> {
         (self.build)(roster)
     }
 
-    /// What is believed of a node; of a stranger, that it is up.
+    /// The belief about a node. Unknown nodes count as up.
     #[must_use]
     pub fn belief(&self, node: NodeId) -> Belief {
         self.doubted.get(&node).copied().unwrap_or_default()
@@ -143,7 +141,7 @@ impl View {
         self.belief(node) != Belief::Down
     }
 
-    /// Changes a belief. Tells whether it was another.
+    /// Sets a belief. Returns `true` if it changed.
     pub(crate) fn believe(&mut self, node: NodeId, belief: Belief) -> bool {
         let before = match belief {
             Belief::Up => self.doubted.remove(&node),
@@ -152,11 +150,11 @@ impl View {
         before.unwrap_or_default() != belief
     }
 
-    /// Goes by another roll from now on.
+    /// Adopts a roll.
     pub(crate) fn enrol(&mut self, roll: Roll) -> Result<(), String> {
         let coming = roll.coming();
         self.check(&roll, &coming)?;
-        // Only the first and the last step of a change lay out keys anew.
+        // Only the first and the last step of a change need a new partitioner.
         let before = match roll.roster == self.roll.roster {
             true => None,
             false => Some(self.lists(&roll.roster)?),
@@ -181,7 +179,7 @@ impl View {
         Ok(())
     }
 
-    /// Refuses a roll that no registrar of this cluster has made.
+    /// Refuses a roll that no registrar of this cluster could have made.
     fn check(&self, roll: &Roll, coming: &Roster) -> Result<(), String> {
         let mut members = roll.roster.nodes().iter().chain(coming.nodes());
         if let Some(stranger) = members.find(|node| !self.known.contains(node)) {
@@ -209,7 +207,7 @@ mod tests {
     use crate::partitioner::{Change, ENTRIES};
     use tidemark_proto::registry::Options;
 
-    /// If this fails, a node that has followed a change looks for keys elsewhere than one that starts with the same roll.
+    /// If this fails, a node that followed a change and a node that starts with the same roll disagree on where keys belong.
     #[test]
     fn where_keys_belong_depends_on_the_roll_alone() {
         let first = Roll::of(Roster::of((1..=3).map(NodeId::node)));

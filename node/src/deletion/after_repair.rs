@@ -1,10 +1,10 @@
 //! A tombstone is collected once every replica of its key is known to hold it.
 //!
-//! The first replica of a key asks the others, and when all of them have answered that they hold the very same, all
-//! remove it. What is still on its way, or kept as a hint, can still bring the key back.
+//! The first replica of a key asks the others. Once all confirm that they hold the same tombstone, all remove it. A write in flight
+//! or a hint can still bring the key back.
 //!
-//! Reference: ScyllaDB, `tombstone_gc = repair`: a tombstone may go once a repair has taken it everywhere. Departs from
-//! it: what is asked is not when a range was repaired, but who holds the tombstone.
+//! Reference: ScyllaDB, `tombstone_gc = repair`: a tombstone may go once a repair has taken it everywhere. Departs from it: this
+//! strategy checks which replicas hold the tombstone, not when a range was repaired.
 
 use super::{Build, Deletion, Pace, Rounds, Tombstone};
 use crate::context::Context;
@@ -43,7 +43,7 @@ struct AfterRepairOptions {
 
 struct AfterRepair {
     rounds: Rounds,
-    /// Since the last look, of each tombstone: who holds it.
+    /// For each tombstone of the last scan, the replicas that have confirmed it.
     asked: BTreeMap<Tombstone, BTreeSet<NodeId>>,
 }
 

@@ -1,10 +1,10 @@
-//! A tombstone is collected by each replica for itself, some time after that replica first found it.
+//! Each replica collects a tombstone independently, a grace period after it first found it.
 //!
-//! A replica that was away for longer than that, and that no hint told of the delete, brings the key back when it is
-//! repaired: the grace must be longer than any absence, or every replica must be repaired within it.
+//! If a replica is away for longer and no hint delivers the delete, repair brings the key back. So the grace period must exceed
+//! every outage, or every replica must be repaired within it.
 //!
-//! Reference: Apache Cassandra, `gc_grace_seconds`. Departs from it where the time begins: versions have no time of their
-//! own, so it is when the node's rounds first found the tombstone, in this life.
+//! Reference: Apache Cassandra, `gc_grace_seconds`. Departs from it: versions have no timestamp, so the period starts when a scan
+//! first finds the tombstone in the node's current life.
 
 use super::{Build, Deletion, Pace, Rounds, Tombstone};
 use crate::context::Context;
@@ -59,7 +59,7 @@ impl Default for GraceOptions {
 struct Grace {
     options: GraceOptions,
     rounds: Rounds,
-    /// Of each tombstone: when it was found, and in which round it was last seen.
+    /// For each tombstone: when it was found, and in which round it was last seen.
     found: BTreeMap<Tombstone, (Duration, u64)>,
 }
 

@@ -1,7 +1,7 @@
-//! A delete removes the key at once, and leaves nothing: a replica that missed it brings the key back.
+//! A delete removes the key at once, without a tombstone: a replica that missed it brings the key back.
 //!
-//! The clock goes with the key. A replica that writes it again counts from 1 again, unless `versioning.epochs` is
-//! `"key"`, and the write is lost at any replica that had seen more.
+//! The clock is removed with the key. Unless `versioning.epochs` is `"key"`, the next write counts from 1 again, and is lost at any
+//! replica that has seen a higher counter.
 //!
 //! Reference: dht-node, a store whose replicas drop a key when they are told to.
 

@@ -1,7 +1,7 @@
-//! A coordinator that sees one tombstone at all replicas of a key removes it there.
+//! A coordinator that reads the same tombstone from all replicas of a key removes it from all of them.
 //!
-//! What is still on its way, or kept as a hint, brings the key back; a replica that does not hear of the removal keeps
-//! the tombstone, and a new write that counts from 1 again loses against it, unless `versioning.epochs` is `"key"`.
+//! A write in flight or a hint brings the key back. A replica that misses the removal keeps the tombstone, which then wins over a
+//! new write that counts from 1 again, unless `versioning.epochs` is `"key"`.
 //!
 //! Reference: Riak KV, `delete_mode = immediate`, `riak_kv_get_fsm.erl` (`maybe_delete`: all primaries answered the same
 //! tombstone).

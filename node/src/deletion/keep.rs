@@ -1,6 +1,6 @@
 //! Tombstones are kept for ever: a delete is a write like any other.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.4, which lets nothing but a later version take a version's place.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.4, where only a later version can replace a version.
 
 use super::{Build, Deletion};
 use schemars::JsonSchema;

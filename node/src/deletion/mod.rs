@@ -1,6 +1,6 @@
-//! What becomes of tombstones: the seam of deletion strategies.
+//! When tombstones are collected: the seam of deletion strategies.
 //!
-//! A tombstone says that a key is deleted. Where one is missing, a replica that missed the delete brings the key back.
+//! A tombstone marks a key as deleted. Without it, a replica that missed the delete brings the key back.
 
 mod after_repair;
 mod grace;
@@ -25,28 +25,28 @@ use tidemark_proto::wire::{self, collect::Step};
 
 /// A way of getting rid of tombstones, or of keeping them.
 pub trait Deletion: Send {
-    /// Whether a replica holds on to a key of which it holds nothing but tombstones.
+    /// Whether a replica keeps a key whose versions are all tombstones.
     fn keeps_tombstones(&self) -> bool {
         true
     }
 
-    /// A read that this node coordinated has heard from all replicas that it will hear from.
+    /// Called when a read that this node coordinated expects no more answers.
     fn read_finished(&mut self, _context: &mut Context<'_>, _read: &FinishedRead) {}
 
-    /// A replica holds a tombstone as well, as it was asked.
+    /// Called when a replica confirms that it holds a tombstone.
     fn held(&mut self, _context: &mut Context<'_>, _from: NodeId, _tombstone: Tombstone) {}
 
-    /// The alarm is due.
+    /// Called when the alarm is due.
     fn timeout(&mut self, _context: &mut Context<'_>) {}
 
-    /// When it will be due next; at the start of a life zero, if the strategy has anything to do by itself.
+    /// When the alarm is due next. A strategy with background work returns zero at the start of a life.
     fn next_timeout(&self) -> Option<Duration> {
         None
     }
 }
 
 impl Tombstone {
-    /// Says something of it to other replicas.
+    /// Sends a collection step for this tombstone to the other replicas.
     fn tell(&self, context: &mut Context<'_>, replicas: &[NodeId], step: Step) {
         let here = context.id;
         for node in replicas.iter().filter(|node| **node != here) {
@@ -59,13 +59,13 @@ impl Tombstone {
         }
     }
 
-    /// Removes it, if this very one is held.
+    /// Removes the key if this node holds exactly this tombstone.
     fn collect(&self, context: &mut Context<'_>) {
-        // What is damaged is no tombstone that anybody could tell.
+        // A damaged copy cannot be recognized as a tombstone.
         let held = context.storage.load(&self.key).unwrap_or_default();
         if Self::of(&self.key, &held).as_ref() == Some(self) {
             let deleted = held.last().map_or(0, |version| version.operation);
-            // Removing takes no room.
+            // Removing a key needs no disk space.
             let _ = context.collect(&self.key, OperationId::from_bits(deleted));
         }
     }
@@ -77,7 +77,7 @@ impl Tombstone {
     }
 }
 
-/// A peer says something of a tombstone.
+/// Handles a peer's message about a tombstone.
 pub(crate) fn message(
     deletion: &mut dyn Deletion,
     context: &mut Context<'_>,
@@ -119,13 +119,13 @@ impl Default for Pace {
     }
 }
 
-/// Rounds through all that a node holds, some keys at a time.
+/// Scans all of a node's keys repeatedly, one page at a time.
 struct Rounds {
     pace: Pace,
     next: Duration,
-    /// The last key that was looked at in this round.
+    /// The last key scanned in this round.
     after: Option<Bytes>,
-    /// How many rounds are over.
+    /// The number of completed rounds.
     over: u64,
 }
 
@@ -143,7 +143,7 @@ impl Rounds {
         })
     }
 
-    /// The tombstones among the next keys.
+    /// Scans the next page of keys and returns its tombstones.
     fn look(&mut self, context: &Context<'_>) -> Vec<Tombstone> {
         self.next = context.now.elapsed + self.pace.every.0;
         let limit = self.pace.keys as usize;
@@ -157,10 +157,10 @@ impl Rounds {
     }
 }
 
-/// The strategy of a configuration that names none.
+/// The default strategy.
 pub(crate) const DEFAULT: &str = keep::ENTRY.name;
 
-/// How an entry is built.
+/// The constructor of an entry.
 pub type Build = fn(&Options, Seat) -> Result<Box<dyn Deletion>, OptionError>;
 
 /// Every deletion strategy.

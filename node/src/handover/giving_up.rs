@@ -1,5 +1,5 @@
-//! After a change: a node drops the keys that are others' now, a page at a time, and whoever holds a key from
-//! now on says who does.
+//! Cleanup after a membership change: a node drops the keys that it no longer owns, a page at a time, and records the placement of
+//! the keys that it keeps.
 
 use super::HandoverOptions;
 use crate::context::Context;
@@ -10,7 +10,7 @@ use tidemark_proto::id::OperationId;
 use tidemark_proto::message::Method;
 use tidemark_proto::upkeep::Chore;
 
-/// How far a node is in giving up what is no longer its own.
+/// A node's progress in dropping the keys that it no longer owns.
 pub(super) struct GivingUp {
     due: Duration,
     behind: Option<Bytes>,
@@ -30,12 +30,12 @@ impl GivingUp {
         self.due
     }
 
-    /// A key has come that may be behind the cursor.
+    /// Restarts the scan, because a key has arrived that the cursor may have passed.
     pub(super) fn start_again(&mut self) {
         self.behind = None;
     }
 
-    /// Takes up the next page if it is time. Tells whether it was the last.
+    /// Processes the next page if it is due. Returns `true` after the last page.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) -> bool {
         if self.due > context.now.elapsed {
             return false;
@@ -46,11 +46,11 @@ impl GivingUp {
             .keys(0..=u64::MAX, self.behind.as_ref(), batch);
         for key in &keys {
             let holders = context.view.preference(key, context.replicas);
-            // Each of them says so: the first may have missed the key, and get it later.
+            // Every holder records the placement, because the first one may not have received the key yet.
             if holders.contains(&context.id) {
                 context.place(key, &holders);
             }
-            // Nor is it given up if the next change gives it back.
+            // Also keep the key if the next change returns it to this node.
             let there = context.view.other_side(key, context.replicas);
             let is_own = |list: &PreferenceList| list.contains(&context.id);
             if !is_own(&holders) && !there.as_ref().is_some_and(is_own) {

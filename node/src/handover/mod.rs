@@ -1,8 +1,8 @@
 //! Elasticity: members come and go while clients read and write, and keys move with ownership.
 //!
-//! The [`Roll`] says which step of a change all are at. One member, the *registrar*, begins changes and takes the next
-//! step once everybody has taken the last one (`registrar`); who holds keys that are to be another's hands them over
-//! (`moving`), and gives up what is no longer its own when the change is over (`giving_up`).
+//! The [`Roll`] holds the current step of a change. One member, the *registrar*, begins changes and advances to the next step once
+//! the others have confirmed the current one (`registrar`). Nodes send keys to their new holders (`moving`), and drop the keys that
+//! they no longer own when the change is over (`giving_up`).
 //!
 //! Reference: see [`crate::roll`].
 
@@ -54,44 +54,44 @@ impl Default for HandoverOptions {
     }
 }
 
-/// A node's part in the changes of the members.
+/// A node's role in membership changes.
 pub struct Handover {
     options: HandoverOptions,
     registrar: Registrar,
-    /// While keys move.
+    /// Set while keys move.
     moving: Option<Moving>,
-    /// After a change.
+    /// Set during the cleanup after a change.
     giving_up: Option<GivingUp>,
-    /// The registrar that told the present roll.
+    /// The registrar that sent the current roll.
     answer_to: Option<NodeId>,
-    /// What it was answered last: by which roll this node goes, and whether it has moved all keys.
+    /// The last reply to it: this node's roll number, and whether it has moved all keys.
     answered: Option<wire::MembersReply>,
-    /// Whether this life has looked for what a former one has left to do.
+    /// Whether this life has checked for unfinished work from an earlier one.
     begun: bool,
 }
 
-/// Why a change cannot be begun.
+/// Why a change cannot begin.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CannotChange {
-    /// Somebody else keeps the roll.
+    /// Another node is the registrar.
     #[error("{0} manages membership; send the request to it")]
     AskRegistrar(NodeId),
-    /// One change at a time.
+    /// Another change is in progress.
     #[error("a membership change is in progress: {0}; wait until it completes")]
     UnderWay(Change),
-    /// Not everybody knows yet that the last change is over.
+    /// Some nodes have not confirmed that the last change is over.
     #[error("not every member knows yet that the last change is over; try again soon")]
     NotEverywhere,
-    /// It makes no sense.
+    /// The change is invalid.
     #[error("{0}")]
     Senseless(String),
-    /// The registrar cannot keep it.
+    /// The registrar cannot store the new roll.
     #[error("{0} cannot store the new membership view: its disk refuses writes")]
     NotKept(NodeId),
 }
 
 impl Handover {
-    /// The part of a node that goes by this roll when it starts its `life`.
+    /// The state of a node that starts its `life` with `roll`.
     pub(crate) fn new(options: HandoverOptions, roll: &Roll, life: u32) -> Self {
         Self {
             options,
@@ -104,7 +104,7 @@ impl Handover {
         }
     }
 
-    /// Begins a change of the members.
+    /// Begins a membership change.
     pub(crate) fn begin(
         &mut self,
         context: &mut Context<'_>,
@@ -118,7 +118,7 @@ impl Handover {
         Ok(())
     }
 
-    /// What this node knows of the members.
+    /// The members as this node knows them.
     pub(crate) fn enrolled(&self, context: &Context<'_>) -> Enrolled {
         let view = &context.view;
         let down = view.nodes().iter().filter(|node| !view.is_up(**node));
@@ -131,7 +131,7 @@ impl Handover {
         }
     }
 
-    /// A peer says something about members or moving keys.
+    /// Handles a peer's message about the roll or about moving keys.
     pub(crate) fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
         match message {
             Message::Members(members) => match Roll::from_bytes(&members.roll) {
@@ -139,7 +139,7 @@ impl Handover {
                     if roll.number > context.view.roll().number {
                         self.adopt(context, roll);
                     }
-                    // Who asks is answered, also if it was before: the answer may be lost.
+                    // Always reply, even to a repeat: the earlier reply may have been lost.
                     (self.answer_to, self.answered) = (Some(from), None);
                     self.answer(context);
                 }
@@ -166,15 +166,15 @@ impl Handover {
         }
     }
 
-    /// A hint came home: whoever kept it did not give it to those who are to hold the key from now on.
+    /// Offers a key again after a hint for it arrived, because the hint's sender did not send it to the new holders.
     pub(crate) fn missed(&mut self, context: &Context<'_>, key: &bytes::Bytes) {
         if let Some(moving) = &mut self.moving {
             moving.again(context, key);
         }
     }
 
-    /// A peer that used this roll has sent a key. If the message comes so late that this node has given up the key, it will
-    /// do so again.
+    /// Called when a peer that uses `roll` has sent a key. If the message is so late that this node no longer owns the key, the
+    /// cleanup runs again.
     pub(crate) fn came(&mut self, context: &Context<'_>, key: &[u8], roll: u64) {
         let (view, now) = (&context.view, context.now.elapsed);
         let is_late = roll < view.roll().number && view.roll().under_way.is_none();
@@ -184,19 +184,19 @@ impl Handover {
         }
     }
 
-    /// This node believes something else of another.
+    /// Called when this node changes its belief about another.
     pub(crate) fn believed(&mut self, context: &Context<'_>) {
         self.registrar.take_over(context);
     }
 
-    /// The alarm is due.
+    /// Called when the alarm is due.
     pub(crate) fn timeout(&mut self, context: &mut Context<'_>) {
         if !self.begun {
             self.begun = true;
             if context.view.roll().number > 0 {
                 self.resume(context);
             }
-            // The others may have missed what this node knows, or know what its storage did not keep.
+            // Peers may have missed this node's roll, or may have a newer one that its storage lost.
             self.registrar.restart(context, true);
         }
         self.registrar.timeout(context, &self.options);
@@ -213,7 +213,7 @@ impl Handover {
         }
     }
 
-    /// When it will be due next.
+    /// When the alarm is due next.
     pub(crate) fn next_timeout(&self) -> Option<Duration> {
         if !self.begun {
             return Some(Duration::ZERO);
@@ -226,7 +226,7 @@ impl Handover {
             .min()
     }
 
-    /// Takes the step that a roll says, durably. Tells whether it could.
+    /// Adopts and persists a roll, and starts its step. Returns `false` if the roll is refused.
     fn adopt(&mut self, context: &mut Context<'_>, roll: Roll) -> bool {
         let is_taken = context.enrol(roll);
         if is_taken {
@@ -235,7 +235,7 @@ impl Handover {
         is_taken
     }
 
-    /// Does what the present step asks of this node.
+    /// Starts this node's work for the current step.
     fn resume(&mut self, context: &mut Context<'_>) {
         self.moving = match context.view.roll().under_way {
             Some(UnderWay {
@@ -249,7 +249,7 @@ impl Handover {
         self.registrar.restart(context, false);
     }
 
-    /// Takes the next step if everybody has taken this one.
+    /// Advances to the next step if all awaited nodes have confirmed this one.
     fn step(&mut self, context: &mut Context<'_>) {
         let is_moved = self.moving.as_ref().is_none_or(Moving::is_over);
         if is_drained(context) && self.registrar.is_ready(context, is_moved) {
@@ -260,7 +260,7 @@ impl Handover {
         }
     }
 
-    /// Tells the registrar if this was the last key.
+    /// Tells the registrar once the last key has moved.
     fn moved(&mut self, context: &mut Context<'_>) {
         let moving = self.moving.as_mut();
         if moving.is_some_and(|moving| moving.is_newly_over(context)) {
@@ -269,7 +269,7 @@ impl Handover {
         }
     }
 
-    /// Tells the registrar how far this node is, if that is news.
+    /// Reports this node's progress to the registrar, if it has changed.
     fn answer(&mut self, context: &mut Context<'_>) {
         let Some(registrar) = self.answer_to.filter(|_| is_drained(context)) else {
             return;
@@ -285,13 +285,12 @@ impl Handover {
     }
 }
 
-/// Whether every write that this node coordinates was begun by the present roll: none that it has in flight goes by one
-/// that another node may soon be two steps ahead of.
+/// Whether all of this node's writes in flight began under the current roll. An older write could soon be two steps behind.
 fn is_drained(context: &Context<'_>) -> bool {
     (context.oldest_write).is_none_or(|roll| roll >= context.view.roll().number)
 }
 
-/// Tells a node the roll.
+/// Sends the roll to a node.
 pub(crate) fn tell(context: &mut Context<'_>, to: NodeId) {
     let roll = context.view.roll().to_bytes().into();
     context.send(to, Message::Members(wire::Members { roll }));

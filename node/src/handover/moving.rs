@@ -1,7 +1,6 @@
-//! Keys on their way to new holders. Every node that holds a key which is to be another's as well offers it: a page of
-//! keys with their digests; the new holder asks for what it lacks, is sent that, and says that it holds it. Since every
-//! holder offers, the new one ends up with what all of them have together, and most of it travels once. The next
-//! page waits while clients wait for their turn.
+//! Moves keys to their new holders. Each old holder offers a page of keys with their digests. The new holder requests the keys that
+//! differ, receives them and acknowledges them. Because every old holder makes offers, the new one ends up with all their versions,
+//! and most data is sent only once. The next page yields to queued client requests.
 
 use super::HandoverOptions;
 use crate::admission::Turn;
@@ -16,15 +15,15 @@ use tidemark_proto::message::{Message, Method};
 use tidemark_proto::upkeep::Chore;
 use tidemark_proto::wire;
 
-/// What this node still has to hand over in the present change.
+/// This node's progress in handing over keys during the current change.
 pub(super) struct Moving {
-    /// The last key of the pages that were handed over, in the order of their places.
+    /// The cursor: the last key of the completed pages, in order of place.
     behind: Option<Bytes>,
-    /// The last key of the page that is on its way.
+    /// The last key of the page in flight.
     page_end: Option<Bytes>,
-    /// The pages on their way, by who gets them.
+    /// The pages in flight, by recipient.
     on_their_way: BTreeMap<NodeId, Page>,
-    /// Keys behind the cursor that changed by what was not sent to their new holders.
+    /// Keys to offer again, because their new holders missed an update.
     again: BTreeSet<Bytes>,
     /// Whether the last page has been read.
     at_end: bool,
@@ -39,12 +38,12 @@ pub(super) struct Moving {
 struct Page {
     number: u64,
     keys: Vec<Bytes>,
-    /// When it is offered again if nothing was heard.
+    /// When to repeat the offer if there is no reply.
     due: Duration,
 }
 
 impl Moving {
-    /// Begins where the last life of this node was interrupted.
+    /// Resumes where this node's previous life stopped, if it had begun this step.
     pub(super) fn new(context: &Context<'_>) -> Self {
         Self {
             behind: cursor(context),
@@ -65,12 +64,12 @@ impl Moving {
         again.or((!self.is_over()).then_some(self.due))
     }
 
-    /// Whether all that is to be handed over has been.
+    /// Whether all keys have been handed over.
     pub(super) fn is_over(&self) -> bool {
         self.at_end && self.on_their_way.is_empty() && self.again.is_empty()
     }
 
-    /// How much of the keys that this node holds it has gone through: their places are spread evenly.
+    /// The percentage of keys processed. It is estimated from the cursor, because places are spread evenly.
     pub(super) fn percent(&self) -> u32 {
         if self.is_over() {
             return 100;
@@ -79,7 +78,7 @@ impl Moving {
         ((u128::from(behind) * 100) >> u64::BITS) as u32
     }
 
-    /// Whether it is over, and nobody has asked before; notes what was sent.
+    /// Returns `true` on the first call after the hand-over completes, and records how much was sent.
     pub(super) fn is_newly_over(&mut self, context: &mut Context<'_>) -> bool {
         if self.reported || !self.is_over() {
             return false;
@@ -93,7 +92,7 @@ impl Moving {
         true
     }
 
-    /// A key changed that may have been handed over already.
+    /// Queues a key that changed, in case it was already handed over.
     pub(super) fn again(&mut self, context: &Context<'_>, key: &Bytes) {
         if !targets(context, key).is_empty() {
             self.again.insert(key.clone());
@@ -117,7 +116,7 @@ impl Moving {
         }
     }
 
-    /// A new holder answers an offer, or says that it holds what it asked for.
+    /// Handles a new holder's reply, which either requests keys or acknowledges the page.
     pub(super) fn answered(
         &mut self,
         context: &mut Context<'_>,
@@ -135,7 +134,7 @@ impl Moving {
         let keys: Vec<_> = asked
             .into_iter()
             .map(|key| described(context, key, Clone::clone))
-            // What is gone meanwhile is nothing to hand over.
+            // Skip keys that were removed since the offer.
             .filter(|moved| !moved.versions.is_empty())
             .collect();
         if !keys.is_empty() {
@@ -153,7 +152,7 @@ impl Moving {
         }
     }
 
-    /// Offers the next page: what changed behind the cursor first, then what lies ahead of it.
+    /// Offers the next page: first the keys ahead of the cursor, then those in `again` once the scan has ended.
     fn next_page(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
         let batch = options.batch.max(1) as usize;
         let keys = if self.at_end {
@@ -188,7 +187,7 @@ impl Moving {
         for (node, keys) in pages {
             self.pages += 1;
             let page = Page {
-                // No answer to a page of another step is taken for one to this.
+                // The roll number prevents confusion with replies from another step.
                 number: context.view.roll().number << 32 | self.pages,
                 keys,
                 due: context.now.elapsed + options.retry.0,
@@ -199,12 +198,12 @@ impl Moving {
     }
 }
 
-/// The roll by which keys were offered or sent.
+/// The number of the roll under which the keys were offered or sent.
 pub(super) fn roll_of(part: &wire::Move) -> u64 {
     part.request >> 32
 }
 
-/// A new holder is offered keys, or sent them: it asks for what it lacks, holds what it is sent, and says so.
+/// The new holder's side: requests offered keys that differ from its own, and stores and acknowledges the keys that it receives.
 pub(super) fn receive(context: &mut Context<'_>, from: NodeId, part: wire::Move) {
     let mut wanted = Vec::new();
     for wire::MoveKey {
@@ -223,7 +222,7 @@ pub(super) fn receive(context: &mut Context<'_>, from: NodeId, part: wire::Move)
                 .hold(&key, &versions, OperationId::NONE, Method::Move)
                 .is_err()
         {
-            // Not answered, so sent again: by then there may be room.
+            // Without a reply the sender retries, and there may be room by then.
             return;
         }
     }
@@ -262,7 +261,7 @@ fn size(moved: &wire::MoveKey) -> usize {
     moved.key.len() + moved.versions.iter().map(of_version).sum::<usize>()
 }
 
-/// Who is to hold a key and does not hold it yet, if this node holds it.
+/// The nodes that gain a key in this change; empty unless this node is one of its old holders.
 fn targets(context: &Context<'_>, key: &[u8]) -> Vec<NodeId> {
     let (before, after) = context.view.holders(key, context.replicas);
     if !before.contains(&context.id) {
@@ -272,7 +271,7 @@ fn targets(context: &Context<'_>, key: &[u8]) -> Vec<NodeId> {
     after.filter(|node| !before.contains(node)).collect()
 }
 
-/// How far the present change had come in this node's last life.
+/// The cursor that an earlier life saved for the current change.
 fn cursor(context: &Context<'_>) -> Option<Bytes> {
     let record = context.storage.record(CURSOR)?;
     let (number, key) = record.split_at_checked(8)?;
@@ -283,7 +282,7 @@ fn cursor(context: &Context<'_>) -> Option<Bytes> {
 fn remember(context: &mut Context<'_>, cursor: Option<&Bytes>) {
     let mut record = context.view.roll().number.to_be_bytes().to_vec();
     record.extend_from_slice(cursor.map_or(&[], |key| key));
-    // On a full disk the next life begins at the first key again.
+    // If the disk is full, the next life only has to repeat some pages.
     let _ = context.storage.write_record(CURSOR, Some(record.into()));
 }
 

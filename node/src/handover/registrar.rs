@@ -1,10 +1,9 @@
-//! The registrar: the first member that is believed to be up. It begins changes, one at a time, and takes the next step
-//! when everybody has taken the last.
+//! The registrar: the first member that is believed to be up. It begins changes, one at a time, and advances to the next step when
+//! the others have confirmed the current one.
 //!
-//! Whoever is believed to be down is not waited for, as long as what is left behind so is less than a quorum: when it comes
-//! back, its peers refuse what it coordinates by a roll that is more than a step behind, and tell it theirs. Two nodes that
-//! both take themselves for the registrar take the same steps; that they do not begin two changes at once is up to who
-//! asks them, as in Dynamo §4.8.1.
+//! It does not wait for nodes that are believed to be down, as long as they are fewer than a quorum. If such a node returns with a
+//! roll that is more than one step behind, its peers refuse its requests and send it their roll. Two nodes that both act as
+//! registrar take the same steps. The operator must not ask them to begin two changes at once, as in Dynamo §4.8.1.
 
 use super::{CannotChange, HandoverOptions, tell};
 use crate::context::Context;
@@ -15,32 +14,32 @@ use std::time::Duration;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::wire;
 
-/// What the registrar knows of how far the others are; of a node that is not the registrar, empty.
+/// The registrar's record of the other nodes' progress. Other nodes use it only to announce a roll.
 #[derive(Default)]
 pub(super) struct Registrar {
-    /// Of those who have taken the present step: whether they have handed over all their keys.
+    /// The nodes that have confirmed the current step, and whether each has handed over all its keys.
     taken: BTreeMap<NodeId, bool>,
-    /// When those who have not answered are told again; none: there is nothing to tell.
+    /// When to resend the roll to nodes that have not confirmed it; `None` if there is nothing to send.
     due: Option<Duration>,
 }
 
 impl Registrar {
-    /// A new step: no other node is known to have taken it. The node that took it first tells the others, as do the
-    /// registrar and a node that restarts.
+    /// Clears the confirmations for a new step. The roll is then announced by the node that took the step first, by the registrar,
+    /// and by any node that has restarted.
     pub(super) fn restart(&mut self, context: &Context<'_>, took_it_first: bool) {
         self.taken.clear();
         let is_told = took_it_first || context.view.roll().number > 0 && is_registrar(context);
         self.due = is_told.then_some(context.now.elapsed);
     }
 
-    /// Beliefs have changed: whoever is the registrar by that goes on with what the one before it has begun.
+    /// Continues the previous registrar's work if a change of belief has made this node the registrar.
     pub(super) fn take_over(&mut self, context: &Context<'_>) {
         if self.due.is_none() && context.view.roll().number > 0 && is_registrar(context) {
             self.due = Some(context.now.elapsed);
         }
     }
 
-    /// A member says how far it is.
+    /// Records a node's progress.
     pub(super) fn heard(
         &mut self,
         context: &Context<'_>,
@@ -52,7 +51,7 @@ impl Registrar {
         }
     }
 
-    /// Tells the roll to those who have not said that they know it, and to those who still move keys.
+    /// Sends the roll to nodes that have not confirmed it or are still moving keys.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
         if self.due.is_none_or(|due| due > context.now.elapsed) {
             return;
@@ -72,7 +71,7 @@ impl Registrar {
         self.due
     }
 
-    /// Whether everybody who is waited for has taken the present step of a change.
+    /// Whether the change can advance to its next step.
     pub(super) fn is_ready(&self, context: &Context<'_>, is_moved: bool) -> bool {
         let under_way = context.view.roll().under_way;
         let must_move = under_way.is_some_and(|it| it.step == Step::Moving);
@@ -83,7 +82,7 @@ impl Registrar {
             && self.have_taken(context, must_move)
     }
 
-    /// Whether everybody who is waited for has taken the present step, and moved all keys if they must have.
+    /// Whether all awaited nodes have confirmed the current step and, if `must_move`, moved all their keys.
     fn have_taken(&self, context: &Context<'_>, must_move: bool) -> bool {
         awaited(context).all(|node| self.has_taken(node, must_move))
     }
@@ -94,7 +93,7 @@ impl Registrar {
             .is_some_and(|moved| *moved || !must_move)
     }
 
-    /// Those for whom the registrar waits with the next step of a change.
+    /// The nodes that the next step is still waiting for.
     pub(super) fn lacks(&self, context: &Context<'_>) -> Vec<NodeId> {
         let Some(under_way) = context.view.roll().under_way.filter(|_| self.due.is_some()) else {
             return Vec::new();
@@ -106,7 +105,7 @@ impl Registrar {
             .collect()
     }
 
-    /// The roll with a change begun.
+    /// Returns the roll that announces `change`, if it can begin now.
     pub(super) fn begin(
         &self,
         context: &Context<'_>,
@@ -121,7 +120,7 @@ impl Registrar {
     }
 }
 
-/// The roll with a change begun, if it makes sense.
+/// Validates `change` and returns the roll that announces it.
 fn begin(context: &Context<'_>, change: Change) -> Result<Roll, CannotChange> {
     let roll = context.view.roll();
     if let Some(first) = first(context).filter(|first| *first != context.id) {
@@ -167,12 +166,11 @@ fn begin(context: &Context<'_>, change: Change) -> Result<Roll, CannotChange> {
     }
 }
 
-/// Whether this node keeps the roll.
 fn is_registrar(context: &Context<'_>) -> bool {
     first(context) == Some(context.id)
 }
 
-/// Whom this node takes for it.
+/// The member that this node believes to be the registrar.
 pub(super) fn first(context: &Context<'_>) -> Option<NodeId> {
     let roll = context.view.roll();
     let up = |node: &&NodeId| **node == context.id || context.view.is_up(**node);
@@ -184,7 +182,7 @@ pub(super) fn first(context: &Context<'_>) -> Option<NodeId> {
         .copied()
 }
 
-/// Whether a node counts as gone for good, because it is being replaced. The only member does not while it is up: no other
+/// Whether a node counts as gone for good because it is being replaced. A sole member is exempt while it is up, because no other
 /// member could complete the change.
 fn is_gone(context: &Context<'_>, node: NodeId) -> bool {
     let roll = context.view.roll();
@@ -193,7 +191,7 @@ fn is_gone(context: &Context<'_>, node: NodeId) -> bool {
     is_replaced && (roll.roster.nodes().len() > 1 || !context.view.is_up(node))
 }
 
-/// How many members are not waited for since they are believed to be down; who is replaced is gone anyhow.
+/// How many members are skipped because they are believed to be down. A node that is being replaced does not count.
 fn left_behind(context: &Context<'_>) -> usize {
     let members = context.view.nodes().iter();
     let others = members.filter(|node| **node != context.id);
@@ -202,7 +200,7 @@ fn left_behind(context: &Context<'_>) -> usize {
         .count()
 }
 
-/// Everybody but this node who coordinates or holds keys, before or after.
+/// All other nodes and gateways, members or not.
 fn participants(context: &Context<'_>) -> Vec<NodeId> {
     let mut all: Vec<NodeId> = context.view.known().to_vec();
     all.extend(context.view.gateways());
@@ -210,8 +208,8 @@ fn participants(context: &Context<'_>) -> Vec<NodeId> {
     all
 }
 
-/// Those without whom the next step is not taken: who is believed to be down is told when it is back, and a node that is
-/// replaced is gone for good.
+/// The nodes that must confirm before the next step. This excludes nodes believed to be down, which get the roll when they return,
+/// and a node that is being replaced.
 fn awaited(context: &Context<'_>) -> impl Iterator<Item = NodeId> {
     let members = context.view.nodes();
     participants(context)

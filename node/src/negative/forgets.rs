@@ -1,5 +1,4 @@
-//! Forgets: a modelled disk that says that it has synced, and has not: a crash takes back the last writes, though they
-//! were acknowledged.
+//! Forgets: a modelled disk that skips syncs but reports success, so a crash loses the latest acknowledged writes.
 
 use crate::durability::Durability;
 use crate::storage::{Build, Damage, Failed, Full, Kept, Storage, modelled};
@@ -48,7 +47,7 @@ struct ForgetsOptions {
 struct Forgets {
     disk: Box<dyn Storage>,
     every: u64,
-    /// How many syncs it was asked for.
+    /// How many syncs were requested.
     asked: u64,
     is_dirty: bool,
 }

@@ -1,9 +1,8 @@
 //! Negative controls: stores that are wrong on purpose, since a testbed that cannot tell a broken store from a sound one
 //! measures nothing.
 //!
-//! A node can be made of them, as whoever writes its [`Config`](crate::config::Config) names its strategies. A plan cannot:
-//! what it chooses from are the seams' own lists, and so are those of the tables, the laws and the terminal. So nothing has
-//! to be switched on or off, and nobody comes upon them by accident.
+//! A hand-written [`Config`](crate::config::Config) can name them, but a plan cannot. Plans, tables, laws and terminal output use
+//! only the seams' own lists. So the controls need no switch, and nobody can choose one by accident.
 
 mod forgets;
 mod never_replicates;
@@ -12,14 +11,14 @@ mod random_past;
 use crate::{replication, storage};
 use tidemark_proto::registry::Entry;
 
-/// Wrong ways of coordinating.
+/// Broken replication strategies.
 pub(crate) const REPLICATION: &[Entry<replication::Build>] =
     &[never_replicates::ENTRY, random_past::ENTRY];
 
-/// Wrong storage engines.
+/// Broken storage engines.
 pub(crate) const STORAGE: &[Entry<storage::Build>] = &[forgets::ENTRY];
 
-/// The list in which a kind is to be looked for: the controls if it is one of them, else the seam's own.
+/// The list to look up `kind` in: `controls` if it names a negative control, otherwise `entries`.
 pub(crate) fn among<B>(
     entries: &'static [Entry<B>],
     controls: &'static [Entry<B>],

@@ -1,6 +1,7 @@
-//! Never replicates: a coordinator stores a write at itself, acknowledges it, and tells nobody; it answers reads by itself.
+//! Never replicates: a coordinator stores and acknowledges writes locally, and answers reads from its own copy.
 //!
-//! Whoever stays with one coordinator sees nothing wrong. It must be a replica of every key: nobody else would answer.
+//! A client that stays with one coordinator sees nothing wrong. The coordinator must be a replica of every key, because no other
+//! node is asked.
 
 use crate::context::Context;
 use crate::input::Output;
@@ -37,7 +38,7 @@ fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
     ))))
 }
 
-/// A coordinator to whose replicas nothing goes out.
+/// A coordinator whose messages to replicas are dropped.
 struct NeverReplicates(Coordinator);
 
 impl NeverReplicates {

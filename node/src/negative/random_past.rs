@@ -1,6 +1,6 @@
-//! Random past: a strict quorum whose coordinators answer a read with what they once found of its key, drawn at random.
+//! Random past: a strict quorum whose coordinators answer a read with a random recent result for the same key.
 //!
-//! Replicas hold what they should: it is only told wrongly.
+//! The replicas hold the correct data; only the replies are wrong.
 
 use crate::chance::{below, stream};
 use crate::context::Context;
@@ -68,11 +68,11 @@ struct RandomPast {
     coordinator: Coordinator,
     states: usize,
     seed: u64,
-    /// None before it knows of which node it is.
+    /// `None` until first use, because the stream depends on the node's id.
     chance: Option<Xoshiro256PlusPlus>,
     /// The keys of reads in flight.
     asked: BTreeMap<Ticket, Bytes>,
-    /// What reads of a key have found, the last at the end.
+    /// The recent read results for each key, oldest first.
     past: BTreeMap<Bytes, VecDeque<Answer>>,
 }
 
@@ -94,7 +94,7 @@ impl RandomPast {
         }
     }
 
-    /// Remembers an answer, and puts one of those remembered in its place. Who answered stays as it was.
+    /// Remembers an answer and replaces it with a random remembered one. The coordinator and the answering replicas are unchanged.
     fn recall(&mut self, node: NodeId, key: Bytes, answer: &mut Answer) {
         let past = self.past.entry(key).or_default();
         let last = past.back();

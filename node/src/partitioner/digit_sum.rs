@@ -1,9 +1,8 @@
-//! The digits of a key's hash, summed, modulo the number of nodes: a key belongs to that node and the next N − 1 in order.
+//! The digit sum of a key's hash, modulo the number of nodes, selects a node: the key belongs to that node and the next N − 1.
 //!
-//! The layout of a course project on SWIM; a negative control. As with any hash modulo the number of nodes, nearly all
-//! keys change their node when one joins: S in S + 1 (Karger et al., Consistent hashing and random trees, STOC 1997, §1,
-//! says why). The hash is SHA-1, its digits are the 40 hexadecimal ones, and the order is that of joining; a node that
-//! replaces one takes its place in it.
+//! A negative control, taken from a course project on SWIM. As with any hash modulo the number of nodes, nearly all keys move when a node
+//! joins: S out of S + 1, for S nodes (see Karger et al., Consistent hashing and random trees, STOC 1997, §1). The sum is over the 40
+//! hexadecimal digits of SHA-1. Nodes are ordered by when they joined; a replacement takes the old node's position.
 
 use super::{Build, Partitioner, PreferenceList, Roster};
 use schemars::JsonSchema;

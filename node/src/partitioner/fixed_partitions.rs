@@ -1,9 +1,9 @@
 //! Q equal partitions of the ring, dealt out so that each of S nodes has Q/S of them; a key belongs to its partition's node
 //! and to the next N − 1 distinct nodes clockwise.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §6.2 (strategy 3). A node that joins steals from those that have most,
-//! those of a node that leaves go to those that have least, and chance decides which; so the nodes' shares differ by one
-//! partition at most, whatever the history. A node that replaces one takes its partitions.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §6.2 (strategy 3). A joining node steals partitions from the nodes that have the most,
+//! and a leaving node hands its partitions to those that have the fewest. The partitions are picked at random. Shares therefore differ by
+//! at most one partition, whatever the history. A replacement takes over the old node's partitions.
 
 use super::{Build, Change, Partitioner, PreferenceList, Roster, distinct, position};
 use crate::chance;
@@ -46,7 +46,7 @@ impl Default for FixedPartitionsOptions {
 }
 
 struct FixedPartitions {
-    /// The node of each partition, clockwise; none: there are no nodes.
+    /// The owner of each partition, clockwise; empty if there are no nodes.
     owners: Vec<NodeId>,
     nodes: usize,
 }
@@ -91,7 +91,7 @@ fn build(
     Ok(Box::new(FixedPartitions { owners, nodes }))
 }
 
-/// Who has which partitions while history goes on.
+/// Tracks partition ownership while the roster's history is replayed.
 struct Table<R> {
     /// How many partitions each node has.
     shares: BTreeMap<NodeId, usize>,
@@ -109,7 +109,7 @@ impl<R: Rng> Table<R> {
             self.owners = vec![joiner; self.deck.len()];
         }
         let mut stolen = 0;
-        // First from those that would still have too many if they gave no more.
+        // Steal first from nodes that are more than one partition over the quota.
         for least in [quota + 1, quota] {
             for partition in &self.deck {
                 if stolen == quota {
@@ -157,7 +157,7 @@ impl<R: Rng> Table<R> {
         }
     }
 
-    /// Fisher and Yates's, from the top.
+    /// Fisher–Yates shuffle, starting from the last element.
     fn shuffle(&mut self) {
         for last in (1..self.deck.len()).rev() {
             let other = (u128::from(self.chance.next_u64()) * (last as u128 + 1)) >> 64;
@@ -182,7 +182,7 @@ mod tests {
         assert_eq!(error.as_deref(), expected);
     }
 
-    /// If this fails, a plan whose nodes cannot have a partition each is not told so.
+    /// If this fails, a plan with too few or too many partitions is not rejected with a clear error.
     #[test]
     fn numbers_of_partitions_out_of_bounds_are_refused() {
         check(5, 5, None);

@@ -16,16 +16,16 @@ use std::str::FromStr;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options};
 
-/// The nodes that shall hold a key, most preferred first.
+/// The nodes that should hold a key, most preferred first.
 pub type PreferenceList = SmallVec<[NodeId; 5]>;
 
-/// A way of laying keys out over nodes.
+/// Assigns keys to nodes.
 pub trait Partitioner: Send {
     /// The first `n` distinct nodes for a key, or all nodes if there are fewer.
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList;
 }
 
-/// The first `wanted` distinct nodes of those met on a way around a ring.
+/// The first `wanted` distinct nodes on a walk around a ring.
 fn distinct<'a>(met: impl Iterator<Item = &'a NodeId>, wanted: usize) -> PreferenceList {
     let wanted = planted!("too-few-replicas", wanted.div_ceil(2), wanted);
     let mut list = PreferenceList::new();
@@ -40,7 +40,7 @@ fn distinct<'a>(met: impl Iterator<Item = &'a NodeId>, wanted: usize) -> Prefere
     list
 }
 
-/// How an entry is built: its options, the run's seed, the nodes that hold keys.
+/// Builds a partitioner from its options, the run's seed and the nodes that hold keys.
 pub type Build = fn(&Options, u64, &Roster) -> Result<Box<dyn Partitioner>, OptionError>;
 
 /// Every partitioner.
@@ -53,26 +53,26 @@ pub const ENTRIES: &[Entry<Build>] = &[
     digit_sum::ENTRY,
 ];
 
-/// The nodes that hold keys, and how they came to: from it every node computes the same partitioner, and one that moves as
-/// few keys as it can when the nodes change. In bytes it is its history.
+/// The nodes that hold keys, and the history of membership changes. The history lets every node compute the same partitioner, and lets that
+/// partitioner move as few keys as it can on a change. Only the history is serialized.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<Change>", into = "Vec<Change>")]
 pub struct Roster {
     nodes: Vec<NodeId>,
-    /// The name of each node's place.
+    /// For each node, the id that determines its place.
     places: Vec<NodeId>,
     history: Vec<Change>,
 }
 
 impl Roster {
-    /// The roster of a cluster's first nodes.
+    /// The roster of a cluster's initial nodes.
     #[must_use]
     pub fn of(nodes: impl IntoIterator<Item = NodeId>) -> Self {
         nodes.into_iter().map(Change::Join).collect()
     }
 
-    /// The roster after one more change. One that changes nothing leaves no trace: a node that is there joins, one that is
-    /// not leaves or is replaced.
+    /// The roster after one more change. A change without effect is not recorded, such as adding a member again, or removing or replacing a
+    /// non-member.
     #[must_use]
     pub fn after(&self, change: Change) -> Self {
         let mut next = self.clone();
@@ -80,26 +80,26 @@ impl Roster {
         next
     }
 
-    /// The nodes in the order of their joining; one that replaces another stands in its place.
+    /// The nodes in the order they joined. A replacement takes the old node's position.
     #[must_use]
     pub fn nodes(&self) -> &[NodeId] {
         &self.nodes
     }
 
-    /// The nodes as [`Roster::nodes`] has them, each with the name from which its place is drawn: its own, or that of the
-    /// node whose place it took.
+    /// The nodes in the order of [`Roster::nodes`], each with the id that determines its place: its own id, or that of the node whose place
+    /// it took.
     pub fn places(&self) -> impl Iterator<Item = (NodeId, NodeId)> {
         self.nodes.iter().copied().zip(self.places.iter().copied())
     }
 
-    /// Every change from the joining of the first node on.
+    /// Every change, starting with the first node's join.
     #[must_use]
     pub fn history(&self) -> &[Change] {
         &self.history
     }
 
-    /// The name of the place of a node that joins: its own, unless a node that replaced it in an earlier life still has its
-    /// place; then that one's, and so on. This ends: no two places have one name, and no place leads back to the node.
+    /// Picks the place for a joining node, normally its own id. If an earlier replacement still holds that place, tries the holder's id,
+    /// and so on. The loop terminates because places are unique and the joining node holds none.
     fn free_place(&self, node: NodeId) -> NodeId {
         let mut name = node;
         while let Some((holder, _)) = self.places().find(|(_, place)| *place == name) {
@@ -154,7 +154,7 @@ impl From<Roster> for Vec<Change> {
     }
 }
 
-/// A change of the nodes that hold keys. In text: `+n4`, `-n4`, `n4>n7`.
+/// A membership change, written as `+n4`, `-n4` or `n4>n7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
     /// A node joins.
@@ -163,14 +163,14 @@ pub enum Change {
     Leave(NodeId),
     /// A node takes the place of another, which is gone for good.
     Replace {
-        /// Whose place it was.
+        /// The node that is replaced.
         old: NodeId,
-        /// Whose it is.
+        /// The replacement.
         new: NodeId,
     },
 }
 
-/// Text that names no change of the nodes.
+/// The text is not a valid membership change.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not a membership change; write it like +n4, -n4 or n4>n7")]
 pub struct ChangeError {
@@ -240,7 +240,7 @@ mod tests {
         names.join(" ")
     }
 
-    /// If this fails, nodes that saw the same changes do not have the same list, or two nodes have one place.
+    /// If this fails, nodes that saw the same changes have different rosters, or two nodes share a place.
     #[test]
     fn a_roster_is_what_its_changes_made_of_it() {
         let check = |text: &str, nodes: &str, places: &str| {
@@ -258,7 +258,7 @@ mod tests {
         check("+n1 n1>n2 n2>n3 -n3 +n3", "n3", "n3");
     }
 
-    /// If this fails, a roster grows with what changes nothing.
+    /// If this fails, changes without effect make the roster grow.
     #[test]
     fn what_changes_nothing_leaves_no_trace() {
         let roster = roster("+n1 +n2");

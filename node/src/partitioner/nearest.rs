@@ -49,7 +49,7 @@ impl Default for NearestOptions {
 type Digits = [u32; 10];
 
 struct Nearest {
-    /// In the order of their addresses.
+    /// Sorted by address.
     nodes: Vec<Address>,
 }
 
@@ -69,7 +69,7 @@ impl Partitioner for Nearest {
         let mut nearest = (0, 0, 1);
         for (index, address) in self.nodes.iter().enumerate() {
             let dot = dot(address);
-            // Compared as fractions; of equals the first.
+            // Cross-multiply to compare the fractions. The first node wins a tie.
             if dot * nearest.2 > nearest.1 * address.sum {
                 nearest = (index, dot, address.sum);
             }
@@ -109,7 +109,7 @@ fn build(
     Ok(Box::new(Nearest { nodes: nodes? }))
 }
 
-/// The first digits of a number, and zeros where it has less than ten; the last of one that has more.
+/// The last ten decimal digits of a number. A shorter number is padded with zeros on the right.
 fn digits_of(number: u64) -> Digits {
     let count = number.checked_ilog10().map_or(1, |log| log as usize + 1);
     let mut digits = Digits::default();
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// The vectors of the algorithm's reference implementation.
+    /// Test vectors from the reference implementation.
     #[test]
     fn the_hash_is_fnv_1() {
         for (text, hash) in [("", OFFSET), ("a", 0x050c_5d7e), ("foobar", 0x31f0_b262)] {
@@ -150,7 +150,7 @@ mod tests {
         assert_eq!(digits_of(12_700_110_004), [2, 7, 0, 0, 1, 1, 0, 0, 0, 4]);
     }
 
-    /// If this fails, a plan whose nodes have no address is not told so.
+    /// If this fails, a plan that leaves a node without a valid port is not rejected with a clear error.
     #[test]
     fn a_first_port_without_room_for_every_node_is_refused() {
         let check = |first_port: u32, expected: Option<&str>| {

@@ -1,8 +1,8 @@
-//! Rendezvous hashing: every node draws a weight for every key, and a key belongs to the N nodes with the highest.
+//! Rendezvous hashing: every node draws a weight for every key, and a key belongs to the N nodes with the highest weights.
 //!
 //! Reference: Thaler and Ravishankar, Using name-based mappings to increase hit rates, IEEE/ACM Transactions on Networking
-//! 6(1), 1998 ("highest random weight"). The weight is XXH3 of the key's XXH3, seeded for the node's place by the run's
-//! seed; a node that replaces one takes its weights.
+//! 6(1), 1998 ("highest random weight"). The weight is XXH3 of the key's XXH3, with a seed derived from the node's place and the run's
+//! seed. A replacement takes over the old node's weights.
 
 use super::{Build, Partitioner, PreferenceList, Roster};
 use schemars::JsonSchema;

@@ -1,8 +1,8 @@
-//! A ring of 360 slots with one position a node: a key goes to slot hash mod 360, and on to the next N nodes clockwise.
+//! A ring of 360 slots with one position per node: a key maps to slot hash mod 360 and belongs to the next N nodes clockwise.
 //!
-//! The layout of a course project in the manner of Dynamo; with one position a node the shares of keys are uneven
-//! (DeCandia et al., Dynamo, SOSP 2007, §4.2, says why). The slot of a node that joins is the hash of its name mod 360, or
-//! the next free one; a node that replaces one takes its slot.
+//! Taken from a course project that imitated Dynamo. With one position per node, keys are spread unevenly (see DeCandia et al., Dynamo,
+//! SOSP 2007, §4.2). A joining node takes the slot at the hash of its name mod 360, or the next free one. A replacement takes over the old
+//! node's slot.
 
 use super::{Build, Change, Partitioner, PreferenceList, Roster, position};
 use schemars::JsonSchema;
@@ -31,7 +31,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct SlotRingOptions {}
 
 struct SlotRing {
-    /// Sorted by slot; no slot twice.
+    /// Sorted by slot; slots are unique.
     nodes: Vec<(u16, NodeId)>,
 }
 

@@ -1,8 +1,7 @@
-//! Consistent hashing with T tokens a node at random positions; a key belongs to the next N distinct nodes clockwise.
+//! Consistent hashing with T randomly placed tokens per node; a key belongs to the next N distinct nodes clockwise.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.2, §6.2 (strategy 1). Positions are drawn from the run's seed,
-//! one stream a node, so that a node that joins moves no token of another;
-//! a node that replaces one takes its tokens.
+//! with one stream per node, so a joining node never moves another node's tokens. A replacement takes over the old node's tokens.
 
 use super::{Build, Partitioner, PreferenceList, Roster, distinct, position};
 use crate::chance;
@@ -42,7 +41,7 @@ impl Default for TokenRingOptions {
 }
 
 struct TokenRing {
-    /// Sorted by position; equal positions by node, so that every node sees one ring.
+    /// Sorted by position, then by node, so that every node sees the same ring.
     tokens: Vec<(u128, NodeId)>,
     nodes: usize,
 }
@@ -86,7 +85,7 @@ const MOST_TOKENS: u32 = 65_536;
 mod tests {
     use super::*;
 
-    /// If this fails, a node's tokens hide another's, or keys after the last token belong to nobody.
+    /// If this fails, a node's tokens hide another's, or keys after the last token have no owner.
     #[test]
     fn the_ring_closes_and_a_node_counts_once() {
         let (a, b, c) = (NodeId::node(1), NodeId::node(2), NodeId::node(3));
@@ -105,7 +104,7 @@ mod tests {
         check(&[(key - 1, a), (0, b), (u128::MAX, c)], [c, b, a]);
     }
 
-    /// If this fails, a plan with too few or too many tokens is not told so.
+    /// If this fails, a plan with too few or too many tokens is not rejected with a clear error.
     #[test]
     fn numbers_of_tokens_out_of_bounds_are_refused() {
         for tokens in [0, MOST_TOKENS + 1] {

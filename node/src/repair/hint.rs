@@ -1,11 +1,11 @@
 //! Hinted handoff: writes kept for an unreachable node are delivered once it can be reached, and forgotten once they are
 //! acknowledged. A replica whose copy of the key is damaged refuses them until another repair has replaced the copy.
 //!
-//! It yields to clients that wait for their turn. Hints for a node that is believed to be down wait; with a membership that
-//! never doubts a node, they are sent again and again. If a node no longer holds a key, its hint goes to the nodes that do.
+//! Delivery yields to queued client requests. Hints for a node that is believed to be down wait; if the membership strategy never
+//! suspects a node, they are resent repeatedly. If a node no longer holds a key, its hint goes to the nodes that do.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Departs from it: what a hint says of a key is joined with what
-//! another says of it, so that a node that was away is sent each key once.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Departs from it: hints for the same key are joined, so that a returning
+//! node receives each key only once.
 
 use super::{Build, News, Repair};
 use crate::admission::Turn;
@@ -78,13 +78,13 @@ impl Default for HintOptions {
 
 struct HintRepair {
     options: HintOptions,
-    /// Hints on their way.
+    /// Hints in flight.
     sent: BTreeMap<(NodeId, Bytes), Sent>,
-    /// Nodes that did not acknowledge within `retry`: how often in a row.
+    /// For each node, how many times in a row it did not acknowledge within `retry`.
     late: BTreeMap<NodeId, u32>,
     /// The node that was served last.
     last: Option<NodeId>,
-    /// When the next may leave.
+    /// The earliest time for the next batch.
     free: Duration,
     due: Option<Duration>,
     turn: Turn,
@@ -122,7 +122,7 @@ impl Repair for HintRepair {
         {
             self.late.remove(&from);
         }
-        // However late it comes, it says what the node holds.
+        // Even a late acknowledgement proves that the node holds these versions.
         delivered(context, from, &key, digest);
         self.set_alarm(context);
         None
@@ -196,10 +196,10 @@ impl HintRepair {
         }
     }
 
-    /// The next node whose hints need not wait, after the one that was served last.
+    /// The next node whose hints can be sent, in round-robin order.
     fn next(&self, context: &Context<'_>) -> Option<NodeId> {
         let (nodes, gateways) = (context.view.nodes(), context.view.gateways());
-        // Members tell only each other which nodes are up. Any other node has to try.
+        // Only members and gateways learn which nodes are up. Any other node has to try sending.
         let is_told = nodes.contains(&context.id) || gateways.contains(&context.id);
         let is_ready = |(replica, hints): &(NodeId, usize)| {
             let sent = self.on_their_way(*replica);
@@ -237,7 +237,7 @@ impl HintRepair {
     }
 }
 
-/// Keeps a hint for the nodes that hold its key now, as far as there is room. Returns `false` if there is room for none.
+/// Readdresses a hint to the current replicas of its key, as space allows. Returns `false` if no copy could be kept.
 fn readdress(context: &mut Context<'_>, former: NodeId, key: &Bytes, hint: &Hint) -> bool {
     let mut is_kept = false;
     for replica in context.view.preference(key, context.replicas) {
@@ -250,7 +250,7 @@ fn readdress(context: &mut Context<'_>, former: NodeId, key: &Bytes, hint: &Hint
     is_kept
 }
 
-/// Forgets a hint that was acknowledged, unless more has been kept of its key meanwhile.
+/// Forgets an acknowledged hint, unless it has changed since it was sent.
 fn delivered(context: &mut Context<'_>, to: NodeId, key: &Bytes, sent: u64) {
     let hint = context.hints.get(to, key);
     if hint.is_some_and(|hint| digest(&hint.versions) == sent) {

@@ -16,10 +16,10 @@ use tidemark_proto::registry::{Entry, OptionError, Options};
 
 /// A way of finding replicas that are behind, and bringing them up to date.
 pub trait Repair: Send {
-    /// Something happened at this node that may call for repair.
+    /// Reacts to local news that may call for repair.
     fn hear(&mut self, context: &mut Context<'_>, news: &News);
 
-    /// A peer says something about repair. Gives it back if it is not of this strategy.
+    /// Handles a repair message from a peer. Returns the message if it belongs to another strategy.
     fn message(
         &mut self,
         _context: &mut Context<'_>,
@@ -29,31 +29,31 @@ pub trait Repair: Send {
         Some(message)
     }
 
-    /// The alarm is due.
+    /// Called when the alarm is due.
     fn timeout(&mut self, _context: &mut Context<'_>) {}
 
-    /// When it will be due next; at the start of a life zero, if the strategy has anything to do by itself.
+    /// When the alarm is due next. A strategy with background work returns zero at the start of a life.
     fn next_timeout(&self) -> Option<Duration> {
         None
     }
 
-    /// Whether replicas whose answer to a read was behind are to hold what was read before the reply leaves.
+    /// Whether a read must repair stale replicas before it replies.
     fn blocks_reads(&self) -> bool {
         false
     }
 
-    /// How many hints the node shall keep for it to deliver; none: it delivers none.
+    /// The limits on hints; `None` if this strategy does not deliver hints.
     fn hint_limits(&self) -> Option<HintLimits> {
         None
     }
 
-    /// Whether it wants to hear of every [`News::Stored`] and [`News::Damaged`].
+    /// Whether it needs every [`News::Stored`] and [`News::Damaged`].
     fn follows_stores(&self) -> bool {
         false
     }
 }
 
-/// How an entry is built.
+/// The constructor of an entry.
 pub type Build = fn(&Options, Seat) -> Result<Box<dyn Repair>, OptionError>;
 
 /// Every repair strategy.

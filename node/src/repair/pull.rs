@@ -1,7 +1,6 @@
-//! A node that starts, new or with what its disk has kept, asks others for the keys that it is to hold, page by page.
+//! A starting node, whether new or restarted, pulls the keys that it should hold from other nodes, page by page.
 //!
-//! A page that is lost is asked for again, from where the last one ended. A node whose clients wait for their turn leaves
-//! questions unanswered.
+//! A lost page is requested again, from where the previous one ended. A node ignores page requests while it yields to clients.
 //!
 //! Reference: Cassiopeia, a store in the manner of Cassandra, whose new and revived nodes pull from their successor in
 //! place of hints. Departs from it: each key has a successor of its own, so that any partitioner will do.
@@ -74,23 +73,23 @@ impl Default for PullOptions {
 
 struct Pull {
     options: PullOptions,
-    /// Whom there is still something to ask; none: it has not begun.
+    /// The peers that still have pages to send; `None` before the pull begins.
     asked: Option<BTreeMap<NodeId, Asked>>,
-    /// The number of the last question; no other life has it.
+    /// The number of the last request, unique across lives.
     number: u64,
-    /// For answering others.
+    /// Postpones answers to other nodes' requests.
     turn: Turn,
 }
 
-/// How far another node has told what it has.
+/// The progress of the pull from one peer.
 #[derive(Default)]
 struct Asked {
     after: Option<Bytes>,
-    /// The number of the question that is waited for, which it keeps when it is asked again; 0: it is yet to be asked.
+    /// The number of the pending request, unchanged by retries; 0 if it has not been sent yet.
     number: u64,
-    /// How often it was asked again.
+    /// How many times the request was sent.
     tries: u32,
-    /// When it is asked, or asked again.
+    /// When to send or resend it.
     due: Duration,
 }
 
@@ -152,7 +151,7 @@ impl Repair for Pull {
 }
 
 impl Pull {
-    /// Holds a page that was asked for. What is late or repeated is ignored.
+    /// Stores a requested page. Late and duplicate replies are ignored.
     fn told(&mut self, context: &mut Context<'_>, from: NodeId, reply: wire::BulkReply) {
         let Some(all) = &mut self.asked else { return };
         let Some(asked) = all
@@ -168,7 +167,7 @@ impl Pull {
             }
             count += 1;
             bytes += bytes_of(&key, &versions);
-            // What cannot be held is noted.
+            // `hold` records any failure.
             let _ = context.hold(&key, &versions, OperationId::NONE, Method::BulkReply);
         }
         if count > 0 {
@@ -192,7 +191,7 @@ impl Pull {
     }
 }
 
-/// Sends a page of what another node is to hold.
+/// Sends a page of the keys that `to` should hold.
 fn tell(context: &mut Context<'_>, to: NodeId, bulk: wire::Bulk, most: usize) {
     let limit = most.min(bulk.limit as usize).max(1);
     let looked_at = limit * MOST_LOOKED_AT;
@@ -223,7 +222,7 @@ fn tell(context: &mut Context<'_>, to: NodeId, bulk: wire::Bulk, most: usize) {
     context.send(to, Message::BulkReply(reply));
 }
 
-/// Whether a node is to hold a key, and if so only this one's successor counts, whether this is it.
+/// Whether `to` should hold a key. With `successor`, this node must also follow `to` in the key's preference list.
 fn is_owed(context: &Context<'_>, to: NodeId, key: &[u8], successor: bool) -> bool {
     let list = context.view.preference(key, context.replicas);
     let Some(index) = list.iter().position(|node| *node == to) else {
@@ -248,5 +247,5 @@ fn build(options: &Options, seat: Seat) -> Result<Box<dyn Repair>, OptionError> 
     }))
 }
 
-/// Keys that are looked at for each that a page may have: others are for others to hold.
+/// The maximum number of keys scanned per slot in a page. Many scanned keys belong to other nodes.
 const MOST_LOOKED_AT: usize = 16;

@@ -1,8 +1,7 @@
-//! Read repair: a replica whose answer to a read was behind is sent what the others hold, after the client's reply or
-//! before it.
+//! Read repair: a replica that gave a stale answer is sent the merged versions, before or after the reply to the client.
 //!
-//! With `mode = "blocking"` the coordinator answers a read only once as many replicas hold what it returns as had to
-//! answer; replicas that are heard of later are sent it all the same.
+//! With `mode = "blocking"`, the coordinator replies only once a read quorum of replicas holds the result. Replicas that answer
+//! later are still repaired.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §5. Blocking: Cassandra. The chance: Cassandra's `read_repair_chance`.
 
@@ -87,7 +86,7 @@ impl Repair for ReadRepair {
     }
 }
 
-/// Sends those who were behind what the others hold.
+/// Sends the merged versions to stale and damaged replicas.
 fn repair(context: &mut Context<'_>, read: &FinishedRead) {
     let Some((_, first)) = read.answers.first() else {
         return;
@@ -98,13 +97,13 @@ fn repair(context: &mut Context<'_>, read: &FinishedRead) {
     let mut answers = read.answers.iter().map(|(_, versions)| versions);
     let merged = context.versioning.merge(&mut answers);
     let merged = planted!("read-repair-backwards", first.clone(), merged);
-    // Who stands in for a replica keeps hints, and is brought nothing more.
+    // Fallbacks only keep hints, so they are not repaired.
     let replicas = context.view.preference(&read.key, context.replicas);
     let behind = read.answers.iter().filter(|(_, held)| *held != merged);
     let behind = behind.map(|(node, _)| node).chain(&read.damaged);
     for node in behind.filter(|node| replicas.contains(node)) {
         if *node == context.id {
-            // What cannot be held is noted, and stays as it is until the next read.
+            // `hold` records any failure, and the next read tries again.
             let _ = context.hold(&read.key, &merged, read.operation, Method::Repair);
         } else {
             let repair = wire::Repair {

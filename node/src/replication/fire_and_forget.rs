@@ -1,8 +1,7 @@
-//! Fire and forget: a write is sent to its N replicas and answered at once, whether or not any of them gets it; R answer a
-//! read.
+//! Fire and forget: a write is sent to its N replicas and acknowledged at once, whether or not it arrives; a read waits for R answers.
 //!
-//! Reference: Cassiopeia, a store in the manner of Cassandra whose coordinators wait for nobody (W = 0). It promises
-//! nothing: a write that was acknowledged may be nowhere.
+//! Reference: Cassiopeia, a Cassandra-like store whose coordinators wait for no replica (W = 0). It promises nothing: an acknowledged write
+//! may not be stored anywhere.
 
 use super::{Build, Replication};
 use crate::replication::quorum::{Coordinator, Quorums, Route};
@@ -53,7 +52,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// If this fails, a plan reads as if somebody waited for its writes.
+    /// If this fails, a plan can set a write quorum for a strategy that is meant to wait for no replica.
     #[test]
     fn whoever_wants_to_wait_is_told_that_nobody_does() {
         let table = json!({ "n": 3, "r": 1, "w": 2 });

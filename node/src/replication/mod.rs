@@ -15,33 +15,33 @@ use tidemark_proto::registry::{Entry, OptionError, Options};
 
 /// A way of coordinating requests.
 pub trait Replication: Send {
-    /// How many requests it has in flight.
+    /// The number of requests in flight.
     fn in_flight(&self) -> usize;
 
-    /// The least roll of the members by which a write was begun that is still in flight.
+    /// The lowest roll number under which an in-flight write started; `None` if no write is in flight.
     fn oldest_write(&self) -> Option<u64>;
 
-    /// How many nodes may be left behind when members change, and yet no read misses a write: what they hold alone is no
-    /// write that was acknowledged, and what they say alone is no read.
+    /// How many nodes a membership change may leave behind without causing stale reads. These nodes must be too few to form a read quorum
+    /// or a write quorum on their own.
     fn may_leave_behind(&self) -> usize;
 
-    /// A client asks.
+    /// Handles a client's request.
     fn request(&mut self, context: &mut Context<'_>, ticket: Ticket, request: Request);
 
-    /// A peer answers, or asks this node to coordinate; what every replica does is done elsewhere.
+    /// Handles a peer's response or a forwarded request. The replica's side of the protocol is handled elsewhere.
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message);
 
-    /// What this node believes of another is no longer what it was.
+    /// Called when this node changes its belief about another.
     fn believed(&mut self, _context: &mut Context<'_>, _node: NodeId, _belief: Belief) {}
 
-    /// The alarm is due.
+    /// Handles the alarms that are due.
     fn timeout(&mut self, context: &mut Context<'_>);
 
-    /// When it will be due next.
+    /// When the next alarm is due.
     fn next_timeout(&self) -> Option<Duration>;
 }
 
-/// How an entry is built from its options.
+/// Builds a strategy from its options.
 pub type Build = fn(&Options) -> Result<Box<dyn Replication>, OptionError>;
 
 /// Every replication strategy.

@@ -1,8 +1,8 @@
-//! Sloppy quorum: the first N healthy nodes of the preference list; each of them that is none of the first N keeps what it
-//! is sent as a hint for one that is, and answers reads with it.
+//! Sloppy quorum: requests go to the first N healthy nodes of the preference list. A fallback keeps each write as a hint for the replica
+//! that it stands in for, and answers reads from its hints.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Which nodes are healthy is what the coordinator believes, so two
-//! coordinators may ask two sets of nodes that have none in common.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Each coordinator has its own beliefs about which nodes are healthy, so two
+//! coordinators may ask disjoint sets of nodes.
 
 use super::{Build, Replication};
 use crate::replication::quorum::{Coordinator, Quorums, Route, Side, Target};

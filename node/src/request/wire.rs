@@ -1,4 +1,4 @@
-//! Requests and replies as the `.proto` files have them, and back.
+//! Converts requests and replies to and from the messages in the `.proto` files.
 
 use super::{
     Answer, AnsweredVersion, Call, Code, Enrolled, ReadNeeds, Refusal, Reply, Request, Siblings,
@@ -21,7 +21,7 @@ impl Request {
         })
     }
 
-    /// Reads what a client sends with this method.
+    /// Decodes a client's request for this method.
     pub fn decode(method: Method, message: Bytes) -> Result<Self, Refusal> {
         let request: Self = match method {
             Method::Get => {
@@ -56,7 +56,7 @@ impl Request {
 }
 
 impl Reply {
-    /// Encodes the message of a reply. A refusal has none, only a status.
+    /// Encodes the body of a reply. A refusal has only a status, so its body is empty.
     #[must_use]
     pub fn encode(self) -> Vec<u8> {
         match self {
@@ -66,7 +66,7 @@ impl Reply {
         }
     }
 
-    /// Reads the reply to a request by this method.
+    /// Decodes the reply to a request for this method.
     pub fn decode(method: Method, message: Bytes) -> Result<Self, Refusal> {
         Ok(match method {
             Method::Get => Self::Got(decoded::<wire::GetReply>(message)?.into()),
@@ -165,7 +165,7 @@ impl From<wire::forward::Call> for Request {
 impl TryFrom<Request> for wire::forward::Call {
     type Error = Refusal;
 
-    /// Only text is a key on the wire.
+    /// Fails if the key is not UTF-8, which the wire format requires.
     fn try_from(request: Request) -> Result<Self, Refusal> {
         let key = String::from_utf8(request.key.to_vec())
             .map_err(|_| Refusal::invalid("the key is not UTF-8 text"))?;
@@ -456,7 +456,7 @@ mod tests {
         );
     }
 
-    /// If this fails, a client learns something else through a node that forwarded than the coordinator said.
+    /// If this fails, forwarding changes the coordinator's reply on its way to the client.
     #[test]
     fn a_forwarded_reply_arrives_as_it_left() {
         let clock = vec![(Actor::new(NodeId::node(1), 2, 1), 3)];

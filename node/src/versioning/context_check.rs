@@ -1,4 +1,4 @@
-//! What is asked of the context that a client sends with a write.
+//! Validates the context that a client sends with a write.
 
 use crate::versioning::dated_set::dots;
 use crate::versioning::dot_set;
@@ -22,7 +22,7 @@ pub(crate) enum ContextCheck {
 }
 
 impl ContextCheck {
-    /// The context as a client is given it for a key. Nothing read stays nothing.
+    /// Appends a checksum to a context for a client, unless checks are off. An empty context stays empty.
     pub(crate) fn seal(self, seed: u64, key: &[u8], context: Bytes) -> Bytes {
         if self == Self::Off || context.is_empty() {
             return context;
@@ -33,7 +33,7 @@ impl ContextCheck {
         sealed.freeze()
     }
 
-    /// The context in what a client sent for a key; none if this store did not give it out.
+    /// Verifies and strips the checksum, unless checks are off. `None` if this store did not issue the context for this key.
     pub(crate) fn open(self, seed: u64, key: &[u8], given: &Bytes) -> Option<Bytes> {
         if self == Self::Off || given.is_empty() {
             return Some(given.clone());
@@ -49,7 +49,7 @@ impl ContextCheck {
     }
 }
 
-/// It tells mistakes, not forgeries: who knows the seed can make it.
+/// Detects mistakes, not forgeries: anyone who knows the seed can compute it.
 fn checksum(seed: u64, key: &[u8], context: &[u8]) -> u64 {
     let mut hash = Xxh3::with_seed(seed);
     hash.update(&(key.len() as u64).to_be_bytes());
@@ -64,7 +64,7 @@ const SEAL: usize = 8;
 mod tests {
     use super::*;
 
-    /// If this fails, a context of one key is taken for another's, or the store refuses what it gave out.
+    /// If this fails, one key's context is accepted for another key, or the store refuses a context that it issued.
     #[test]
     fn a_sealed_context_opens_for_its_key_and_seed_alone() {
         let check = ContextCheck::RejectUnknown;

@@ -1,14 +1,13 @@
-//! Clocks that may also say when each actor last wrote, so that they can be pruned, and which operations were applied
-//! lately, so that a retry is recognised.
+//! Clocks that can also record when each actor last wrote (for pruning) and which operations were applied recently (to detect retries).
 //!
-//! A clock is a set of dots ([`crate::versioning::dot_set`]). If it is dated, a record follows for each dated actor or operation: its
-//! id (8 bytes) and nanoseconds on the wall clock (8), sorted. Their number (8) ends the clock. All are big-endian.
-//! Only operations of clients are remembered, and clients never count as actors, so the ids do not collide.
+//! A clock is a set of dots ([`crate::versioning::dot_set`]). In a dated clock, sorted records follow, one per dated actor or operation:
+//! its id (8 bytes) and the wall time in nanoseconds (8). The record count (8) comes last. All fields are big-endian. Only client
+//! operations are remembered, and clients are never actors, so the ids do not collide.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.4 (a timestamp beside each pair, the oldest pair is removed);
 //! Riak KV, `vclock.erl`, `prune`. Operations: Lee et al., Implementing linearizability at large scale and low latency
-//! (RIFL), SOSP 2015, §3, whose completion records stay with the object. Departs from it: a record goes after a time, not
-//! when its client says that it needs it no more.
+//! (RIFL), SOSP 2015, §3, which stores completion records with the object. Unlike in RIFL, a record expires after a set time, not when its
+//! client releases it.
 
 use crate::versioning::dot_set::{self, Dot};
 use schemars::JsonSchema;
@@ -39,16 +38,16 @@ impl Default for Memory {
     }
 }
 
-/// When a clock is too long or an actor in it too old to be kept.
+/// The size and age limits for pruning a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Bounds {
-    /// A clock of no more actors is left alone.
+    /// A clock with at most this many actors is never pruned.
     pub(crate) small: usize,
-    /// From a longer one the oldest leave.
+    /// A clock with more actors than this loses its oldest ones.
     pub(crate) big: usize,
-    /// An actor that wrote within so many nanoseconds stays.
+    /// An actor that wrote within this many nanoseconds is kept.
     pub(crate) young: u64,
-    /// One that has not for more leaves.
+    /// An actor that has not written for more than this many nanoseconds is pruned.
     pub(crate) old: u64,
 }
 
@@ -58,7 +57,7 @@ pub(crate) fn dots(clock: &[u8]) -> &[u8] {
     split(clock).map_or(clock, |(dots, _)| dots)
 }
 
-/// Whether bytes are a clock as this module writes it.
+/// Whether the bytes are a well-formed clock.
 #[must_use]
 pub(crate) fn is_valid(clock: &[u8]) -> bool {
     match split(clock) {
@@ -84,7 +83,7 @@ pub(crate) fn remembers(clock: &[u8], operation: OperationId) -> bool {
         .is_ok()
 }
 
-/// The clock, which remembers one more operation.
+/// A copy of the clock that also remembers `operation`.
 #[must_use]
 pub(crate) fn remember(
     clock: &[u8],
@@ -99,7 +98,7 @@ pub(crate) fn remember(
     dated(dots(clock).to_vec(), &forget(dates, memory))
 }
 
-/// The dots of both clocks, and of each actor and operation the later date.
+/// The union of both clocks, with the later date for each actor and operation.
 #[must_use]
 pub(crate) fn join(a: &[u8], b: &[u8], memory: Memory) -> Vec<u8> {
     if split(a).is_none() && split(b).is_none() {
@@ -121,8 +120,8 @@ pub(crate) fn with(clock: &[u8], dot: Dot, at: Option<Timestamp>) -> Vec<u8> {
     dated(dot_set::with(dots(clock), dot), &dates)
 }
 
-/// What is left of a clock once the actors that are one too many or too old have left it, the oldest first; those in
-/// `keep` stay, and an actor without a date is older than any other. None: all of it.
+/// Prunes the actors that exceed the size or age limit, oldest first, except those in `keep`. An actor without a date counts as oldest.
+/// `None` if there is nothing to prune.
 #[must_use]
 pub(crate) fn prune(
     clock: &[u8],
@@ -151,7 +150,7 @@ pub(crate) fn prune(
     (!leaving.is_empty()).then(|| dated(dot_set::without(dots(clock), &leaving), &left))
 }
 
-/// The dots and the records of dates; none if the clock is not dated.
+/// Splits a clock into its dots and its date records; `None` if it is not dated.
 fn split(clock: &[u8]) -> Option<(&[u8], &[[u8; DATE]])> {
     let (rest, count) = clock.split_last_chunk::<FOOTER>()?;
     if !rest.len().is_multiple_of(DATE) {
@@ -163,7 +162,7 @@ fn split(clock: &[u8]) -> Option<(&[u8], &[[u8; DATE]])> {
     Some((dots, dates.as_chunks().0))
 }
 
-/// Leaves out the operations that are too old or too many: of whatever clocks are joined in whatever order, the same stay.
+/// Drops the operations that exceed the age or count limit. The result does not depend on the order in which clocks are joined.
 fn forget(mut dates: BTreeMap<u64, u64>, memory: Memory) -> BTreeMap<u64, u64> {
     let operations = dates.iter().filter(|(id, _)| is_operation(**id));
     let mut operations: Vec<_> = operations.map(|(id, date)| (*date, *id)).collect();
@@ -181,7 +180,7 @@ fn forget(mut dates: BTreeMap<u64, u64>, memory: Memory) -> BTreeMap<u64, u64> {
     dates
 }
 
-/// Whether an id is of an operation, not of an actor.
+/// Whether an id belongs to an operation rather than an actor.
 fn is_operation(id: u64) -> bool {
     OperationId::from_bits(id).issuer().role() == Role::Client
 }
@@ -191,7 +190,7 @@ fn dates(clock: &[u8]) -> BTreeMap<u64, u64> {
     records.iter().map(read).collect()
 }
 
-/// An id and its date.
+/// Decodes a record into its id and date.
 fn read(date: &[u8; DATE]) -> (u64, u64) {
     let number = u128::from_be_bytes(*date);
     ((number >> 64) as u64, number as u64)
@@ -257,14 +256,14 @@ mod tests {
         check(&[(1, 0)], &[], &[1]);
         check(&[(1, 91), (2, 92), (3, 93), (4, 94)], &[], &[1, 2, 3, 4]);
         check(&[(1, 60), (2, 70), (3, 80)], &[], &[1, 2, 3]);
-        // Too many, too old, and both; equally old ones leave in the actors' order.
+        // Too many, too old, and both. Ties in age are broken by actor order.
         check(&[(1, 80), (2, 60), (3, 70), (4, 75)], &[], &[1, 3, 4]);
         check(&[(1, 10), (2, 60), (3, 20)], &[], &[2]);
         check(&[(1, 60), (2, 60), (3, 60), (4, 60)], &[], &[2, 3, 4]);
         check(&[(1, 60), (2, 60), (3, 60), (4, 60)], &[1], &[1, 3, 4]);
     }
 
-    /// If this fails, replicas that tell each other what they know do not end with the same dates.
+    /// If this fails, replicas that exchange clocks end up with different dates.
     #[test]
     fn joining_keeps_the_later_date() {
         let (a, b) = (clock(&[(1, 5), (2, 9)]), clock(&[(1, 7), (3, 1)]));
@@ -274,7 +273,7 @@ mod tests {
         assert_eq!(join(&a, &[]), a);
     }
 
-    /// If this fails, clocks grow without end, or replicas that hear of the same writes in two orders remember others.
+    /// If this fails, clocks grow without bound, or the operations that a replica remembers depend on their order of arrival.
     #[test]
     fn the_latest_operations_are_remembered_in_whatever_order_they_come() {
         let memory = Memory {
@@ -306,7 +305,7 @@ mod tests {
         ));
     }
 
-    /// If this fails, bytes of a stranger are taken for dates, and later comparisons misread them.
+    /// If this fails, malformed input is accepted as dates, and later comparisons misread it.
     #[test]
     fn other_bytes_are_no_dated_clock() {
         let sound = clock(&[(1, 5), (2, 9)]);

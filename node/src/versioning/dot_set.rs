@@ -1,9 +1,9 @@
 //! Sets of dots as bytes: which events of which actors are covered, compared and joined without decoding.
 //!
-//! A dot is the `counter`-th event of an actor. A set is a row of 16-byte records, each a run of one actor's dots:
-//! actor (8 bytes), first (4), last (4), all big-endian, sorted, runs of one actor neither touching nor overlapping.
-//! Equal sets are equal bytes. A version vector is a set in which every run starts at 1; the runs that start later are
-//! the exceptions that keep a write from covering one it has not seen.
+//! A dot is the `counter`-th event of an actor. A set is a sorted sequence of 16-byte records. Each record is a run of one actor's dots:
+//! actor (8 bytes), first (4), last (4), all big-endian. An actor's runs never touch or overlap, so equal sets have equal bytes. A version
+//! vector is a set in which every run starts at 1. Runs that start later are the exceptions that keep a write from covering one it has not
+//! seen.
 //!
 //! Reference: Malkhi & Terry, Concise version vectors in WinFS, Distributed Computing 2007, §3 (vectors with
 //! exceptions); Preguiça et al., Dotted version vectors, 2012, §4 (dots).
@@ -13,7 +13,7 @@ use tidemark_proto::id::Actor;
 /// The `counter`-th event of an actor; counters start at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Dot {
-    /// Who counts.
+    /// The actor that issued the dot.
     pub actor: Actor,
     /// The event's number.
     pub counter: u32,
@@ -32,7 +32,7 @@ impl Dot {
         bytes
     }
 
-    /// The dot that the first bytes of a slice hold; none if there are too few.
+    /// Decodes the dot at the start of a slice; `None` if the slice is too short.
     #[must_use]
     pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Some(Self {
@@ -50,7 +50,7 @@ struct Run {
     last: u32,
 }
 
-/// Whether bytes are a set as this module writes it.
+/// Whether the bytes are a well-formed set.
 #[must_use]
 pub(super) fn is_valid(set: &[u8]) -> bool {
     let mut previous: Option<Run> = None;
@@ -89,7 +89,7 @@ pub(super) fn covers(whole: &[u8], part: &[u8]) -> bool {
         })
 }
 
-/// The dots of both sets.
+/// The union of two sets.
 #[must_use]
 pub(super) fn join(a: &[u8], b: &[u8]) -> Vec<u8> {
     let mut joined = Vec::with_capacity(a.len().max(b.len()) + RECORD);
@@ -157,7 +157,7 @@ pub(super) fn last(set: &[u8], actor: Actor) -> u32 {
         .unwrap_or(0)
 }
 
-/// Each actor of a set with its greatest counter, in the actors' order.
+/// Each actor of a set with its greatest counter, sorted by actor.
 #[must_use]
 pub(super) fn describe(set: &[u8]) -> Vec<(Actor, u64)> {
     let mut pairs: Vec<(Actor, u64)> = Vec::with_capacity(set.len() / RECORD);
@@ -175,7 +175,6 @@ fn runs(set: &[u8]) -> impl Iterator<Item = Run> + '_ {
     let (records, _) = set.as_chunks::<RECORD>();
     records.iter().map(|record| {
         let number = u128::from_be_bytes(*record);
-        // The record's three fields, from its most significant end.
         Run {
             actor: (number >> 64) as u64,
             first: (number >> 32) as u32,
@@ -191,7 +190,7 @@ fn push(set: &mut Vec<u8>, run: Run) {
 }
 
 const RECORD: usize = 16;
-/// No actor gets this far; from any valid set, bytes of a stranger included, counting on does not overflow.
+/// The largest valid counter. No actor reaches it, and it leaves room to increment an untrusted counter without overflow.
 const MOST_COUNTED: u32 = u32::MAX / 2;
 
 #[cfg(test)]
@@ -219,7 +218,7 @@ mod tests {
     }
 
     proptest! {
-        /// If this fails, bytes and sets of dots disagree, and a write is lost or kept twice.
+        /// If this fails, the encoding does not behave like a set of dots, and a write is lost or kept twice.
         #[test]
         fn bytes_behave_as_the_sets_they_stand_for(a in dots(), b in dots(), probe in (1..4u16, 1..8u32)) {
             let (left, right) = (set(&a), set(&b));
@@ -235,7 +234,7 @@ mod tests {
             prop_assert_eq!(describe(&left).len(), a.iter().map(|d| d.0).collect::<BTreeSet<_>>().len());
         }
 
-        /// If this fails, a client can hand in a context that later comparisons misread.
+        /// If this fails, a client can send a context that later comparisons misread.
         #[test]
         fn other_bytes_are_told_apart_or_are_a_set(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
             if is_valid(&bytes) {

@@ -1,14 +1,14 @@
-//! Dotted version vector sets: a write supersedes exactly the siblings that its context covers, and joins the others.
+//! Dotted version vector sets: a write supersedes exactly the siblings that its context covers, and becomes a sibling of the others.
 //!
-//! An object is one clock and, for each sibling, the dot that stamped it ([`crate::versioning::object`]), so a context that is
-//! behind still says which siblings its client had read: clients that take turns on one coordinator leave at most one
-//! sibling each, where one vector per object keeps them all.
+//! An object has one clock, plus one dot per sibling ([`crate::versioning::object`]). Even an outdated context therefore shows which
+//! siblings its client had read. Clients that take turns on one coordinator leave at most one sibling each, whereas one vector per object
+//! would keep all their writes.
 //!
 //! Reference: Preguiça, Baquero, Almeida, Fonte, Gonçalves, Dotted version vectors: efficient causality tracking for
 //! distributed key-value stores, PODC 2012; Almeida, Baquero, Gonçalves, Preguiça, Fonte, Scalable and accurate
-//! causality tracking for eventually consistent stores, DAIS 2014, §4 (`update`, `sync`, `discard`). Departs from it
-//! where a coordinator that holds no replica stamps: the paper's are replicas and count without gaps; here such a
-//! coordinator counts for itself, and its dots stand alone in the clock until the rest of its run is there.
+//! causality tracking for eventually consistent stores, DAIS 2014, §4 (`update`, `sync`, `discard`). In the paper, coordinators are
+//! replicas and count without gaps. Here a coordinator that is not a replica uses its own counter, so its dots are isolated in the clock
+//! until the rest of their run arrives.
 
 use super::{Build, Epochs, Updated, Versioning, Versions, Write};
 use crate::versioning::context_check::ContextCheck;
@@ -129,9 +129,9 @@ mod tests {
     use tidemark_proto::id::{NodeId, OperationId};
     use tidemark_proto::time::{Now, Timestamp};
 
-    // The cases of Almeida et al.'s own tests (`dvvset.erl`): join, update, sync, syn_update, event, less and
-    // ids_values. Theirs are of lww, reconcile, map and of anonymous values where ours has none; an object without
-    // values (`X`, `W`) has that of another actor's write instead.
+    // These cases come from Almeida et al.'s own tests (`dvvset.erl`): join, update, sync, syn_update, event, less and ids_values. Their
+    // tests of lww, reconcile, map and anonymous values have no counterpart here. Where they use an object without values (`X`, `W`), ours
+    // holds a value written by another actor.
 
     fn dotted() -> Dotted {
         Dotted {
@@ -173,13 +173,13 @@ mod tests {
         synced
     }
 
-    /// Whether one object's history is a part of the other's, and not all of it.
+    /// Whether the history of `a` is a strict subset of the history of `b`.
     fn less(a: &Versions, b: &Versions) -> bool {
         let (a, b) = (join(a), join(b));
         a != b && dot_set::covers(&b, &a)
     }
 
-    /// Holds an object to what dvvset.erl gives: of each actor its counter and its values, the newest first.
+    /// Compares an object with the result from dvvset.erl: each actor's counter and values, newest first.
     #[track_caller]
     fn check(object: &Versions, expected: &[(char, u64, &[&str])]) {
         let entries = dotted().describe(&join(object)).into_iter();
@@ -211,8 +211,8 @@ mod tests {
         assert_eq!(describe(&b1), [(actor('a'), 1), (actor('b'), 1)]);
     }
 
-    /// `update_test`, `syn_update_test` and `event_test`. If this fails, a write supersedes what its client had not
-    /// read, or leaves what it had.
+    /// `update_test`, `syn_update_test` and `event_test`. If this fails, a write supersedes a version that its client had not read, or
+    /// keeps one that it had read.
     #[test]
     fn a_write_supersedes_what_its_context_covers() {
         let a0 = new("v1", 'a');
@@ -235,7 +235,7 @@ mod tests {
         check(&other, &[('a', 1, &["v1"]), ('b', 1, &["v2"])]);
     }
 
-    /// `sync_test`. If this fails, replicas that meet forget a sibling, or keep one that was superseded.
+    /// `sync_test`. If this fails, syncing replicas lose a sibling, or keep one that was superseded.
     #[test]
     fn replicas_that_meet_keep_what_neither_knows_to_be_superseded() {
         let (a, y) = (new("v1", 'a'), new("v2", 'b'));
@@ -247,13 +247,13 @@ mod tests {
         check(&sync(&a, &a1), &[('a', 2, &["v2"])]);
         check(&sync(&a, &y), &[('a', 1, &["v1"]), ('b', 1, &["v2"])]);
         assert_eq!(sync(&a4, &a4), a4);
-        // W has seen v1 superseded, Z holds it beside v2.
+        // W knows that v1 was superseded; Z still holds it as a sibling of v2.
         let (w, z) = (update(&join(&a), "w", &a, 'x'), update(&[], "v2", &a, 'a'));
         check(&z, &[('a', 2, &["v2", "v1"])]);
         check(&sync(&w, &z), &[('a', 2, &["v2"]), ('x', 1, &["w"])]);
     }
 
-    /// `less_test`. If this fails, one history is taken for a part of another, and its versions are dropped.
+    /// `less_test`. If this fails, one history is mistaken for a subset of another, and its versions are dropped.
     #[test]
     fn histories_are_compared_as_theirs() {
         let nothing = Versions::new();
@@ -281,8 +281,8 @@ mod tests {
         }
     }
 
-    /// If this fails, a retry that comes when its operation is forgotten stands beside what it wrote before, and replicas
-    /// that stamped it apart differ for ever.
+    /// If this fails, a retry of an operation that the clock has forgotten becomes a sibling of the original write, and replicas that
+    /// stamped it independently never converge.
     #[test]
     fn a_late_retry_of_what_is_still_held_is_the_same_write() {
         let mut dotted = dotted();
@@ -304,8 +304,7 @@ mod tests {
         check(&sync(&at_a, &at_b), &[('a', 1, &["v1"]), ('b', 1, &[])]);
     }
 
-    /// If this fails, a coordinator that holds no replica supersedes a write that its client never read, or is
-    /// superseded by one whose client had not read its own.
+    /// If this fails, a write through a coordinator that is not a replica supersedes a concurrent write, or is superseded by one.
     #[test]
     fn a_dot_from_outside_stands_alone() {
         let stamp = |counter| Stamp::Outside(actor('g'), counter);

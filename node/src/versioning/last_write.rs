@@ -1,14 +1,13 @@
-//! Last write wins: of all versions the one with the latest time stays, and nobody is told of the others.
+//! Last write wins: the version with the latest timestamp is kept, and the others are silently discarded.
 //!
-//! The times are those of wall clocks, so a write through a node whose clock is behind is acknowledged and never seen.
-//! Equal times are decided by the greater node, then by the greater operation, then by the greater value. With
-//! `stamp = "replica"` each replica gives a write the time of its arrival: replicas that two writes reach in different
-//! orders keep different ones until something repairs them.
+//! Timestamps come from wall clocks, so a write through a node whose clock is behind can be acknowledged and never seen. Ties go to the
+//! greater node, then the greater operation, then the greater value. With `stamp = "replica"`, each replica timestamps a write on arrival.
+//! Replicas that receive two writes in different orders then disagree until they are repaired.
 //!
 //! Reference: Johnson & Thomas, RFC 677, 1975 (timestamps decide, sites break ties); Lakshman & Malik, Cassandra, 2010
 //! (the coordinator's time). Hybrid: Kulkarni, Demirbas, Madappa, Avva, Leone, Logical physical clocks, OPODIS 2014,
-//! §3.3, Figure 5. Departs from it where a read's answer comes: its time reaches the clock with the context of the
-//! write that follows it.
+//! §3.3, Figure 5. Unlike in the paper, a read response does not advance the clock. Its timestamp reaches the clock later, in the context
+//! of the next write.
 
 use super::{Build, Updated, Versioning, Versions, Write};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -82,17 +81,16 @@ impl Default for LastWriteOptions {
 struct LastWrite {
     options: LastWriteOptions,
     node: NodeId,
-    /// What the hybrid clock last said.
+    /// The last reading of the hybrid clock.
     last: Stamp,
 }
 
-/// A reading of a clock. As bytes it is 8 of time, 4 of count and 2 of the node, big-endian, so that bytes compare as
-/// stamps do.
+/// A clock reading. It is encoded as time (8 bytes), count (4) and node (2), all big-endian, so that encoded stamps sort correctly.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Stamp {
-    /// Nanoseconds of wall time; l of the paper.
+    /// Wall time in nanoseconds; `l` in the paper.
     time: u64,
-    /// Tells apart what has the same time; c of the paper.
+    /// Orders stamps that have the same time; `c` in the paper.
     count: u32,
 }
 
@@ -158,7 +156,7 @@ impl Versioning for LastWrite {
 }
 
 impl LastWrite {
-    /// What has no stamp is given one.
+    /// Stamps the versions that have no stamp yet.
     fn stamped(&mut self, wall: Timestamp, versions: &Versions) -> Versions {
         let mut stamped = versions.clone();
         for version in stamped
@@ -177,7 +175,7 @@ impl LastWrite {
         stamped
     }
 
-    /// A hybrid clock follows what it hears of.
+    /// Advances a hybrid clock past a received timestamp, unless that timestamp is too far ahead.
     fn hear(&mut self, wall: Timestamp, clock: &[u8]) {
         let follows = wall.0.saturating_add(nanoseconds(self.options.follow.0));
         if self.options.clock == Clock::Hybrid
@@ -223,7 +221,7 @@ impl Stamp {
     }
 }
 
-/// What the latest of versions is told by: bytes of stamps compare as stamps do.
+/// The sort key that determines the latest version. Stamps can be compared without decoding.
 fn rank(version: &StoredVersion) -> (&[u8], u64, Option<&[u8]>) {
     (&version.clock, version.operation, version.value.as_deref())
 }
@@ -238,7 +236,6 @@ mod tests {
     use super::*;
     use tidemark_proto::id::OperationId;
 
-    /// A node with these options.
     fn node(number: u16, stamp: Stamper, clock: Clock) -> LastWrite {
         let options = LastWriteOptions {
             stamp,
@@ -277,7 +274,7 @@ mod tests {
         versions.iter().map(sequence).collect()
     }
 
-    /// If this fails, two replicas that were told the same keep different versions, or an earlier one wins.
+    /// If this fails, two replicas that received the same writes keep different versions, or an earlier write wins.
     #[test]
     fn the_latest_wins_and_ties_are_decided_alike_everywhere() {
         use {Clock::Wall, Stamper::Coordinator};
@@ -295,24 +292,24 @@ mod tests {
         check((1, 10), (1, 10), 2);
     }
 
-    /// If this fails, a wall clock that is behind costs no write, or a hybrid one does.
+    /// If this fails, a lagging wall clock no longer loses writes, or a hybrid clock loses them.
     #[test]
     fn a_clock_that_is_behind_loses_writes_unless_it_is_hybrid() {
         for (clock, left) in [(Clock::Wall, 1), (Clock::Hybrid, 2)] {
             let [mut ahead, mut behind] = [1, 2].map(|n| node(n, Stamper::Coordinator, clock));
             let first = put(&mut ahead, &Versions::new(), &[], 1, 1_000);
-            // The client that read the first writes through a node that has not heard of it.
+            // A client reads the first write, then writes through a node that has not received it.
             let second = put(&mut behind, &Versions::new(), &first.context, 2, 500);
             let joined = behind.sync(&second.held, &first.held);
             assert_eq!(held(&joined), [left], "{clock:?}");
-            // A node that was told of it stamps later too.
+            // A hybrid clock also advances when its node receives the first write.
             let told = behind.receive(at(600), &Versions::new(), &first.sent, Method::Store);
             let third = put(&mut behind, &told, &[], 2, 700);
             assert_eq!(held(&third.held), [left], "{clock:?}");
         }
     }
 
-    /// Kulkarni et al., Figure 5. If this fails, the hybrid clock is not theirs.
+    /// Kulkarni et al., Figure 5. If this fails, the hybrid clock differs from the paper.
     #[test]
     fn the_hybrid_clock_counts_as_in_its_paper() {
         let mut clock = node(1, Stamper::Coordinator, Clock::Hybrid);
@@ -332,7 +329,7 @@ mod tests {
         check(20, (u64::MAX, u32::MAX), (u64::MAX, 0));
     }
 
-    /// If this fails, one wrong clock, or a client's made-up context, takes all hybrid clocks with it.
+    /// If this fails, one wrong clock or a forged context drags all hybrid clocks forward.
     #[test]
     fn a_time_too_far_ahead_is_not_followed() {
         let mut clock = node(1, Stamper::Coordinator, Clock::Hybrid);
@@ -353,7 +350,7 @@ mod tests {
         );
     }
 
-    /// If this fails, replicas that stamp at arrival agree whatever the order, or not even repair makes them agree.
+    /// If this fails, replicas that stamp on arrival agree regardless of arrival order, or still disagree after repair.
     #[test]
     fn replicas_that_stamp_at_arrival_differ_until_they_are_repaired() {
         let [mut a, mut b, mut c] = [1, 2, 3].map(|n| node(n, Stamper::Replica, Clock::Wall));

@@ -1,6 +1,6 @@
-//! What makes one version newer than another: the seam of versioning strategies.
+//! The seam of versioning strategies, which decide whether one version is newer than another.
 //!
-//! A clock is opaque to everybody but the strategy that wrote it; storage, wire and clients carry it as bytes.
+//! Only the strategy that wrote a clock can read it; storage, messages and clients carry it as opaque bytes.
 
 mod context_check;
 mod dated_set;
@@ -23,22 +23,21 @@ use tidemark_proto::message::Method;
 use tidemark_proto::registry::{Entry, OptionError, Options};
 use tidemark_proto::time::Now;
 
-/// A way of telling which versions a write supersedes.
+/// Decides which versions a write supersedes.
 pub trait Versioning: Send {
-    /// Stamps a write onto what the coordinator holds.
+    /// Stamps a write and applies it to the coordinator's stored versions.
     fn update(&mut self, stored: &Versions, write: Write<'_>) -> Updated;
 
-    /// What two replicas hold once each has seen the other's versions. Commutative, associative, idempotent.
+    /// Joins the versions of two replicas. Commutative, associative, idempotent.
     fn sync(&self, a: &Versions, b: &Versions) -> Versions;
 
-    /// What a replica holds after versions have come to it in a message of this method: unless it says otherwise, what
-    /// joining gives.
+    /// The versions that a replica holds after receiving `came` in a message of method `by`. By default, joins `held` and `came`.
     fn receive(&mut self, now: Now, held: &Versions, came: &Versions, by: Method) -> Versions {
         let _ = (now, by);
         self.sync(held, came)
     }
 
-    /// What a read makes of its replicas' answers: unless it says otherwise, all of them joined.
+    /// Combines the replicas' answers into the result of a read. By default, joins them all.
     fn merge(&mut self, answers: &mut dyn Iterator<Item = &Versions>) -> Versions {
         let first = answers.next().cloned().unwrap_or_default();
         answers.fold(first, |merged, answer| {
@@ -52,74 +51,74 @@ pub trait Versioning: Send {
     /// The context that covers every one of these versions.
     fn resolve(&self, versions: &Versions) -> Bytes;
 
-    /// The (actor, counter) pairs of a clock or context, for people, events and metrics.
+    /// The (actor, counter) pairs of a clock or context, for display, events and metrics.
     fn describe(&self, clock: &[u8]) -> Vec<(Actor, u64)>;
 
-    /// The pairs that tell a version with this clock from its siblings: all of them, unless siblings share their clock.
+    /// The pairs that distinguish a version from its siblings: the whole clock, unless siblings share one.
     fn describe_sibling(&self, clock: &[u8]) -> Vec<(Actor, u64)> {
         self.describe(clock)
     }
 
-    /// A context as clients are given it for a key.
+    /// Converts a key's context into the form that clients receive.
     fn seal(&self, key: &[u8], context: Bytes) -> Bytes {
         let _ = key;
         context
     }
 
-    /// The context in what a client sent for a key; none if it is not one of this strategy. Nothing is the empty one.
+    /// Extracts the context that a client sent for a key; `None` if it is invalid for this strategy. Empty input is the empty context.
     fn open(&self, key: &[u8], given: &Bytes) -> Option<Bytes>;
 
-    /// Whether a write with this context may be stamped onto what the coordinator holds.
+    /// Whether a write with this context may be applied to the coordinator's stored versions.
     fn admits(&self, context: &[u8], stored: &Versions) -> bool {
         let _ = (context, stored);
         true
     }
 
-    /// As whom a replica counts on from what it holds of a key, of the actors of one life, of which `first` is the
-    /// first; none: as one that has never counted.
+    /// The actor that a replica uses for its next write to a key, given the stored versions. It belongs to the same life as `first`, the
+    /// default. `None` if the replica must allocate a new actor.
     fn actor(&self, stored: &Versions, first: Actor) -> Option<Actor> {
         let _ = stored;
         Some(first)
     }
 
-    /// Whether what a peer sent can be joined with what is stored.
+    /// Whether a peer's versions are well-formed, so that they can be joined with stored ones.
     fn accepts_versions(&self, versions: &Versions) -> bool;
 }
 
 /// A write about to be stamped.
 #[derive(Clone, Debug)]
 pub struct Write<'a> {
-    /// What its client had read.
+    /// The context that the client had read.
     pub context: &'a [u8],
-    /// What is written; none: a tombstone.
+    /// The value; `None` for a tombstone.
     pub value: Option<Bytes>,
-    /// By which operation.
+    /// The operation that the write belongs to.
     pub operation: OperationId,
-    /// Whether its client may send it again, so that it is to be remembered.
+    /// Whether the client may retry the write. If so, the operation must be remembered.
     pub may_repeat: bool,
-    /// Who stamps it.
+    /// The actor that stamps the write.
     pub stamp: Stamp,
-    /// When.
+    /// The coordinator's current time.
     pub now: Now,
 }
 
-/// Which node timestamps a write.
+/// The actor that stamps a write, and the source of its counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stamp {
-    /// A replica of the key, which counts on from what it holds.
+    /// A replica of the key, which continues from the counter in its stored clock.
     Replica(Actor),
-    /// A coordinator that holds no replica: the number is of its own counter for the key, used once.
+    /// A coordinator that is not a replica. The number comes from its own counter for the key and is used only once.
     Outside(Actor, u32),
 }
 
 /// A stamped write.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Updated {
-    /// What a coordinator that is a replica holds now.
+    /// The versions that the coordinator stores if it is a replica.
     pub held: Versions,
-    /// What the other replicas are sent.
+    /// The versions to send to the other replicas.
     pub sent: Versions,
-    /// Covers the write and its context, and nothing that its client has not seen.
+    /// A context that covers only this write and the versions that its client had seen.
     pub context: Bytes,
 }
 
@@ -133,11 +132,11 @@ pub(crate) enum Epochs {
     Life,
     /// For each key: at the replica's first write after each restart, and at any later write if it no longer holds what it wrote (Riak KV
     /// 2.1, per-key actor epochs).
-    // Departs from Riak, whose counter of epochs is durable: here every start is a new life, and so a new actor.
+    // Riak persists its epoch counter. Here every start is a new life, and therefore a new actor.
     Key,
 }
 
-/// How an entry is built.
+/// Builds a strategy from its options.
 pub type Build = fn(&Options, Seat) -> Result<Box<dyn Versioning>, OptionError>;
 
 /// Every versioning strategy.

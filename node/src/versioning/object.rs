@@ -1,8 +1,8 @@
-//! Siblings under one clock, as bytes: each version has the dot that stamped it, then the clock that all of them share.
+//! The encoding of siblings that share one clock: each version stores its own dot, followed by the shared clock.
 //!
-//! Whoever has seen a dot and no longer holds its version has seen it superseded, so joining objects is exact in any
-//! order, and a write of a coordinator that holds no replica, whose dot stands alone, covers nothing but its context.
-//! The same goes for an operation that the clock remembers: a retry that another coordinator stamped anew is known by it.
+//! If a replica has seen a dot but no longer holds its version, that version was superseded. Joining objects is therefore exact in any
+//! order. A coordinator that is not a replica issues isolated dots, so its writes cover only their contexts. Remembered operations work
+//! like dots: they identify a retry even if another coordinator has stamped it again.
 //!
 //! Reference: Preguiça et al., Dotted version vectors, 2012, §4.2; Almeida et al., Scalable and accurate causality
 //! tracking for eventually consistent stores, DAIS 2014, §4.
@@ -15,7 +15,7 @@ use tidemark_proto::id::{Actor, OperationId};
 use tidemark_proto::time::Timestamp;
 use tidemark_proto::wire::StoredVersion;
 
-/// The clock that all versions of an object share; of an empty object, the empty clock.
+/// The clock that all versions of an object share; empty if there are no versions.
 pub(crate) fn clock_of(versions: &[StoredVersion]) -> &[u8] {
     versions
         .first()
@@ -23,7 +23,7 @@ pub(crate) fn clock_of(versions: &[StoredVersion]) -> &[u8] {
         .unwrap_or_default()
 }
 
-/// The same as a client gets it.
+/// The shared clock, as a context for a client.
 pub(crate) fn context_of(versions: &[StoredVersion]) -> Bytes {
     versions
         .first()
@@ -36,7 +36,7 @@ pub(crate) fn dot_of(version: &StoredVersion) -> Dot {
         .expect("stored versions open with their dot: checked on arrival")
 }
 
-/// The dot for a write onto an object: a replica counts on from what it holds and what the client has seen.
+/// The dot for a new write. A replica continues from its highest counter in the stored clock and the client's context.
 pub(crate) fn next_dot(held: &[u8], write: &Write<'_>) -> Dot {
     match write.stamp {
         Stamp::Replica(actor) => {
@@ -48,7 +48,7 @@ pub(crate) fn next_dot(held: &[u8], write: &Write<'_>) -> Dot {
     }
 }
 
-/// Some versions and one that is being written, under one clock.
+/// Builds an object from the `kept` versions and the new write, all sharing `clock`.
 pub(crate) fn with_written<'a>(
     kept: impl Iterator<Item = &'a StoredVersion>,
     dot: Dot,
@@ -64,7 +64,7 @@ pub(crate) fn with_written<'a>(
     object(kept.chain([(dot, &written)]).collect(), clock)
 }
 
-/// The same versions under another clock, which has their dots.
+/// The same versions with a new shared clock, which must contain their dots.
 pub(crate) fn under(clock: &[u8], versions: &Versions) -> Versions {
     let dotted = versions.iter().map(|version| (dot_of(version), version));
     object(dotted.collect(), clock)
@@ -76,8 +76,8 @@ pub(crate) fn covers(clock: &[u8], version: &StoredVersion) -> bool {
         || dated_set::remembers(clock, OperationId::from_bits(version.operation))
 }
 
-/// What becomes of a write that was applied before: nothing changes, and whoever has not heard of it is sent all that is
-/// held. `None`: it was not, as far as is remembered.
+/// Handles a retry of a write that was already applied. The stored versions stay unchanged and are sent again, in case a replica missed
+/// them. `None` if the write is not recognized as a retry.
 pub(crate) fn repeated(stored: &Versions, write: &Write<'_>, memory: Memory) -> Option<Updated> {
     let is_it = |version: &&StoredVersion| is_same(version, write.operation.bits(), &write.value);
     let own = stored.iter().find(is_it);
@@ -97,7 +97,7 @@ pub(crate) fn repeated(stored: &Versions, write: &Write<'_>, memory: Memory) -> 
     })
 }
 
-/// The context of a write that has this dot: it covers the write and what its client had read.
+/// The context to return for a write with this dot. It covers the write and the versions that its client had read.
 pub(crate) fn context_with(
     dot: Dot,
     write: &Write<'_>,
@@ -111,7 +111,7 @@ pub(crate) fn context_with(
     })
 }
 
-/// What two replicas hold once each has seen the other's object.
+/// Joins the objects of two replicas.
 pub(crate) fn sync(a: &Versions, b: &Versions, memory: Memory) -> Versions {
     if a == b || b.is_empty() {
         return a.clone();
@@ -125,7 +125,7 @@ pub(crate) fn sync(a: &Versions, b: &Versions, memory: Memory) -> Versions {
     for version in a {
         let dot = dot_of(version);
         match same(version, b) {
-            // Of two stamps of one operation the lesser stays.
+            // If an operation was stamped twice, keep the smaller dot.
             Some(other) => {
                 let other = (dot_of(other), other);
                 kept.push(if other.0 < dot { other } else { (dot, version) });
@@ -141,13 +141,13 @@ pub(crate) fn sync(a: &Versions, b: &Versions, memory: Memory) -> Versions {
             kept.push((dot_of(version), version));
         }
     }
-    // Both stamps of one write may have met the same one.
+    // Two stamps of one write may both have matched the same version in `b`.
     kept.sort_unstable_by_key(|(dot, _)| *dot);
     kept.dedup_by_key(|(dot, _)| *dot);
     object(kept, &clock)
 }
 
-/// What others hold of a version: that which has its dot, or another stamp of the same write.
+/// Finds `version` in `others`, either by its dot or as the same write with a different dot.
 fn same<'a>(version: &StoredVersion, others: &'a Versions) -> Option<&'a StoredVersion> {
     match others.binary_search_by_key(&dot_of(version), dot_of) {
         Ok(place) => Some(&others[place]),
@@ -157,26 +157,26 @@ fn same<'a>(version: &StoredVersion, others: &'a Versions) -> Option<&'a StoredV
     }
 }
 
-/// Whether an operation wrote a version. A client that gives two writes one id is not held to have retried.
+/// Whether an operation wrote a version. Reusing an operation id for a different value does not count as a retry.
 fn is_same(version: &StoredVersion, operation: u64, value: &Option<Bytes>) -> bool {
     operation != 0 && version.operation == operation && version.value == *value
 }
 
 /// The (actor, counter) pairs of a version's clock or of a context.
 pub(crate) fn describe(clock: &[u8]) -> Vec<(Actor, u64)> {
-    // A version's clock opens with its dot; a context does not, and its records and footer are of 8 bytes and 16.
+    // A version's clock starts with a 12-byte dot. A context has only 16-byte records and possibly an 8-byte footer.
     let is_version = clock.len() % 8 == Dot::LENGTH % 8;
     let skipped = if is_version { Dot::LENGTH } else { 0 };
     dot_set::describe(dots(clock.get(skipped..).unwrap_or_default()))
 }
 
-/// The dot that stamped a version, as the only pair: all else in its clock is shared with its siblings.
+/// A version's dot as a single (actor, counter) pair. The rest of its clock is shared with its siblings.
 pub(crate) fn describe_dot(clock: &[u8]) -> Vec<(Actor, u64)> {
     let dot = Dot::from_bytes(clock).into_iter();
     dot.map(|dot| (dot.actor, dot.counter.into())).collect()
 }
 
-/// The last actor under which a node has counted in an object, in one of its lives.
+/// The latest actor in an object's clock that has the same node and life as `of`.
 pub(crate) fn last_actor(versions: &Versions, of: Actor) -> Option<Actor> {
     let actors = dot_set::describe(dots(clock_of(versions))).into_iter();
     actors
@@ -184,7 +184,7 @@ pub(crate) fn last_actor(versions: &Versions, of: Actor) -> Option<Actor> {
         .rfind(|actor| actor.shares_life(of))
 }
 
-/// Whether versions are an object as this module writes it.
+/// Whether the versions are a well-formed object.
 pub(crate) fn is_valid(versions: &Versions) -> bool {
     let clock = clock_of(versions);
     let mut previous = None;
@@ -200,7 +200,7 @@ pub(crate) fn is_valid(versions: &Versions) -> bool {
         })
 }
 
-/// An object of these versions, in the order of their dots, under one clock.
+/// Builds an object from these versions, sorted by dot and sharing `clock`.
 fn object(mut versions: Vec<(Dot, &StoredVersion)>, clock: &[u8]) -> Versions {
     versions.sort_unstable_by_key(|(dot, _)| *dot);
     let restamp = |(dot, version): (Dot, &StoredVersion)| {

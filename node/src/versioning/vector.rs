@@ -1,20 +1,19 @@
-//! One clock per object: siblings share it, and a write either supersedes all that its coordinator holds or joins it.
+//! One clock per object: siblings share it, and a write either supersedes all of its coordinator's versions or becomes their sibling.
 //!
-//! The clock is a set of dots ([`crate::versioning::object`]), a version vector as long as nothing is missing. A write whose
-//! context covers the coordinator's clock takes the object over; any other write becomes one more sibling, also of
-//! versions that it had read: two clients that take turns on one coordinator make a sibling a write (the *sibling
-//! explosion*), as in Riak before dotted version vectors.
+//! The clock is a set of dots ([`crate::versioning::object`]), which is a version vector as long as it has no gaps. A write whose context
+//! covers the coordinator's clock replaces the object. Any other write becomes a sibling, even of versions that its client had read. Two
+//! clients that take turns on one coordinator thus add one sibling per write (*sibling explosion*), as in Riak before dotted version
+//! vectors.
 //!
-//! Clocks grow with every node, life and epoch that ever wrote; they can be pruned. What is pruned is forgotten: a
-//! replica that still holds a version which the pruned actor had superseded makes a sibling of it again, and a replica
-//! that was pruned itself counts from 1 again, unless `epochs = "key"`. Pruning in repair undoes the repair: replicas
-//! of which one has the actor and the other prunes it differ, and are repaired at every read, for ever.
+//! Clocks grow with every node, life and epoch that ever wrote. They can be pruned, but pruning loses history. A superseded version can
+//! return as a sibling from a replica that still holds it. A replica whose own actor was pruned restarts its counter at 1, unless
+//! `epochs = "key"`. Pruning during repair undoes the repair: if one replica keeps an actor and another prunes it, they never converge, and
+//! every read repairs them again.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.4. Departs from it in two ways. Dynamo's coordinators are
-//! replicas; here any node or gateway may coordinate, and stamps from a counter of its own per key, whose dots stand
-//! alone, so its writes never cover what their context does not. And each version remembers the dot that stamped it, so
-//! joining replicas is exact in any order. Pruning: Riak KV, `vclock.erl` and `riak_kv_vnode.erl` (which prunes what is
-//! put and not what is repaired); an actor that stamped a version that is held stays.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.4, with two differences. First, Dynamo's coordinators are replicas, but here any node
+//! or gateway may coordinate. A non-replica issues isolated dots from its own per-key counter, so its writes cover only their contexts.
+//! Second, each version keeps its dot, so joining replicas is exact in any order. Pruning: Riak KV, `vclock.erl` and `riak_kv_vnode.erl`
+//! (which prunes on puts but not on repairs). An actor is never pruned while a version that it stamped is still held.
 
 use super::{Build, Epochs, Updated, Versioning, Versions, Write};
 use super::{dot_set, object};
@@ -171,7 +170,7 @@ impl Versioning for Vector {
 }
 
 impl Vector {
-    /// The versions as they are held if a message of this method brought them.
+    /// Prunes the clock of these versions, if pruning is enabled for messages of method `by`.
     fn pruned(&self, versions: Versions, now: Timestamp, by: Method) -> Versions {
         let is_write = matches!(by, Method::Put | Method::Delete | Method::Store);
         match self.options.prune {
@@ -229,7 +228,7 @@ mod tests {
         versions.iter().map(sequence).collect()
     }
 
-    /// If this fails, a write replaces what its client had not seen, or stands beside what it had.
+    /// If this fails, a write replaces versions that its client had not seen, or creates a sibling although it had seen them all.
     #[test]
     fn a_write_takes_over_what_it_has_seen_and_joins_what_it_has_not() {
         let mut vector = vector(VectorOptions::default());
@@ -251,7 +250,7 @@ mod tests {
         check(gateway, &both, &nothing, &[9]);
     }
 
-    /// If this fails, a peer can make a node hold what it cannot join again.
+    /// If this fails, a peer can make a node store malformed versions that it cannot join later.
     #[test]
     fn versions_that_no_update_gives_are_refused() {
         let mut vector = vector(VectorOptions::default());
@@ -282,8 +281,8 @@ mod tests {
         }
     }
 
-    /// Each of four nodes writes over what the one before wrote, then a repair brings node 4 the whole clock. If this
-    /// fails, clocks that should be pruned are kept, or a repair is undone and replicas are repaired for ever.
+    /// Four nodes overwrite a key in turn, then a repair sends node 4 the unpruned clock. If this fails, clocks are not pruned when they
+    /// should be, or pruning undoes a repair and replicas never converge.
     #[test]
     fn writes_are_pruned_and_repairs_only_if_asked_for() {
         let check = |prune, written: &[u64], repaired: &[u64]| {

@@ -1,24 +1,24 @@
-//! What is held of a key.
+//! The stored versions of a key.
 
 use bytes::Bytes;
 use tidemark_proto::id::OperationId;
 use tidemark_proto::wire::StoredVersion;
 use xxhash_rust::xxh3::Xxh3;
 
-/// All that is held of a key: concurrent versions, each with its clock, in an order that the strategy fixes.
+/// The concurrent versions of a key, each with its clock, in an order defined by the strategy.
 pub type Versions = Vec<StoredVersion>;
 
-/// All that is held of a deleted key.
+/// Identifies the stored state of a deleted key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tombstone {
     /// The key.
     pub key: Bytes,
-    /// Of what is held of it.
+    /// The digest of the key's versions.
     pub digest: u64,
 }
 
 impl Tombstone {
-    /// The tombstone that these versions of a key are; none if they are nothing, or something else too.
+    /// The tombstone for these versions; `None` if there are no versions or any of them has a value.
     #[must_use]
     pub fn of(key: &Bytes, versions: &Versions) -> Option<Self> {
         let is_deleted = !versions.is_empty() && versions.iter().all(|one| one.value.is_none());
@@ -29,14 +29,14 @@ impl Tombstone {
     }
 }
 
-/// The operations that wrote versions.
+/// The operations that wrote these versions.
 #[must_use]
 pub fn operations(versions: &Versions) -> Vec<OperationId> {
     let bits = versions.iter().map(|version| version.operation);
     bits.map(OperationId::from_bits).collect()
 }
 
-/// A hash of versions, clocks included: replicas are equal exactly if theirs are.
+/// A hash of versions, clocks included. Replicas count as equal if and only if their digests match.
 #[must_use]
 pub fn digest(versions: &Versions) -> u64 {
     let mut hash = Xxh3::new();
@@ -65,7 +65,7 @@ pub fn bytes_of(key: &[u8], versions: &Versions) -> u64 {
 mod tests {
     use super::*;
 
-    /// If this fails, replicas that differ pass for equal, and convergence is measured too early.
+    /// If this fails, differing replicas look equal, and convergence is reported too early.
     #[test]
     fn digests_differ_in_every_field() {
         let version = |operation, clock, value: Option<&'static [u8]>| StoredVersion {

@@ -1,11 +1,9 @@
-//! The most popular value wins: every replica holds what came last, and a read takes the value that most of its
-//! answers have.
+//! The most popular value wins: each replica keeps the last write it received, and a read returns the most common answer.
 //!
-//! There are no clocks. Replicas that two writes reach in different orders keep different ones; a read of one fresh and
-//! one stale replica takes either. Replicas that hold nothing have no vote; tombstones have.
+//! There are no clocks. Replicas that receive two writes in different orders keep different values. A read of one fresh and one stale
+//! replica may return either value. A replica without the key has no vote, but a tombstone counts as one.
 //!
-//! Reference: Cassiopeia, a store in the manner of Cassandra, whose reads ask several peers and return the most popular
-//! answer, ties at random.
+//! Reference: Cassiopeia, a Cassandra-like store whose reads ask several peers and return the most popular answer, breaking ties at random.
 
 use super::{Build, Updated, Versioning, Versions, Write};
 use crate::chance;
@@ -57,7 +55,7 @@ impl Versioning for Vote {
         }
     }
 
-    /// The later operation: no vote can be had between two.
+    /// Two replicas cannot outvote each other, so the greater operation id wins.
     fn sync(&self, a: &Versions, b: &Versions) -> Versions {
         let versions = a.iter().chain(b);
         let latest = versions.max_by_key(|version| (version.operation, &version.value));
@@ -115,7 +113,7 @@ mod tests {
         Vote { ties }
     }
 
-    /// What a replica answers: nothing, a tombstone (`-`) or a value.
+    /// A replica's answer: nothing, a tombstone (`-`) or a value.
     fn answer(text: &str) -> Versions {
         let version = StoredVersion {
             clock: Bytes::new(),
@@ -125,7 +123,7 @@ mod tests {
         vec![version; usize::from(!text.is_empty())]
     }
 
-    /// If this fails, a read takes what fewer of its replicas have.
+    /// If this fails, a read returns a minority value.
     #[test]
     fn the_value_that_most_answers_have_is_taken() {
         let check = |answers: &[&str], taken: &str| {
@@ -141,7 +139,7 @@ mod tests {
         check(&[], "");
     }
 
-    /// One fresh and one stale of two: P(stale) = 1/2. If this fails, ties are not fair, or a run does not repeat.
+    /// With one fresh and one stale answer, P(stale) = 1/2. If this fails, tie-breaking is biased, or runs are not reproducible.
     #[test]
     fn ties_are_decided_by_the_seed_and_fairly() {
         let answers = ["a", "b"].map(answer);

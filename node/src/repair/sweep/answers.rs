@@ -1,6 +1,6 @@
-//! What a node answers that another compares itself with: each step by itself, from what is held then.
+//! The responding side of a sweep: each step is answered independently, from the data stored at that moment.
 //!
-//! See `sweep/mod.rs`, which asks.
+//! The requesting side is in `sweep/mod.rs`.
 
 use super::forest::{Forest, ReplicaSet, place_of, replicas};
 use crate::context::Context;
@@ -13,7 +13,7 @@ use tidemark_proto::upkeep::Chore;
 use tidemark_proto::wire::{self, sweep::Body};
 
 impl Forest {
-    /// None: there are no such nodes.
+    /// Returns the tree nodes whose hashes differ, or `None` if the request is invalid.
     pub(crate) fn compare_hashes(
         &self,
         set: &ReplicaSet,
@@ -31,8 +31,8 @@ impl Forest {
         Some(Body::Differing(wire::SweepDiffering { nodes }))
     }
 
-    /// Sends what the other lacks or has otherwise, and tells what is missing here: of at most `limit` keys. None: there
-    /// are no such leaves.
+    /// Compares up to `limit` keys. Sends the peer those that it lacks or that differ, and returns those that are missing here.
+    /// Returns `None` if the request is invalid.
     pub(crate) fn compare_keys(
         &self,
         context: &mut Context<'_>,
@@ -90,7 +90,7 @@ impl Forest {
     }
 }
 
-/// What was sent to mend a replica.
+/// Counts the keys and bytes sent to repair a replica.
 #[derive(Default)]
 pub(crate) struct Sent {
     keys: u64,
@@ -113,7 +113,7 @@ impl Sent {
     }
 }
 
-/// Joins what the other holds of a key with what is held here, and sends back what it lacks of that.
+/// Joins a peer's versions of a key with the local ones, and sends the result back if it differs from the peer's.
 pub(crate) fn join(context: &mut Context<'_>, from: NodeId, value: wire::SweepValue) {
     let wire::SweepValue { key, versions } = value;
     if !context.accepts(&versions, OperationId::NONE) {
@@ -124,7 +124,7 @@ pub(crate) fn join(context: &mut Context<'_>, from: NodeId, value: wire::SweepVa
     }
     let held = context.load(&key, OperationId::NONE).unwrap_or_default();
     let joined = context.versioning.sync(&held, &versions);
-    // A disk that is full is noted, and the next sweep finds the key again.
+    // `hold` records a full disk, and the next sweep finds the key again.
     let _ = context.hold(&key, &joined, OperationId::NONE, Method::Repair);
     if joined != versions {
         let mut sent = Sent::default();
@@ -134,7 +134,7 @@ pub(crate) fn join(context: &mut Context<'_>, from: NodeId, value: wire::SweepVa
     }
 }
 
-/// Brings a node what it lacks of a key.
+/// Sends a node the versions of a key, without asking for an acknowledgement.
 pub(crate) fn repair(context: &mut Context<'_>, to: NodeId, key: Bytes, versions: Versions) {
     let operation = OperationId::NONE.bits();
     context.send(
@@ -148,7 +148,7 @@ pub(crate) fn repair(context: &mut Context<'_>, to: NodeId, key: Bytes, versions
     );
 }
 
-/// The set of replicas that a step is about; none unless both nodes are of it.
+/// The replica set that a step refers to; `None` unless both nodes belong to it.
 pub(crate) fn set_of(
     context: &mut Context<'_>,
     from: NodeId,

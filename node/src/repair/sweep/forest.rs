@@ -1,7 +1,7 @@
-//! The hash trees of a node, one for each set of replicas that it belongs to, kept up with what it holds.
+//! The hash trees of a node, one for each replica set that it belongs to, kept in sync with its storage.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.7. Departs from it: a tree is not of a range of the ring but of all
-//! keys that the same nodes are to hold, so that any partitioner will do.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.7. Departs from it: a tree covers all keys with the same replicas instead of a
+//! range of the ring, so that it works with any partitioner.
 
 use super::merkle::{LeafHash, Shape, Tree};
 use crate::context::Context;
@@ -13,35 +13,35 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_proto::id::{NodeId, OperationId};
 
-/// The first N nodes of a key, in the order of their names.
+/// The first N nodes of a key, sorted by id.
 pub(super) type ReplicaSet = PreferenceList;
 
 /// The trees of one node.
 pub(super) struct Forest {
     shape: Shape,
     leaf_hash: LeafHash,
-    /// The number of the roll of which the trees speak; by another they begin anew.
+    /// The number of the roll that the trees were built for. They are rebuilt when it changes.
     roll: Option<u64>,
     trees: BTreeMap<ReplicaSet, Tree>,
-    /// The tree of a set of which nothing is held.
+    /// The tree of any set that has no stored keys.
     empty: Tree,
     scanned: Scanned,
-    /// Keys of which the trees have nothing, since what is held of them is damaged.
+    /// Keys that are left out of the trees because their stored copy is damaged.
     damaged: BTreeSet<Bytes>,
 }
 
-/// What is held of some leaves' keys, in the order of their places.
+/// The stored keys of some leaves, in order of place.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Page {
     /// The leaves, in order.
     pub leaves: Vec<u32>,
-    /// Their keys, and what is held of each.
+    /// Their keys, each with its versions.
     pub held: Vec<(Bytes, Versions)>,
-    /// The last key that was looked at, if there are more behind it.
+    /// The last key that was scanned, if more follow.
     pub through: Option<Bytes>,
 }
 
-/// How far what is held has been looked through, in the order of keys' places.
+/// The progress of the storage scan, which goes in order of place.
 enum Scanned {
     Nothing,
     Through(Bytes),
@@ -49,7 +49,7 @@ enum Scanned {
 }
 
 impl Forest {
-    /// Of a node of which nothing is known yet.
+    /// An empty forest that has not scanned any keys yet.
     #[must_use]
     pub(super) fn new(shape: Shape, leaf_hash: LeafHash) -> Self {
         Self {
@@ -63,19 +63,19 @@ impl Forest {
         }
     }
 
-    /// How its trees are cut.
+    /// The shape of its trees.
     #[must_use]
     pub(super) fn shape(&self) -> Shape {
         self.shape
     }
 
-    /// Whether the trees are those of all that is held.
+    /// Whether the trees cover all stored keys.
     #[must_use]
     pub(super) fn is_complete(&self) -> bool {
         matches!(self.scanned, Scanned::Everything)
     }
 
-    /// Begins anew if keys belong elsewhere than the trees say.
+    /// Starts rebuilding the trees if the roll has changed.
     pub(super) fn look_around(&mut self, context: &Context<'_>) {
         let roll = Some(context.view.roll().number);
         if self.roll != roll {
@@ -85,8 +85,7 @@ impl Forest {
         }
     }
 
-    /// What is held of a key is damaged. Trees that still count it as whole begin anew, so that the next comparison finds
-    /// that it is missing.
+    /// Marks a key as damaged. If the trees still include it, they are rebuilt so that the next comparison finds it missing.
     pub(super) fn lose(&mut self, key: &Bytes) {
         if self.damaged.insert(key.clone()) {
             self.begin_anew();
@@ -98,7 +97,7 @@ impl Forest {
         self.scanned = Scanned::Nothing;
     }
 
-    /// Looks through at most `limit` more keys.
+    /// Scans up to `limit` more keys.
     pub(super) fn scan(&mut self, context: &mut Context<'_>, limit: usize) {
         let after = match &self.scanned {
             Scanned::Nothing => None,
@@ -118,7 +117,7 @@ impl Forest {
         };
     }
 
-    /// Follows a change of what is held. What has not been looked through yet will be as it is then.
+    /// Applies a change to the trees. Keys that the scan has not reached are skipped, because it will see their new versions.
     pub(super) fn follow(&mut self, context: &Context<'_>, change: &Change) {
         let is_scanned = match &self.scanned {
             Scanned::Nothing => false,
@@ -131,7 +130,7 @@ impl Forest {
         }
     }
 
-    /// The sets that a node has in common with this one, as far as anything is held of them.
+    /// The replica sets that this node shares with `node` and has a tree for.
     pub(super) fn shared_with(&self, node: NodeId) -> impl Iterator<Item = &ReplicaSet> {
         self.trees.keys().filter(move |set| set.contains(&node))
     }
@@ -143,7 +142,7 @@ impl Forest {
         tree.hash(level, node)
     }
 
-    /// What is held of a set's keys in these leaves, behind `after`: at most `limit` leaves, and `limit` keys.
+    /// A set's stored keys in these leaves, starting after `after`. A page has at most `limit` leaves and `limit` keys.
     #[must_use]
     pub(super) fn page(
         &self,
@@ -195,7 +194,7 @@ impl Forest {
     }
 }
 
-/// The nodes that are to hold a key.
+/// The nodes that should hold a key.
 #[must_use]
 pub(super) fn replicas(context: &Context<'_>, key: &[u8]) -> ReplicaSet {
     let mut set = context.view.preference(key, context.replicas);
@@ -203,11 +202,11 @@ pub(super) fn replicas(context: &Context<'_>, key: &[u8]) -> ReplicaSet {
     set
 }
 
-/// Where a key stands in the order in which [`Storage::keys`](crate::storage::Storage::keys) gives them.
+/// A key's position in the order that [`Storage::keys`](crate::storage::Storage::keys) uses.
 #[must_use]
 pub(super) fn place_of(key: &Bytes) -> (u64, &Bytes) {
     (place(key), key)
 }
 
-/// Keys that are looked at for each that a page may have: others in its leaves are of other sets.
+/// The maximum number of keys scanned per slot in a page. A leaf's range also contains keys of other sets.
 const MOST_LOOKED_AT: usize = 16;

@@ -1,9 +1,8 @@
-//! A hash tree over the keys that nodes have in common: where hashes are equal, so are the keys below, and nothing of them
-//! need be sent.
+//! A hash tree over the keys that nodes share: where hashes match, the keys below match too and need not be sent.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.7; Merkle, A digital signature based on a conventional encryption
-//! function, CRYPTO 1987. Departs from Merkle: a leaf is a sum over its keys, so that a change of one needs no look at the
-//! others, and the hashes above the leaves are taken when they are asked for.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.7; Merkle, A digital signature based on a conventional encryption function,
+//! CRYPTO 1987. Departs from Merkle: a leaf is a sum over its keys, so that one key can change without reading the others, and the
+//! hashes above the leaves are computed on demand.
 
 use crate::storage::place;
 use crate::versioning::{Versions, digest};
@@ -13,7 +12,7 @@ use std::cell::OnceCell;
 use std::ops::{Range, RangeInclusive};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
 
-/// How trees are cut: the same on every node.
+/// The dimensions of a tree, which are the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shape {
     /// How many bits of a key's place choose its leaf.
@@ -23,8 +22,8 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// Trees of so many leaves, whose nodes have `fanout` children, those of the last level fewer if it does not come out
-    /// even; none unless both are powers of two, the fanout at least 2, and the leaves at most [`MOST_LEAVES`].
+    /// A shape with `leaves` leaves and `fanout` children per node; the last level may have fewer children. Returns `None` unless
+    /// both are powers of two, `fanout` is at least 2, and `leaves` is at most [`MOST_LEAVES`].
     #[must_use]
     pub fn new(leaves: u32, fanout: u32) -> Option<Self> {
         let fits = leaves.is_power_of_two() && fanout.is_power_of_two();
@@ -56,7 +55,7 @@ impl Shape {
     /// The leaf of a key.
     #[must_use]
     pub fn leaf(self, key: &[u8]) -> u32 {
-        // In two steps, since a number cannot be shifted by all its bits.
+        // Shift twice, because a single shift by 64 would overflow.
         (place(key) >> 1 >> (63 - self.leaf_bits)) as u32
     }
 
@@ -79,12 +78,12 @@ pub struct Tree {
     shape: Shape,
     leaf_hash: LeafHash,
     leaves: Vec<u64>,
-    /// The root's hash, if it was asked for since the last change. Nodes that hold the same compare nothing else.
+    /// The root's hash, cached until the next change. Replicas that are in sync compare only this hash.
     root: OnceCell<u64>,
 }
 
 impl Tree {
-    /// The tree of no keys.
+    /// An empty tree.
     #[must_use]
     pub fn new(shape: Shape, leaf_hash: LeafHash) -> Self {
         Self {
@@ -95,7 +94,7 @@ impl Tree {
         }
     }
 
-    /// What is held of a key is no longer what it was. No versions: nothing is held.
+    /// Updates the tree after a key's versions changed. Empty versions mean that the key is absent.
     pub fn change(&mut self, key: &[u8], before: &Versions, after: &Versions) {
         self.root = OnceCell::new();
         let leaf = &mut self.leaves[self.shape.leaf(key) as usize];
@@ -108,7 +107,7 @@ impl Tree {
         }
     }
 
-    /// The hash of a node: of all leaves below it.
+    /// The hash of a tree node, which covers all leaves below it.
     #[must_use]
     pub fn hash(&self, level: u32, node: u32) -> u64 {
         match level {
@@ -139,7 +138,7 @@ pub enum LeafHash {
     XorWithoutKey,
 }
 
-/// Nothing held: 0.
+/// An absent key hashes to 0.
 fn hash_of_key(key: &[u8], versions: &Versions) -> u64 {
     if versions.is_empty() {
         return 0;
@@ -155,7 +154,7 @@ fn hash_of_values(versions: &Versions) -> u64 {
     values.fold(0, |hash, value| hash ^ xxh3_64(value.unwrap_or_default()))
 }
 
-/// More of them take more memory than most nodes' keys.
+/// The maximum number of leaves. A larger tree would use more memory than the keys of most nodes.
 pub const MOST_LEAVES: u32 = 1 << 22;
 
 #[cfg(test)]
@@ -165,7 +164,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
     use tidemark_proto::wire::StoredVersion;
 
-    /// If this fails, a key is looked for in another leaf than it is counted in, or a comparison misses leaves.
+    /// If this fails, a key is hashed into one leaf and looked up in another, or a comparison misses leaves.
     #[test]
     fn a_level_covers_the_one_below_and_leaves_cover_all_places() {
         for (leaves, fanout, levels) in [(1, 2, 0), (2, 16, 1), (1 << 10, 32, 2), (1 << 16, 8, 6)] {
@@ -191,7 +190,7 @@ mod tests {
         }
     }
 
-    /// If this fails, nodes that hold the same compare keys for ever, since their trees differ by how they came to it.
+    /// If this fails, a tree depends on the order of changes, and nodes with equal data compare keys forever.
     #[test]
     fn a_tree_is_that_of_what_is_held_however_that_came() {
         let shape = Shape::new(64, 4).unwrap();
@@ -219,7 +218,7 @@ mod tests {
         }
     }
 
-    /// If this fails, the negative control is none: leaves without their keys miss two rows of one value, sums do not.
+    /// If this fails, the negative control is useless: XOR without keys must miss two rows with the same value, and a sum must not.
     #[test]
     fn a_leaf_that_omits_its_keys_misses_paired_rows() {
         let shape = Shape::new(1, 2).unwrap();
@@ -233,8 +232,8 @@ mod tests {
         }
     }
 
-    /// If this fails, a sweep compares other keys than those in the leaves that differ: of K keys, d of which differ, in S
-    /// leaves, d + (K − d)(1 − (1 − 1/S)^d) in the mean.
+    /// If this fails, a sweep compares the wrong number of keys. With K keys in S leaves and d keys that differ, it should compare
+    /// d + (K − d)(1 − (1 − 1/S)^d) keys on average.
     #[test]
     fn as_many_keys_are_compared_as_the_formula_gives() {
         let (keys, differing, repeats) = (100_000, 100, 10);

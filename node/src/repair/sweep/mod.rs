@@ -1,13 +1,13 @@
 //! Anti-entropy: nodes compare the hash trees of the keys that they have in common, level by level, and send each other
 //! what differs.
 //!
-//! Each node takes up one other at a time, in turn. It asks step by step, and says a step again that is not answered; the
-//! other answers each step from what it holds then. So what is lost, late or repeated does no harm, and nodes whose trees
-//! are equal say no more than the hashes of their roots. A value that differs goes to the asking node, which joins it with
-//! its own and sends back what the other lacks of that: the two cannot exchange their values for ever.
+//! Each node compares itself with one peer at a time, in round-robin order. It sends one request per step and retries if there is
+//! no answer. The peer answers each step from its current data, so lost, late or duplicate messages do no harm. Nodes with equal
+//! trees exchange only their root hashes. A value that differs goes to the requesting node, which joins it with its own and sends
+//! the result back if the peer lacks part of it. So the two cannot swap values forever.
 //!
-//! It yields to clients that wait for their turn, and while more requests than `yield_above` are in flight at a node: their
-//! number is their rate times their latency (Little, 1961), so this also heeds a latency that rises.
+//! A sweep yields to queued client requests, and pauses while more than `yield_above` requests are in flight at the node. That
+//! number is the request rate times the latency (Little, 1961), so rising latency also pauses the sweep.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.7; Demers et al., Epidemic algorithms for replicated database
 //! maintenance, PODC 1987, §1.3 (push-pull anti-entropy).
@@ -92,28 +92,28 @@ struct Sweep {
     options: SweepOptions,
     forest: Forest,
     jitter: Xoshiro256PlusPlus,
-    /// How many nodes have been taken up.
+    /// How many exchanges this node has started.
     turns: u64,
-    /// When the next is.
+    /// When the next exchange starts.
     due: Duration,
     exchange: Option<Exchange>,
     turn: Turn,
 }
 
-/// A comparison with another node that this one has begun.
+/// A comparison with a peer, started by this node.
 struct Exchange {
     number: u64,
     peer: NodeId,
-    /// Of which nothing has been compared yet.
+    /// The replica sets that remain to be compared.
     sets: Vec<ReplicaSet>,
-    /// Of which keys are being compared.
+    /// The replica set that is being compared.
     set: ReplicaSet,
     phase: Phase,
-    /// The number of the step, which it keeps when it is said again: any answer to it will do.
+    /// The step's number. Retries keep it, so an answer to any attempt is accepted.
     step: u32,
-    /// How often it was said.
+    /// How many times the step was sent.
     tries: u32,
-    /// When it is said, or said again.
+    /// When to send or resend it.
     due: Duration,
     /// Keys compared so far.
     compared: u64,
@@ -138,7 +138,7 @@ impl Repair for Sweep {
         let Message::Sweep(mut sweep) = message else {
             return Some(message);
         };
-        // Trees that are not complete would differ in everything. Who asks about them will ask again.
+        // Incomplete trees would differ everywhere. The peer will retry.
         if !self.forest.is_complete() {
             return None;
         }
@@ -180,7 +180,7 @@ impl Repair for Sweep {
         self.forest.look_around(context);
         if !self.forest.is_complete() {
             self.exchange = None;
-            // What this very input has stored is still to be heard of, and would be counted twice.
+            // Keys stored during this input still have news pending, so a scan would count them twice.
             if context.news.is_empty() {
                 self.forest.scan(context, SCANNED_AT_ONCE);
             }
@@ -210,7 +210,7 @@ impl Repair for Sweep {
 }
 
 impl Sweep {
-    /// Takes up the next node that is up.
+    /// Starts an exchange with the next node that is up.
     fn begin(&mut self, context: &mut Context<'_>) {
         let share = self.jitter.random_range(0.9..1.1);
         self.due = context.now.elapsed + self.options.period.0.mul_f64(share);
@@ -235,7 +235,7 @@ impl Sweep {
         self.go_on(context);
     }
 
-    /// Goes on to what comes next: the children of what differs, the keys of leaves, the next set, the end.
+    /// Advances the exchange: to the children of differing tree nodes, then the keys of leaves, then the next set, until none is left.
     fn go_on(&mut self, context: &mut Context<'_>) {
         let Some(exchange) = &mut self.exchange else {
             return;
@@ -259,7 +259,7 @@ impl Sweep {
         self.say(context);
     }
 
-    /// Says what the exchange waits for, unless clients come first or it has been said often enough.
+    /// Sends the current step, unless the sweep must yield to clients or has run out of tries.
     fn say(&mut self, context: &mut Context<'_>) {
         let Some(exchange) = &mut self.exchange else {
             return;
@@ -298,7 +298,7 @@ impl Sweep {
                 let limit = self.options.batch as usize;
                 let all = leaves.iter().copied();
                 let page = self.forest.page(context, set, all, after.as_ref(), limit);
-                // An answer may be to what was said first, when there were other keys.
+                // The answer may be to an earlier attempt, which covered different keys.
                 let before = (exchange.tries > 1).then_some(*asked);
                 *asked = page.leaves.len().min(before.unwrap_or(usize::MAX));
                 let key = |(key, held): (Bytes, Versions)| wire::SweepKey {
@@ -322,7 +322,7 @@ impl Sweep {
         context.send(exchange.peer, Message::Sweep(Box::new(sweep)));
     }
 
-    /// Some of the hashes asked about are others there.
+    /// Handles the peer's list of tree nodes whose hashes differ.
     fn differing(
         &mut self,
         context: &mut Context<'_>,
@@ -345,7 +345,7 @@ impl Sweep {
         self.go_on(context);
     }
 
-    /// Some of the keys asked about are not there, and what else differs is on its way.
+    /// Handles the peer's list of keys that it lacks. The peer sends other differences separately.
     fn missing(
         &mut self,
         context: &mut Context<'_>,
@@ -435,9 +435,9 @@ fn build(options: &Options, seat: Seat) -> Result<Box<dyn Repair>, OptionError> 
     }))
 }
 
-/// Keys looked through by one alarm while the trees are made.
+/// Keys scanned per alarm while the trees are being built.
 const SCANNED_AT_ONCE: usize = 1_000;
 /// Hashes in one step.
 const HASHES_AT_ONCE: usize = 1_024;
-/// How often a step is said before the exchange is given up: its set has its turn again.
+/// How many times a step is sent before the exchange is abandoned. A later exchange covers its set again.
 const MOST_TRIES: u32 = 6;

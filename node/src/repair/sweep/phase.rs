@@ -1,18 +1,18 @@
-//! How far two nodes have compared the tree of one set of replicas.
+//! The progress of two nodes in comparing the tree of one replica set.
 
 use super::merkle::Shape;
 use bytes::Bytes;
 use std::collections::VecDeque;
 
-/// How far the comparison of one set is.
+/// The current phase of comparing one set.
 pub(super) enum Phase {
-    /// These nodes of a level are to be compared; those were found to differ.
+    /// Comparing hashes at `level`: `nodes` remain to be compared, and `differing` were found to differ.
     Hashes {
         level: u32,
         nodes: VecDeque<u32>,
         differing: Vec<u32>,
     },
-    /// The keys of these leaves are to be compared, those behind `after`; the first few have been asked about.
+    /// Comparing the keys of `leaves`, starting after `after`. The pending request covers the first `asked` leaves.
     Keys {
         leaves: VecDeque<u32>,
         after: Option<Bytes>,
@@ -29,7 +29,7 @@ impl Phase {
         }
     }
 
-    /// Nothing is left to be compared.
+    /// A phase with nothing left to compare.
     pub(super) fn over() -> Self {
         Self::Keys {
             leaves: VecDeque::new(),
@@ -45,7 +45,7 @@ impl Phase {
         }
     }
 
-    /// What is to be compared once this is over.
+    /// The phase that follows this one; `None` if the set is done.
     pub(super) fn next(self, shape: Shape) -> Option<Self> {
         match self {
             Self::Hashes {

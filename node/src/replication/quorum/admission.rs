@@ -1,11 +1,11 @@
-//! Which requests are taken on at all: what clients send is within its bounds, and not too much of it is in flight.
+//! Admission control: refuses a request if it is invalid or too large, or if too many requests are in flight.
 
 use crate::context::Context;
 use crate::request::{Call, Code, Refusal, Request};
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Whether a request can be begun beside those in flight.
+/// Checks that a request is valid and that there is room for it.
 pub(super) fn check(
     context: &Context<'_>,
     request: &Request,
@@ -54,7 +54,7 @@ pub(super) fn check(
     })
 }
 
-/// The context in what a client sent with a write.
+/// Validates and unseals the context that a client sent with a write.
 pub(super) fn opened(context: &Context<'_>, key: &[u8], sent: &Bytes) -> Result<Bytes, Refusal> {
     context.versioning.open(key, sent).ok_or_else(|| {
         let message = "the context does not come from this store; use one from a response, or none";

@@ -1,4 +1,4 @@
-//! What a client is told of versions that replicas hold.
+//! Builds the answer to a client from the versions that replicas hold.
 
 use crate::context::Context;
 use crate::request::{Answer, AnsweredVersion, Code, Refusal};
@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tidemark_proto::id::{NodeId, OperationId, Role};
 use tidemark_proto::wire::StoredVersion;
 
-/// The reply that lists `versions` of a key under a context. A write that a retry stamped twice is listed once.
+/// Builds an answer that lists `versions` with the context `covered`. A retried write that was stamped twice is listed once.
 pub(super) fn answer(
     context: &Context<'_>,
     key: &[u8],
@@ -44,7 +44,7 @@ pub(super) fn answer(
     }
 }
 
-/// What this node knows itself of a key.
+/// Answers from this node's local data only.
 pub(super) fn known_here(
     context: &mut Context<'_>,
     key: &Bytes,

@@ -1,7 +1,7 @@
-//! The numbers that a coordinator stamps with for keys of which it holds no replica, and the epochs of this life.
+//! A coordinator's counters for keys that it does not replicate, and the epochs of its current life.
 //!
-//! Each key counts for itself, so that a clock which has seen all of them is one run. When the table is full, all
-//! counters are forgotten at once and a new epoch begins: a new actor, whose numbers cannot be mistaken for old ones.
+//! Each key has its own counter, so its dots form one contiguous run in a clock that has seen them all. When the table is full, all
+//! counters are dropped and a new epoch begins. A new epoch is a new actor, so its dots cannot collide with old ones.
 
 use crate::context::Context;
 use bytes::Bytes;
@@ -12,18 +12,18 @@ use tidemark_proto::id::Actor;
 #[derive(Default)]
 pub(super) struct Counters {
     epochs_over: u32,
-    /// The epoch in which `last` counts, of those that are over.
+    /// The epoch of the counters in `last`, counted from 0.
     epoch: u32,
-    /// The epoch in which this node counts for keys that it holds.
+    /// The epoch for keys that this node replicates.
     replica_epoch: u32,
-    /// The number of the roll of members by which both were begun.
+    /// The roll number under which both epochs began.
     roll: u64,
     /// Never iterated.
     last: HashMap<Bytes, u32, FixedState>,
 }
 
 impl Counters {
-    /// The next number for a key of which this node holds no replica, and the actor that counts.
+    /// The actor and the next counter for a key that this node does not replicate.
     pub(super) fn next(&mut self, context: &Context<'_>, key: &Bytes) -> (Actor, u32) {
         self.follow(context);
         if self.last.len() >= context.limits.counters as usize && !self.last.contains_key(key) {
@@ -37,20 +37,20 @@ impl Counters {
         (Actor::new(context.id, life, 1 + self.epoch), *last)
     }
 
-    /// As whom this node counts for keys that it holds.
+    /// The actor for keys that this node replicates.
     pub(super) fn replica(&mut self, context: &Context<'_>) -> Actor {
         self.follow(context);
         Actor::new(context.id, context.life, 1 + self.replica_epoch)
     }
 
-    /// An actor who has never counted.
+    /// Allocates an unused actor.
     pub(super) fn new_actor(&mut self, context: &Context<'_>) -> Actor {
         self.epochs_over += 1;
         Actor::new(context.id, context.life, 1 + self.epochs_over)
     }
 
-    /// When members change, this node may come to hold a key for which it counted from outside, or the other way round, or
-    /// hold again what it had given up: nothing that it counts from then on goes by an actor of before.
+    /// Starts a new epoch if the roll has changed. A membership change can make this node gain, lose or regain a key, so keeping an earlier
+    /// actor could reuse a dot.
     fn follow(&mut self, context: &Context<'_>) {
         let roll = context.view.roll().number;
         if self.roll != roll {

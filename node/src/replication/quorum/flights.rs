@@ -1,24 +1,24 @@
-//! A table of requests in flight, each under a number that is never given twice, and the alarms that they wait for.
+//! A table of in-flight requests and their alarms, keyed by request numbers that are never reused.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 use tidemark_proto::id::OperationId;
 
-/// Values under numbers; a number is a slot and how often it has been used.
+/// Values keyed by request number. A number combines a slot's index and its generation.
 pub(super) struct Flights<T> {
     slots: Vec<Slot<T>>,
     free: Vec<u32>,
-    /// Deadlines and other alarms of live numbers, and of some that are gone; the first is always live.
+    /// Deadlines and other alarms. Some belong to finished requests, but the earliest always belongs to a live one.
     alarms: BinaryHeap<Reverse<(Duration, u64)>>,
 }
 
-/// What an alarm is for.
+/// An alarm that is due.
 #[derive(Debug, PartialEq)]
 pub(super) enum Due<T> {
-    /// Something is to be looked at.
+    /// The request with this number asked to be woken.
     Alarm(u64),
-    /// Its time is up: it is no longer in flight.
+    /// The request reached its deadline and was removed.
     Deadline(T),
 }
 
@@ -39,7 +39,7 @@ impl<T> Default for Flights<T> {
 }
 
 impl<T> Flights<T> {
-    /// All that is in flight.
+    /// All requests in flight.
     pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
         let values = self.slots.iter().filter_map(|slot| slot.value.as_ref());
         values.map(|(_, value)| value)
@@ -49,7 +49,7 @@ impl<T> Flights<T> {
         self.slots.len() - self.free.len()
     }
 
-    /// Numbers are never 0.
+    /// Adds a request and returns its number, which is never 0.
     pub(super) fn insert(&mut self, deadline: Duration, operation: OperationId, value: T) -> u64 {
         let index = self.free.pop().unwrap_or_else(|| {
             self.slots.push(Slot {
@@ -68,7 +68,7 @@ impl<T> Flights<T> {
         number
     }
 
-    /// Sets alarms for one that is in flight; they are forgotten with it.
+    /// Sets alarms for an in-flight request. Removing the request cancels them.
     pub(super) fn wake(&mut self, number: u64, alarms: impl IntoIterator<Item = Duration>) {
         if self.get(number).is_some() {
             self.alarms
@@ -76,7 +76,7 @@ impl<T> Flights<T> {
         }
     }
 
-    /// The numbers in flight.
+    /// The numbers of all requests in flight.
     pub(super) fn numbers(&self) -> Vec<u64> {
         let number = |(index, slot): (usize, &Slot<T>)| {
             let number = u64::from(slot.generation) << 32 | index as u64;
@@ -85,7 +85,7 @@ impl<T> Flights<T> {
         self.slots.iter().enumerate().filter_map(number).collect()
     }
 
-    /// What is in flight under a number, if it still is.
+    /// The request with this number, if it is still in flight.
     pub(super) fn get(&mut self, number: u64) -> Option<&mut T> {
         let slot = self.slots.get_mut(index(number))?;
         let is_live = slot.is(number);
@@ -93,7 +93,7 @@ impl<T> Flights<T> {
         Some(value)
     }
 
-    /// What is in flight under a number, if it still is, for the same operation.
+    /// The request with this number, if it is still in flight and belongs to `operation`.
     pub(super) fn find(&mut self, number: u64, operation: OperationId) -> Option<&mut T> {
         let slot = self
             .slots
@@ -134,7 +134,7 @@ impl<T> Flights<T> {
         self.alarms.peek().map(|Reverse((time, _))| *time)
     }
 
-    /// Takes off the alarms of numbers that are no longer in flight, down to one that is.
+    /// Pops the alarms of finished requests until the earliest alarm belongs to a live one.
     fn forget_the_gone(&mut self) {
         while let Some(Reverse((_, first))) = self.alarms.peek()
             && !self.slots[index(*first)].is(*first)

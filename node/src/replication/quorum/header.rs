@@ -1,4 +1,4 @@
-//! What all requests in flight have in common: whom they ask, until when, and who waits for the reply.
+//! The state common to in-flight reads and writes: targets, deadline and requester.
 
 use super::route::{Route, Side, Target, Targets};
 use super::votes::Votes;
@@ -11,30 +11,30 @@ use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Message;
 use tidemark_proto::wire;
 
-/// What all requests in flight have in common.
+/// The state common to in-flight reads and writes.
 #[derive(Clone)]
 pub(super) struct Header {
     pub(super) operation: OperationId,
-    /// Whether its client may send it again.
+    /// Whether the client may retry the request.
     pub(super) may_repeat: bool,
     pub(super) key: Bytes,
     /// The key's own replicas.
     pub(super) replicas: PreferenceList,
-    /// Who is asked.
+    /// The nodes to ask.
     pub(super) targets: Targets,
-    /// The number of the roll by which it was begun.
+    /// The roll number under which the request started.
     pub(super) roll: u64,
     pub(super) deadline: Duration,
-    /// Whoever still waits for the reply; none once it has left.
+    /// Where to send the reply; `None` once it has been sent.
     pub(super) requester: Option<Requester>,
 }
 
-/// Who waits for the reply.
+/// The participant that waits for the reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Requester {
     /// A client of this node.
     Client(Ticket),
-    /// A node that forwarded its client's request under this number.
+    /// A node that forwarded its client's request, and its number for that request.
     Peer(NodeId, u64),
 }
 
@@ -55,12 +55,12 @@ impl Requester {
 }
 
 impl Header {
-    /// The place among the targets of a node that is asked.
+    /// The index of `node` among the targets.
     pub(super) fn place_of(&self, node: NodeId) -> Option<usize> {
         self.targets.iter().position(|target| target.node == node)
     }
 
-    /// Whether enough nodes are up to be asked at all.
+    /// Checks that there are enough targets to reach the quorum.
     pub(super) fn check_reach(&self, need: Votes) -> Result<(), Refusal> {
         let (can, n) = (self.reach_without(&[]), self.replicas.len());
         let message = if can.all < need.all {
@@ -77,12 +77,12 @@ impl Header {
         Err(Refusal::new(Code::FailedPrecondition, message))
     }
 
-    /// How long more is waited for than is needed: never so long that nothing is left of its time.
+    /// How long to wait for more answers than are required: `time`, capped at half the time left until the deadline.
     pub(super) fn patience(&self, context: &Context<'_>, time: Duration) -> Duration {
         time.min(self.deadline.saturating_sub(context.now.elapsed) / 2)
     }
 
-    /// Asks those too who hold the key on the other side of a change of the members.
+    /// Adds the key's replicas on the other side of a membership change to the targets.
     pub(super) fn join(&mut self, there: &[NodeId]) {
         for target in &mut self.targets {
             if !there.contains(&target.node) {
@@ -99,13 +99,13 @@ impl Header {
         self.targets.extend(more);
     }
 
-    /// What it comes to if all answer but these.
+    /// The votes if every target answers except those in `unable`.
     pub(super) fn reach_without(&self, unable: &[NodeId]) -> Votes {
         let can = |target: &&Target| !unable.contains(&target.node);
         self.targets.iter().filter(can).copied().collect()
     }
 
-    /// Refuses whoever still waits, since too few of the replicas answered in time.
+    /// Refuses the request, if it is still unanswered, because too few replicas responded in time.
     pub(super) fn refuse_overdue(
         &mut self,
         context: &mut Context<'_>,
@@ -131,7 +131,7 @@ impl Header {
         self.refuse(context, Refusal::new(Code::DeadlineExceeded, message));
     }
 
-    /// Refuses whoever still waits, since so many replicas cannot do it that too few are left.
+    /// Refuses the request, if it is still unanswered, because replica errors have put the quorum out of reach.
     pub(super) fn refuse_unable(
         &mut self,
         context: &mut Context<'_>,
@@ -151,7 +151,7 @@ impl Header {
         }
     }
 
-    /// Who is asked now and was not before takes the place of a target that went down. Tells its place.
+    /// Replaces `down` with the first node of `route` that is not yet a target, and returns its index.
     pub(super) fn replace(&mut self, down: NodeId, route: &Route) -> Option<usize> {
         let place = self.place_of(down)?;
         let is_new = |target: &&Target| self.place_of(target.node).is_none();

@@ -1,15 +1,15 @@
-//! How long recent answers took, for reads that ask one more when an answer is late.
+//! Recent response times, which determine when a speculative read asks one more replica.
 //!
 //! Reference: Dean and Barroso, The tail at scale, CACM 2013 (hedged requests); Cassandra's speculative retry.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The latest answers of a window, and how long a share of them took.
+/// A sliding window of response times, and their quantile at `share`.
 pub(super) struct Latencies {
     share: f64,
     recent: VecDeque<Duration>,
-    /// Answers since the quantile was taken.
+    /// Samples added since the quantile was last computed.
     since: usize,
     quantile: Option<Duration>,
 }
@@ -33,28 +33,28 @@ impl Latencies {
         if self.since == TAKEN_EVERY {
             self.since = 0;
             let mut sorted: Vec<_> = self.recent.iter().copied().collect();
-            // A share is less than 1, so this is one of them.
+            // `share` is less than 1, so the index is in bounds.
             let place = (self.share * sorted.len() as f64) as usize;
             self.quantile = Some(*sorted.select_nth_unstable(place).1);
         }
     }
 
-    /// How long the share takes; none: too few have answered yet to tell.
+    /// The latest quantile; `None` until there are enough samples.
     pub(super) fn quantile(&self) -> Option<Duration> {
         self.quantile
     }
 }
 
-/// Answers that are remembered. Fewer: a rare share is not to be told; more: it is told late that things have changed.
+/// Samples kept. Too few: high quantiles are unreliable; too many: the quantile is slow to follow changes.
 const WINDOW: usize = 1_000;
-/// Answers between two looks at them, and before the first.
+/// The quantile is computed each time this many samples have been added.
 const TAKEN_EVERY: usize = 100;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// If this fails, speculation begins by guesswork, or goes by answers that are long past.
+    /// If this fails, speculation is based on too few samples or on outdated ones.
     #[test]
     fn the_quantile_is_that_of_the_latest_answers_once_there_are_some() {
         let ms = Duration::from_millis;

@@ -1,7 +1,7 @@
-//! Coordinating requests: each one in flight is a small state machine; this file hands it what concerns it.
+//! Coordinates requests: each in-flight request is a small state machine, and this file dispatches messages and alarms to it.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Quorum strategies say which nodes stand for a key's replicas;
-//! what happens from there is the same for all of them.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Each quorum strategy chooses the nodes that a request goes to; the rest is
+//! shared.
 
 mod admission;
 mod answer;
@@ -42,7 +42,7 @@ pub struct Coordinator {
     flights: Flights<Flight>,
     counters: Counters,
     latencies: Latencies,
-    /// How many operations this node has named, in this life.
+    /// How many operation ids this node has assigned in this life.
     named: u64,
 }
 
@@ -55,7 +55,7 @@ enum Flight {
 }
 
 impl Coordinator {
-    /// One with nothing in flight.
+    /// Creates a coordinator with no requests in flight.
     #[must_use]
     pub fn new(quorums: Quorums, routing: Routing) -> Self {
         let share = match quorums.speculate_after {
@@ -89,7 +89,7 @@ impl Coordinator {
         }
     }
 
-    /// Hands a client's request to a node that shall coordinate it.
+    /// Forwards a client's request to its coordinator.
     fn forward(&mut self, context: &mut Context<'_>, ticket: Ticket, request: Request, to: NodeId) {
         let operation = request.operation;
         let timeout = request.timeout.unwrap_or(self.quorums.timeout.0);
@@ -112,7 +112,7 @@ impl Coordinator {
         }
     }
 
-    /// A replica or another coordinator answers. An answer that nobody waits for is late or repeated: it is ignored.
+    /// Handles a response from a replica or another coordinator. Late and duplicate responses are ignored.
     fn answered(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
         let operation = message.operation();
         match message {
@@ -164,7 +164,7 @@ impl Coordinator {
         }
     }
 
-    /// The request's operation; where the client named none, its first node does, since answers are told by it.
+    /// Assigns an operation id if the client sent none. The id is needed to match responses to the request.
     fn name(&mut self, context: &Context<'_>, request: &mut Request) {
         if request.operation.is_none() {
             self.named += 1;
@@ -271,7 +271,7 @@ impl Coordinator {
         self.flights.wake(number, alarms);
     }
 
-    /// Does what a read wants done after an answer.
+    /// Carries out the step that a read returned.
     fn advance(&mut self, context: &mut Context<'_>, number: u64, step: read::Step) {
         if step.over {
             self.flights.remove(number);
@@ -302,7 +302,7 @@ impl Coordinator {
     ) -> Result<(), Refusal> {
         let (operation, deadline) = (header.operation, header.deadline);
         let stamped = write::stamp(context, &mut self.counters, &header, written)?;
-        // The clients of a run say where their keys are, as the first members have it.
+        // A run's clients report the placement of their own keys, but only for the initial membership.
         let has_moved = context.view.roll().number > 0;
         let is_new = || context.storage.load(&header.key) == Ok(Versions::new());
         if operation.issuer().role() != Role::Client || has_moved && is_new() {
@@ -331,14 +331,14 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Ends a write that has heard from all.
+    /// Ends a write once all its targets have responded.
     fn end(&mut self, context: &mut Context<'_>, number: u64, is_over: bool) {
         if is_over && let Some(Flight::Write(write)) = self.flights.remove(number) {
             self.give_up(context, write);
         }
     }
 
-    /// Nobody more is waited for: if too few have acknowledged, the write may be on some replicas and may yet reach others.
+    /// Stops waiting for a write. Even if it missed its quorum, it may be on some replicas and may still reach others.
     fn give_up(&mut self, context: &mut Context<'_>, mut write: Write) {
         if write.is_done() {
             return;
@@ -457,7 +457,7 @@ impl Replication for Coordinator {
 
     fn may_leave_behind(&self) -> usize {
         let Quorums { n, r, w, .. } = self.quorums;
-        // Where quorums need not meet, nothing is to be kept.
+        // If quorums need not overlap, there is no guarantee to preserve.
         if r + w > n { r.min(w) - 1 } else { usize::MAX }
     }
 
@@ -470,7 +470,7 @@ impl Replication for Coordinator {
     }
 }
 
-/// What a replica tells, or why it cannot.
+/// Extracts a replica's versions, digest or refusal from its reply.
 fn told(reply: wire::FetchReply) -> Result<Told, Refusal> {
     match (reply.refusal, reply.digest) {
         (Some(refusal), _) => Err(refusal.into()),
@@ -479,7 +479,7 @@ fn told(reply: wire::FetchReply) -> Result<Told, Refusal> {
     }
 }
 
-/// The number of requests that are sent to be forgotten.
+/// The request number for messages whose responses are ignored.
 const NOBODY_WAITS: u64 = 0;
-/// Operations that this node names for itself have numbers of their own.
+/// This bit distinguishes the operation ids of rollbacks from those assigned to client requests.
 const OF_ROLL_BACKS: u64 = 1 << 31;

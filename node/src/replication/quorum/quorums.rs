@@ -1,8 +1,8 @@
-//! Which answers requests wait for, and whom they ask: the options that all quorum strategies share.
+//! The options that all quorum strategies share: which nodes a request asks, and which answers it waits for.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5 (N, R, W). The rest has the names of the family: PR, PW, DW,
-//! `notfound_ok`, `basic_quorum`, `node_confirms` of Riak; preferred and required reads and writes of Voldemort; digest
-//! reads and speculative retry of Cassandra.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5 (N, R, W). The other options are named as in related stores: Riak's PR, PW, DW,
+//! `notfound_ok`, `basic_quorum` and `node_confirms`; Voldemort's preferred and required reads and writes; Cassandra's digest reads and
+//! speculative retry.
 
 use super::votes::Votes;
 use crate::request::{Code, ReadNeeds, Refusal, WriteNeeds};
@@ -130,28 +130,28 @@ pub enum FailedWrite {
     RollBack,
 }
 
-/// What a read waits for.
+/// The quorums of one read.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading {
-    /// Without it there is no answer.
+    /// The votes required for the read to succeed.
     pub(super) need: Votes,
-    /// What is waited for a while.
+    /// The votes to wait for until `preferred_within` has passed.
     pub(super) want: Votes,
     pub(super) not_found_ok: bool,
     pub(super) basic_quorum: bool,
 }
 
-/// What a write waits for.
+/// The quorums of one write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Writing {
-    /// Without it the write has failed.
+    /// The votes required for the write to succeed.
     pub(super) need: Votes,
-    /// What is waited for a while.
+    /// The votes to wait for until `preferred_within` has passed.
     pub(super) want: Votes,
 }
 
 impl Writing {
-    /// While members change: as many on the other side.
+    /// Requires the same number of votes on the other side of a membership change.
     pub(super) fn join(&mut self) {
         for votes in [&mut self.need, &mut self.want] {
             votes.there = votes.all;
@@ -160,17 +160,17 @@ impl Writing {
 }
 
 impl Quorums {
-    /// N, R and W for people.
+    /// Formats N, R and W for display.
     #[must_use]
     pub fn text(&self) -> String {
         let Self { n, r, w, .. } = self;
         format!("N = {n}, R = {r}, W = {w}")
     }
 
-    /// Whether they can be met; a write must wait for at least `least` acknowledgements.
+    /// Checks that the quorums can be met. `least` is the smallest W allowed.
     ///
     /// # Errors
-    /// They cannot; the error names the option.
+    /// An option is out of range or conflicts with another; the error names it.
     pub fn check(&self, least: usize) -> Result<(), OptionError> {
         let (n, r, w) = (self.n, self.r, self.w);
         if n == 0 {
@@ -220,7 +220,7 @@ impl Quorums {
         Ok(())
     }
 
-    /// What a read waits for whose key has `n` replicas.
+    /// The quorums for reading a key with `n` replicas.
     pub(super) fn reading(&self, asked: &ReadNeeds, n: usize) -> Result<Reading, Refusal> {
         let all = quorum("read_quorum", asked.quorum, self.r, 1..=n)?;
         let nodes = quorum("node_confirms", asked.nodes, self.node_confirms, 0..=n)?;
@@ -238,7 +238,7 @@ impl Quorums {
         })
     }
 
-    /// What a write waits for whose key has `n` replicas.
+    /// The quorums for writing a key with `n` replicas.
     pub(super) fn writing(&self, asked: &WriteNeeds, n: usize) -> Result<Writing, Refusal> {
         let least = self.w.min(1);
         let all = quorum("write_quorum", asked.quorum, self.w, least..=n)?;

@@ -1,7 +1,7 @@
-//! One read in flight: asks its read set, replies when enough have answered, and listens on for the repairs.
+//! One read in flight: asks its read set, replies when enough replicas have answered, and collects late answers for read repair.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Digests, speculation and repair before the reply are those of
-//! Cassandra; not-founds that do not count are Riak's.
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Digests, speculation and blocking read repair come from Cassandra; the option
+//! not to count not-found answers comes from Riak.
 
 use super::answer::answer;
 use super::header::Header;
@@ -23,46 +23,46 @@ pub(super) struct Read {
     reading: Reading,
     then: Then,
     began: Duration,
-    /// How many of the targets have been asked, from the first.
+    /// How many targets have been asked. They are asked in order.
     asked: usize,
-    /// How many of them were asked at once.
+    /// How many targets were asked at the start.
     asked_at_once: usize,
-    /// Whether hashes are enough of all but the first.
+    /// Whether all targets except the first are asked only for a digest.
     by_digest: bool,
-    /// Until when more is waited for than is needed.
+    /// When the read stops waiting for more answers than are required.
     patient_until: Duration,
-    /// When one more is asked.
+    /// When to ask one more replica.
     speculates_at: Option<Duration>,
     answers: Vec<Heard>,
-    /// Who cannot tell what it holds.
+    /// Replicas that answered with an error.
     damaged: Vec<NodeId>,
-    /// What the replicas are brought to before the reply leaves.
+    /// The merged versions that a blocking read repair is writing back.
     repairing: Option<Versions>,
 }
 
-/// What the read is for.
+/// The purpose of the read.
 #[derive(Clone, Copy)]
 pub(super) enum Then {
-    /// The client wants to know.
+    /// Return the result to the client.
     Reply,
-    /// A delete without a context wants to know what to supersede.
+    /// Find the versions that a delete without a context must supersede.
     Delete(Writing),
 }
 
-/// What is to be done after an answer.
+/// The coordinator's next step after an answer.
 #[derive(Default)]
 pub(super) struct Step {
     /// Every replica that was asked has answered.
     pub(super) over: bool,
-    /// Enough have answered: the delete, what it waits for, and what it supersedes.
+    /// The delete to start now that the read has its quorum: its header, its quorums and the versions it supersedes.
     pub(super) delete: Option<(Header, Writing, Versions)>,
 }
 
-/// What a replica tells.
+/// A replica's answer.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Told {
     Versions(Versions),
-    /// A hash of them.
+    /// A hash of the versions.
     Digest(u64),
 }
 
@@ -85,7 +85,7 @@ impl Read {
         let asked = match quorums.read_set {
             ReadSet::All => targets.len(),
             ReadSet::Quorum | ReadSet::Digest | ReadSet::Speculative => {
-                // What is held here costs no message.
+                // Prefer the local replica: reading it costs no message.
                 if let Some(here) = targets.iter().position(|target| target.node == context.id) {
                     targets[..=here].rotate_right(1);
                 }
@@ -121,13 +121,13 @@ impl Read {
         }
     }
 
-    /// When it wants to be woken.
+    /// The times at which the read must be woken.
     pub(super) fn alarms(&self) -> impl Iterator<Item = Duration> + use<> {
         let patience = Some(self.patient_until).filter(|until| *until > self.began);
         patience.into_iter().chain(self.speculates_at)
     }
 
-    /// Asks its read set; this node's own answer is there at once.
+    /// Asks the read set. If this node is in it, it answers immediately.
     pub(super) fn ask(&mut self, context: &mut Context<'_>, number: u64) -> Step {
         let mut here = false;
         for place in 0..self.asked {
@@ -144,14 +144,14 @@ impl Read {
         Step::default()
     }
 
-    /// How long an answer took of one who was asked at once.
+    /// The response time of `from`, if it was asked at the start and this is its first answer.
     pub(super) fn latency(&self, from: NodeId, now: Duration) -> Option<Duration> {
         let at_once = &self.header.targets[..self.asked_at_once];
         let is_one = at_once.iter().any(|target| target.node == from);
         (is_one && !self.has_heard(from)).then(|| now - self.began)
     }
 
-    /// A replica has answered. A second answer of the same one is ignored, and a hash that is of no use any more.
+    /// Handles a replica's answer. Ignores duplicates, and digests that arrive after the read has switched to full data.
     pub(super) fn heard(
         &mut self,
         context: &mut Context<'_>,
@@ -175,7 +175,7 @@ impl Read {
         self.go_on(context, number)
     }
 
-    /// Asks another in the place of one that cannot tell what it holds, and refuses who waits once too few are left.
+    /// Handles a replica's error: asks another replica, or refuses the request if too few are left for a quorum.
     fn do_without(
         &mut self,
         context: &mut Context<'_>,
@@ -193,7 +193,7 @@ impl Read {
         self.ask_one_more(context, number);
     }
 
-    /// A replica that was behind holds what was read.
+    /// Handles a stale replica's acknowledgement of a blocking read repair.
     pub(super) fn repaired(&mut self, context: &mut Context<'_>, from: NodeId) -> Step {
         let Some(merged) = self.repairing.clone() else {
             return Step::default();
@@ -205,7 +205,7 @@ impl Read {
         self.go_on(context, 0)
     }
 
-    /// An alarm rings.
+    /// Handles an alarm.
     pub(super) fn wake(&mut self, context: &mut Context<'_>, number: u64) -> Step {
         if self
             .speculates_at
@@ -221,7 +221,7 @@ impl Read {
         &self.header.key
     }
 
-    /// Whether it waits for a node's answer.
+    /// Whether the read is still waiting for `node`.
     pub(super) fn misses(&self, node: NodeId) -> bool {
         let asked = &self.header.targets[..self.asked];
         self.header.requester.is_some()
@@ -229,7 +229,7 @@ impl Read {
             && !self.has_heard(node)
     }
 
-    /// A node went down that it waits for: who is to be asked now and was not before is asked in its place.
+    /// `down` failed: asks its replacement, if there is one.
     pub(super) fn replace(
         &mut self,
         context: &mut Context<'_>,
@@ -242,7 +242,7 @@ impl Read {
         }
     }
 
-    /// Time is up.
+    /// Ends the read at its deadline.
     pub(super) fn overdue(mut self, context: &mut Context<'_>) {
         let (heard, verb) = match &self.repairing {
             Some(merged) => (self.holders(merged), "had the value that was read"),
@@ -253,7 +253,7 @@ impl Read {
         self.finish(context);
     }
 
-    /// Replies if enough has come, and says what follows.
+    /// Replies if there are enough answers, and returns the next step.
     fn go_on(&mut self, context: &mut Context<'_>, number: u64) -> Step {
         let mut delete = None;
         if self.header.requester.is_some() && self.is_enough(context.now.elapsed) {
@@ -290,7 +290,7 @@ impl Read {
         found.reach(&goal) || basic_quorum && not_found > self.header.replicas.len() / 2
     }
 
-    /// Answers, or those alone that found something.
+    /// Counts the answers. Not-found answers count only if `not_found_counts` is set.
     fn votes(&self, not_found_counts: bool) -> Votes {
         let mut votes = Votes::default();
         for heard in &self.answers {
@@ -301,7 +301,7 @@ impl Read {
         votes
     }
 
-    /// Those who hold exactly this; hashes have been compared.
+    /// Counts the replicas that hold exactly `merged`. Digests count too, because they have already been compared.
     fn holders(&self, merged: &Versions) -> Votes {
         let mut votes = Votes::default();
         for heard in &self.answers {
@@ -332,7 +332,7 @@ impl Read {
         }
     }
 
-    /// Whether a hash is not that of what the one who tells all has told.
+    /// Whether any digest disagrees with the full answer.
     fn differs_by_digest(&self) -> bool {
         let full = self.answers.iter().find_map(|heard| heard.told.versions());
         let hashes = self.answers.iter().filter_map(|heard| match heard.told {
@@ -346,7 +346,7 @@ impl Read {
         }
     }
 
-    /// Asks those for what they hold who have told a hash of it.
+    /// Requests full data from the replicas that sent a digest.
     fn ask_again(&mut self, context: &mut Context<'_>, number: u64) {
         self.by_digest = false;
         let hashes: Vec<_> = self
@@ -360,8 +360,8 @@ impl Read {
         }
     }
 
-    /// What has been read, once it may be told: where a repair strategy asks for it, those who were behind are brought up
-    /// to date first, and enough of them must have acknowledged.
+    /// The result of the read; `None` if it cannot be returned yet. With blocking read repair, stale replicas are updated first, and a
+    /// quorum must hold the result.
     fn settle(&mut self, context: &mut Context<'_>, number: u64) -> Option<Versions> {
         let merged = match self.repairing.take() {
             Some(merged) => merged,
@@ -380,7 +380,7 @@ impl Read {
         None
     }
 
-    /// Sends what has been read to those who were behind.
+    /// Sends the merged versions to the stale replicas.
     fn bring_up(&mut self, context: &mut Context<'_>, number: u64, merged: &Versions) {
         let Header { operation, key, .. } = &self.header;
         for heard in &mut self.answers {

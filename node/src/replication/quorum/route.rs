@@ -1,11 +1,11 @@
-//! Where requests for a key go: its own replicas, and who stands in for them.
+//! Where requests for a key go: its own replicas and their fallbacks.
 
 use crate::partitioner::PreferenceList;
 use crate::view::View;
 use smallvec::SmallVec;
 use tidemark_proto::id::NodeId;
 
-/// Says where requests for a key go that has so many replicas.
+/// Computes the route for a key, given its number of replicas.
 pub type Routing = fn(&View, &[u8], usize) -> Route;
 
 /// Where requests for a key go.
@@ -13,7 +13,7 @@ pub type Routing = fn(&View, &[u8], usize) -> Route;
 pub struct Route {
     /// The key's own replicas: the first N of its preference list, up or not.
     pub replicas: PreferenceList,
-    /// Who is asked, most preferred first.
+    /// The nodes to ask, most preferred first.
     pub targets: Targets,
 }
 
@@ -25,32 +25,32 @@ pub type Targets = SmallVec<[Target; 5]>;
 pub struct Target {
     /// The node.
     pub node: NodeId,
-    /// The replica in whose place it is asked; none: it is a replica itself.
+    /// The replica that this fallback stands in for; `None` if the node is a replica itself.
     pub stands_for: Option<NodeId>,
-    /// While members change: on which side of the change it holds the key.
+    /// The side of a membership change on which the node holds the key.
     pub side: Side,
 }
 
-/// On which side of a change of the members a node holds a key.
+/// The side of a membership change on which a node holds a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Side {
-    /// On both, as ever while nothing changes.
+    /// Both sides. This is always the case when no change is in progress.
     #[default]
     Both,
-    /// Only where reads look now.
+    /// Only the side that currently serves reads.
     Here,
-    /// Only on the other.
+    /// Only the side that does not currently serve reads.
     There,
 }
 
 impl Route {
-    /// To the key's own replicas, and to nobody else: who is down stays away.
+    /// Routes to the key's own replicas, with no fallbacks for those that are down.
     #[must_use]
     pub fn to_replicas(view: &View, key: &[u8], n: usize) -> Self {
         Self::to_all(view.preference(key, n))
     }
 
-    /// To the first N of a preference list, and to nobody else.
+    /// Routes to exactly these replicas.
     #[must_use]
     pub fn to_all(replicas: PreferenceList) -> Self {
         Self {
@@ -59,7 +59,7 @@ impl Route {
         }
     }
 
-    /// The gateway for the key, by its first replica: the same for every node that forwards.
+    /// Picks the key's gateway based on its first replica, so that all nodes forward to the same one.
     pub(super) fn gateway(&self, view: &View) -> Option<NodeId> {
         let gateways = view.gateways();
         let first = self.replicas.first()?;
@@ -69,7 +69,7 @@ impl Route {
 }
 
 impl Target {
-    /// A replica that is asked for itself.
+    /// A target that is a replica, not a fallback.
     #[must_use]
     pub fn replica(node: NodeId) -> Self {
         Self {

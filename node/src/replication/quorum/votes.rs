@@ -1,20 +1,20 @@
-//! Counting answers: how many have come, or must.
+//! Counts the answers that a request has received or requires.
 
 use super::route::{Side, Target};
 
-/// How many answers, of all who were asked, of the key's own replicas, and of those who have synced.
+/// Answer counts: in total, from the key's own replicas, and from nodes that have synced to disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Votes {
     pub(super) all: usize,
-    /// Of the first N of the preference list.
+    /// Answers from the first N nodes of the preference list.
     pub(super) primary: usize,
     pub(super) durable: usize,
-    /// Of those who hold the key on the other side of a change of the members.
+    /// Answers from the key's replicas on the other side of a membership change.
     pub(super) there: usize,
 }
 
 impl Votes {
-    /// One more answer.
+    /// Counts one answer.
     pub(super) fn add(&mut self, from: &Target, durable: bool) {
         self.there += usize::from(from.side != Side::Here);
         if from.side == Side::There {
@@ -32,7 +32,7 @@ impl Votes {
             && self.there >= need.there
     }
 
-    /// The same with at least so many of all.
+    /// A copy with `all` raised to at least `preferred`.
     pub(super) fn at_least(self, preferred: Option<usize>) -> Self {
         let all = self.all.max(preferred.unwrap_or_default());
         Self { all, ..self }
@@ -40,7 +40,7 @@ impl Votes {
 }
 
 impl FromIterator<Target> for Votes {
-    /// What it comes to if all of these answer, each from its disk.
+    /// The votes if all these targets acknowledge durably.
     fn from_iter<I: IntoIterator<Item = Target>>(targets: I) -> Self {
         let mut votes = Self::default();
         for target in targets {

@@ -22,31 +22,31 @@ use tidemark_proto::wire;
 pub(super) struct Write {
     header: Header,
     writing: Writing,
-    /// What the others are sent.
+    /// The versions sent to the other targets.
     sent: Versions,
-    /// Covers the write.
+    /// A context that covers the write.
     covered: Bytes,
-    /// The reply as it will be, but for who acknowledged; gone once it has left.
+    /// The prepared reply, without the list of nodes that acknowledged. Empty once it has been sent.
     reply: Answer,
     acknowledged: SmallVec<[NodeId; 5]>,
-    /// Who cannot hold it.
+    /// Targets that refused the write.
     unable: SmallVec<[NodeId; 5]>,
     votes: Votes,
-    /// Until when more is waited for than is needed.
+    /// When the write stops waiting for more acknowledgements than are required.
     patient_until: Duration,
     method: Method,
 }
 
-/// What is to be written.
+/// The contents of a write before it is stamped.
 pub(super) struct Written<'a> {
     pub(super) value: Option<Bytes>,
-    /// The context that it has read.
+    /// The context that the write supersedes.
     pub(super) seen: &'a [u8],
-    /// What a delete without a context has read.
+    /// The versions that a delete without a context read first.
     pub(super) read: Versions,
 }
 
-/// Stamps a write: onto what this node holds if it is a replica, from its own counter if not.
+/// Stamps a write. A replica continues from its stored clock; any other coordinator uses its own counter.
 pub(super) fn stamp(
     context: &mut Context<'_>,
     counters: &mut Counters,
@@ -67,7 +67,7 @@ pub(super) fn stamp(
     if !context.versioning.admits(seen, &held) {
         return Err(stale(context, header, seen, &held));
     }
-    // A delete that is sent again may find that it was applied where this node has not heard of it.
+    // The read of a retried delete may show that other replicas already applied it, even if this node has not.
     let held = match header.may_repeat && !read.is_empty() {
         true => context.versioning.sync(&held, &read),
         false => held,
@@ -100,7 +100,7 @@ pub(super) fn stamp(
     Ok(updated)
 }
 
-/// Refuses a write whose context is behind what this node holds.
+/// The refusal for a write whose context does not cover this node's versions.
 fn stale(context: &Context<'_>, header: &Header, seen: &[u8], held: &Versions) -> Refusal {
     let text = |clock: &[u8]| {
         let pairs = context.versioning.describe(clock).into_iter();
@@ -120,7 +120,7 @@ fn stale(context: &Context<'_>, header: &Header, seen: &[u8], held: &Versions) -
 }
 
 impl Write {
-    /// A write that was stamped, and what this node holds then if it is a replica.
+    /// Prepares a stamped write. Also returns the versions that this node must store if it is a replica.
     pub(super) fn new(
         context: &Context<'_>,
         header: Header,
@@ -160,7 +160,7 @@ impl Write {
         (write, stamped.held)
     }
 
-    /// Waits for more than is needed, if more is wanted. Tells when it wants to be woken.
+    /// Starts waiting for the preferred quorum, if it is larger than the required one. Returns when the wait ends.
     pub(super) fn be_patient(&mut self, context: &Context<'_>, time: Duration) -> Option<Duration> {
         if self.writing.want == self.writing.need {
             return None;
@@ -169,10 +169,10 @@ impl Write {
         Some(self.patient_until)
     }
 
-    /// Sends it to every target; this node's own acknowledgement is there at once. Tells whether all is done.
+    /// Sends the write to every target; if this node is one, it acknowledges immediately. Returns whether all targets have responded.
     ///
     /// # Errors
-    /// This node is a replica and cannot hold it. Then nobody is sent it: its next write would be stamped with the same dot.
+    /// This node is a replica and cannot store the write. Nothing is sent, because the node's next write would reuse the dot.
     pub(super) fn send(
         &mut self,
         context: &mut Context<'_>,
@@ -186,7 +186,7 @@ impl Write {
         {
             return Err(refusal.clone());
         }
-        // What the others are sent leaves ahead of what this node notes of itself.
+        // Move the messages to other targets ahead of the outputs of the local write.
         let noted = context.outputs.len() - begun;
         for place in (0..self.header.targets.len()).filter(|place| Some(*place) != here) {
             self.store(context, number, place);
@@ -199,7 +199,7 @@ impl Write {
         Ok(false)
     }
 
-    /// A replica has acknowledged, and says whether durably, unless it refuses. Tells whether all have answered.
+    /// Handles a target's response; `Ok(true)` is a durable acknowledgement. Returns whether all targets have responded.
     pub(super) fn heard(
         &mut self,
         context: &mut Context<'_>,
@@ -221,8 +221,7 @@ impl Write {
         self.have_all_answered()
     }
 
-    /// Refuses who waits once too few replicas are left that can hold it, and it is known what became of the write: it
-    /// is nowhere, or on some.
+    /// Handles a target's refusal. Refuses the request once the quorum is out of reach and it is known whether any target stored the write.
     fn do_without(&mut self, context: &mut Context<'_>, from: NodeId, refusal: Refusal) {
         self.unable.push(from);
         let need = self.writing.need;
@@ -246,7 +245,7 @@ impl Write {
         self.acknowledged.len() + self.unable.len() == self.header.targets.len()
     }
 
-    /// Replies if enough have acknowledged.
+    /// Replies if enough targets have acknowledged.
     pub(super) fn conclude(&mut self, context: &mut Context<'_>) {
         let Writing { need, want } = self.writing;
         let waits = context.now.elapsed < self.patient_until && !self.have_all_answered();
@@ -260,7 +259,7 @@ impl Write {
         }
     }
 
-    /// The number of the roll by which it was begun.
+    /// The roll number under which the write started.
     pub(super) fn roll(&self) -> u64 {
         self.header.roll
     }
@@ -269,12 +268,12 @@ impl Write {
         &self.header.key
     }
 
-    /// Whether it waits for a node's acknowledgement.
+    /// Whether the write is still waiting for `node`.
     pub(super) fn misses(&self, node: NodeId) -> bool {
         self.header.place_of(node).is_some() && !self.has_heard(node)
     }
 
-    /// A node went down that it waits for: who is to be sent it now and was not before is sent it in its place.
+    /// `down` failed: sends the write to its replacement, if there is one.
     pub(super) fn replace(
         &mut self,
         context: &mut Context<'_>,
@@ -287,19 +286,19 @@ impl Write {
         }
     }
 
-    /// Whether as many have acknowledged as are needed.
+    /// Whether the write has reached its required quorum.
     pub(super) fn is_done(&self) -> bool {
         self.votes.reach(&self.writing.need)
     }
 
-    /// Too few have acknowledged in time.
+    /// Refuses the request because too few targets acknowledged in time.
     pub(super) fn refuse_overdue(&mut self, context: &mut Context<'_>) {
         let (heard, need) = (self.votes, self.writing.need);
         self.header
             .refuse_overdue(context, heard, need, "acknowledged");
     }
 
-    /// Keeps it for every replica that has not acknowledged, unless its client was told that it did not happen.
+    /// Keeps a hint for every replica that has not acknowledged, unless the client was told that the write did not happen.
     pub(super) fn keep_hints(self, context: &mut Context<'_>) {
         if self.unable.len() == self.header.targets.len() {
             return;
@@ -308,13 +307,13 @@ impl Write {
         for target in &self.header.targets {
             if !self.acknowledged.contains(&target.node) {
                 let replica = target.stands_for.unwrap_or(target.node);
-                // One hint too many is noted, and not kept.
+                // A hint over the limit is reported and dropped.
                 let _ = context.keep_hint(replica, key, &self.sent, *operation);
             }
         }
     }
 
-    /// Sends those who have acknowledged a tombstone over it, which is an operation of its own.
+    /// Supersedes the write with a tombstone on the targets that acknowledged it. The rollback is a separate operation.
     pub(super) fn roll_back(
         mut self,
         context: &mut Context<'_>,
@@ -335,7 +334,7 @@ impl Write {
         (self.sent, self.method) = (sent, Method::Delete);
         let here = self.header.place_of(context.id);
         let here = here.filter(|_| self.acknowledged.contains(&context.id));
-        // What cannot be held is noted, and the write stays: the dot is not to be used twice.
+        // If the tombstone cannot be stored locally, the error is reported and the write stays: a dot must not be used twice.
         if here.is_some_and(|place| self.hold(context, place, held).is_err()) {
             return;
         }
@@ -347,7 +346,7 @@ impl Write {
         }
     }
 
-    /// Holds it here. Tells whether durably.
+    /// Stores the write locally. Returns whether it is durable.
     fn hold(
         &self,
         context: &mut Context<'_>,
@@ -365,7 +364,7 @@ impl Write {
             None if replicas.contains(&context.id) => {
                 context.replace(key, held, *operation, self.method)?;
             }
-            // Keys are moving, and this node is a new holder: the write was stamped without what has already come here.
+            // This node is receiving the key in a hand-over. Merge, because the write was stamped without the versions already here.
             None => context.hold(key, &self.sent, *operation, self.method)?,
         }
         Ok(context.is_durable())
