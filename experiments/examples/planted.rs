@@ -119,7 +119,7 @@ impl Found {
     fn text(&self, bug: &Bug) -> String {
         let (name, about, promise) = (bug.name, bug.about, bug.breaks.text());
         let head = format!("# {name}: {about}\n# Breaks a promise: {promise}");
-        format!("{head}\n\nbackend = \"sim\"\n{}", self.smallest.text())
+        format!("{head}\n\n{}", self.smallest.text())
     }
 
     fn row(&self, bug: &Bug) -> [String; 8] {

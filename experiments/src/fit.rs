@@ -196,8 +196,8 @@ fn chosen(
             if let Some(unknown) = names.iter().find(|name| !is_part(name)) {
                 let last = &names[names.len() - 1];
                 bail!(
-                    "{path}:1: unknown column {unknown:?}; to read a single column, add its name, like file:{path}:{last}; to read \
-                     several, rename them: {}",
+                    "{path}:1: unknown column {unknown:?}; choose columns with --latency write:file:{path}:COLUMN --latency \
+                     read:file:{path}:COLUMN, or one for both with file:{path}:{last}, or rename them: {}",
                     parts_explained()
                 );
             }
@@ -213,7 +213,9 @@ fn distribution(text: &str) -> anyhow::Result<Given> {
     let written = if is_percentiles {
         let pairs = text.split(',').map(|pair| {
             let (name, time) = pair.split_once('=')?;
-            Some((name.trim().to_owned(), json!(time.trim())))
+            // Dashboards show times like "950 µs".
+            let time = time.replace(' ', "").replace(['µ', 'μ'], "u");
+            Some((name.trim().to_owned(), json!(time)))
         });
         let percentiles: Option<Map<_, _>> = pairs.collect();
         percentiles.map(|percentiles| json!({ "percentiles": percentiles }))
@@ -252,7 +254,7 @@ fn assembled(mut parts: BTreeMap<String, Given>) -> anyhow::Result<(Legs, Option
     if let Some(all) = parts.remove("") {
         ensure!(
             parts.is_empty(),
-            "a latency for everything cannot be combined with latencies for parts; {}",
+            "give either one overall latency or one for each part, not both; {}",
             parts_explained()
         );
         parts.insert("read".to_owned(), all.clone());
@@ -311,7 +313,7 @@ fn trip(
             Ok((Trip::Legs(one.latencies, other.latencies), highest))
         }
         _ => bail!(
-            "the latency of a {round} must be given once, as {round} or as {there} and {back}; {}",
+            "give either the round-trip latency ({round}) or both one-way latencies ({there} and {back}); {}",
             parts_explained()
         ),
     }
@@ -443,7 +445,7 @@ const FORMS: [(&str, &str); 6] = [
     ),
     (
         "weibull={…}",
-        "round trips from any distribution that a plan's `latency` can have, written the same way",
+        "a distribution of round-trip times, in the same syntax as a plan's `latency`",
     ),
 ];
 

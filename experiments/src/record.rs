@@ -5,6 +5,7 @@ mod growing;
 mod ledger;
 mod live;
 mod logs;
+mod promises;
 mod recorder;
 mod recordings;
 mod report;

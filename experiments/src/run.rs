@@ -5,6 +5,8 @@
     reason = "a shell: the thread that shows progress"
 )]
 
+mod verdict;
+
 use crate::backend::{Backend, ENTRIES, PLANNED_FOR, Progress, Run};
 use crate::command::exit::{Class, Classed as _};
 use crate::command::program::program;
@@ -24,12 +26,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use tidemark_observer::oracle::{Checked, Oracle, Verdict};
+use tidemark_observer::oracle::Oracle;
 use tidemark_observer::overlay::PREDICT;
+use tidemark_observer::report::promises::{self, with_verdict};
 use tidemark_observer::summary::{self, Style};
-use tidemark_observer::sweep::{Samples, SweepFigures, parity};
+use tidemark_observer::sweep::Samples;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Options, find};
+use verdict::{equivalent, judged, passed};
 
 /// Options of `tidemark run`.
 #[derive(Clone, Debug)]
@@ -169,36 +173,6 @@ fn ended(ended: anyhow::Result<Milestone>, said: anyhow::Result<()>) -> anyhow::
     }
 }
 
-fn judged(oracles: &[Checked]) -> anyhow::Result<()> {
-    let goals = || oracles.iter().filter(|one| one.oracle.goal);
-    let of = |verdict| goals().filter(|one| one.verdict == verdict).count();
-    let (missed, untold, all) = (of(Verdict::Fails), of(Verdict::Unknown), goals().count());
-    if missed > 0 {
-        return Err(anyhow!("{missed} of {all} goals missed")).class(Class::Missed);
-    }
-    if untold > 0 {
-        let untold = anyhow!("{untold} of {all} goals could not be judged");
-        return Err(untold).class(Class::Untold);
-    }
-    Ok(())
-}
-
-/// Fails unless the back-ends are shown to be equivalent. Passes if there is only one back-end or one seed.
-fn equivalent(figures: &SweepFigures) -> anyhow::Result<()> {
-    match parity(figures) {
-        None | Some((Verdict::Holds, _)) => Ok(()),
-        Some((verdict, said)) => {
-            // The summary lists the shares already.
-            let said = said.split(": ").next().unwrap_or_default();
-            let class = match verdict {
-                Verdict::Fails => Class::Missed,
-                Verdict::Holds | Verdict::Unknown => Class::Untold,
-            };
-            Err(anyhow!(said.to_owned())).class(class)
-        }
-    }
-}
-
 struct One {
     name: String,
     plan: Plan,
@@ -246,6 +220,12 @@ impl Request {
 
 /// Carries out a sweep and prints its figures. `backends` are the ones that the command line names.
 fn run_sweep(request: &Request, backends: &[String], sweep: &Sweep) -> anyhow::Result<Milestone> {
+    if sweep.cells.iter().any(|cell| cell.plan.check_promises) {
+        let error = anyhow!(
+            "check_promises is true, but sweeps and predictions cannot be checked; make a single run, or add --set check_promises=false"
+        );
+        return Err(error).class(Class::Plan);
+    }
     for cell in sweep.cells.iter().filter(|cell| cell.backend == PREDICT) {
         let cannot = || format!("{} cannot be predicted", sweep.name);
         let told = quorums(&cell.plan).with_context(cannot);
@@ -321,6 +301,7 @@ fn say_sweep(
 /// Computes the figures of a run, and prints them.
 pub(crate) fn say(folder: &Folder, record: &RunRecord, how: Say) -> anyhow::Result<()> {
     let (figures, prediction) = folder.analyse(record).class(Class::File)?;
+    let checks = folder.promises(record).class(Class::File)?;
     print(&match how {
         Say::Json => serde_json::to_string_pretty(&figures)? + "\n",
         Say::Text => {
@@ -334,9 +315,11 @@ pub(crate) fn say(folder: &Folder, record: &RunRecord, how: Say) -> anyhow::Resu
             } else {
                 summary::text(&figures, &record.plan.question, &record.manifest, style)
             };
-            shortened(&(text + &oracles + &prediction))
+            shortened(&(text + &oracles + &prediction + &promises::text(&checks)))
         }
     })?;
+    let of = |verdict| with_verdict(&checks, verdict);
+    passed(of, checks.len(), "promises", "broken")?;
     judged(&figures.oracles)
 }
 

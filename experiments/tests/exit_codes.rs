@@ -146,7 +146,7 @@ fn every_class_of_error_has_a_code_of_its_own() {
         (
             &["predict", "--latency", "w:2ms", "--latency", "read:2ms"],
             2,
-            "the latency of a write must be given once, as write or as w and a",
+            "give either the round-trip latency (write) or both one-way latencies (w and a)",
         ),
         (
             &["predict", "--latency", "wan", "--latency", "read:2ms"],

@@ -104,7 +104,7 @@ fn a_plan_that_breaks_the_model_is_predicted_and_told() {
         .map(|broken| broken["supposed"].as_str().unwrap())
         .collect();
     for part in [
-        "only from the write itself",
+        "only from writes",
         "there are no faults",
         "writes do not overlap",
         "without a read before it",
@@ -265,7 +265,7 @@ fn each_assumption_is_broken_by_what_breaks_it() {
     for (sets, supposed, by) in [
         (
             &["repair=[{ kind = 'read', mode = 'asynchronous' }]"][..],
-            "only from the write itself",
+            "only from writes",
             "read",
         ),
         (

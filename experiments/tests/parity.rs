@@ -307,7 +307,7 @@ fn run(backend: &str, out: &Path) -> PathBuf {
     only(&out.join(backend).join("quickstart"))
 }
 
-fn events(folder: &Path) -> Events<File> {
+fn events(folder: &Path) -> Events<'static> {
     Events::new(FILES.map(|name| File::open(folder.join(name)).unwrap())).unwrap()
 }
 

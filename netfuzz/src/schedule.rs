@@ -391,6 +391,9 @@ impl Placed {
             );
             return Err(OptionError::of("direction", reason));
         }
+        if rule.covers() == Covers::RoundTrips {
+            spec.selector.check_replies()?;
+        }
         if part == Part::Fault && !spec.selector.concerns_any(rule.as_ref(), &all.participants) {
             let reason = format!("{} matches no link, so nothing would happen", spec.kind);
             return Err(OptionError::of(&spec.kind, reason));
@@ -885,6 +888,31 @@ mod tests {
             let forwards = ask(&asked);
             asked.reverse();
             prop_assert_eq!(forwards, ask(&asked));
+        }
+    }
+
+    /// If this fails, a plan runs with half of its latency, or none, and meets goals that it should miss.
+    #[test]
+    fn methods_must_fit_the_links_and_cover_whole_round_trips() {
+        for (links, methods, advice) in [
+            ("peers", &["Put"][..], Some("writes are Store")),
+            ("clients", &["Fetch"], Some("clients send Get")),
+            ("peers", &["Store"], Some("add StoreReply")),
+            ("peers", &["Store", "StoreReply"], None),
+            ("clients", &["Put"], None),
+        ] {
+            let rule =
+                json!({ "links": links, "methods": methods, "round-trip": { "constant": "2ms" } });
+            let mut spec = Spec::perfect(vec![NodeId::node(1), NodeId::node(2), NodeId::client(1)]);
+            spec.network.push(serde_json::from_value(rule).unwrap());
+            let error = Network::new(1, &spec).err().map(|error| error.to_string());
+            assert_eq!(error.is_some(), advice.is_some(), "{methods:?}: {error:?}");
+            assert!(
+                error
+                    .unwrap_or_default()
+                    .contains(advice.unwrap_or_default()),
+                "{methods:?}"
+            );
         }
     }
 }

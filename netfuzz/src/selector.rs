@@ -32,7 +32,7 @@ pub struct Selector {
     /// The rule applies only to every n-th message per link, method and direction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<u64>,
-    /// The rule applies only to the first messages of a run, this many per link, method and direction.
+    /// The rule applies only to the first n messages of a run per link, method and direction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<u64>,
 }
@@ -68,6 +68,28 @@ impl Selector {
         participants.iter().any(to_any)
     }
 
+    /// Checks that the selector names requests between nodes and their replies only in pairs.
+    pub(crate) fn check_replies(&self) -> Result<(), OptionError> {
+        let is_named = |method: Method| {
+            self.methods
+                .iter()
+                .flatten()
+                .any(|name| name == method.name())
+        };
+        let pairs = Method::PEER
+            .iter()
+            .filter_map(|reply| Some((reply.answers()?, *reply)));
+        for (one, other) in pairs.flat_map(|(request, reply)| [(request, reply), (reply, request)])
+        {
+            if is_named(one) && !is_named(other) {
+                let reason =
+                    format!("methods has {one}, which is only half of a round trip; add {other}");
+                return Err(OptionError::of("methods", reason));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that the selector can match something among these participants. The error names the choices.
     pub fn check(&self, participants: &[NodeId]) -> Result<(), OptionError> {
         if let Links::Listed(patterns) = &self.links {
@@ -80,10 +102,19 @@ impl Selector {
         }
         for (place, method) in self.methods.iter().flatten().enumerate() {
             if !method.starts_with('/') {
-                method.parse::<Method>().map_err(|error| {
-                    let reason = format!("{error}, or a path like /package.Service/Method");
-                    OptionError::of(format!("methods[{place}]"), reason)
+                let refuse = |reason| OptionError::of(format!("methods[{place}]"), reason);
+                let method: Method = method.parse().map_err(|error| {
+                    refuse(format!("{error}, or a path like /package.Service/Method"))
                 })?;
+                let advice = match (&self.links, Method::PEER.contains(&method)) {
+                    (Links::Peers, false) => "between nodes, writes are Store and reads are Fetch",
+                    (Links::Clients, true) => "clients send Get, Put and Delete",
+                    _ => continue,
+                };
+                let links = &self.links;
+                return Err(refuse(format!(
+                    "no {method} travels on links = \"{links}\"; {advice}"
+                )));
             }
         }
         for (name, number) in [("every", self.every), ("first", self.first)] {

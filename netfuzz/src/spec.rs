@@ -117,7 +117,7 @@ impl RuleSpec {
 /// The part of a plan in which a rule stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// Network conditions outside faults.
+    /// Baseline network conditions, in effect for the whole run.
     Network,
     /// Faults.
     Fault,
@@ -174,8 +174,7 @@ impl Table {
             (None, _, _) => return Err("at is missing; say when the fault begins".to_owned()),
             (Some(_), None, None) => {
                 return Err(
-                    "for is missing; give a duration with for, or an end time with until"
-                        .to_owned(),
+                    "for is missing; set `for` (a duration) or `until` (an end time)".to_owned(),
                 );
             }
             (Some(_), Some(_), Some(_)) => {

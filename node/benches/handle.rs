@@ -1,11 +1,9 @@
-//! How many operations one core carries out: `cargo bench -p tidemark-node --bench handle`.
+//! Measures the throughput of one core: `cargo bench -p tidemark-node --bench handle`.
 //!
-//! Three nodes in one thread pass each other messages by function calls: N = 3, R = W = 2, memory storage, values of 100
-//! bytes, every node asked as often as every other, requests in flight as a driver's batch has them. An operation costs
-//! what all three do for it, as coordinator and as replicas; on three machines each would do a third of that, so one
-//! core's share is three times as many. A bare hash map that holds the same values is measured in the same run, so that
-//! the ratio means something on any machine. Time is the thread's own on its processor, as Linux tells it, so that what
-//! else the machine does counts little.
+//! Three nodes in one thread exchange messages through function calls, with N = 3, R = W = 2, memory storage and 100-byte values. Requests
+//! are spread evenly over the nodes and batched as in a driver. The thread does the work of all three nodes, so one node's rate is three
+//! times the measured rate. The same run measures a bare hash map with the same values, which gives a ratio that is comparable across
+//! machines. Times are the thread's CPU time as reported by Linux, so other load has little effect.
 
 use bytes::Bytes;
 use foldhash::fast::FixedState;
@@ -48,9 +46,9 @@ fn main() {
 
 #[derive(Clone, Copy, Debug)]
 enum Work {
-    /// Writes, each on top of what the key's last answer had.
+    /// Writes, each with the context of the key's last answer.
     Put,
-    /// Reads of what the writes have left.
+    /// Reads, after an initial round of writes.
     Get,
 }
 
@@ -60,7 +58,7 @@ struct Cluster {
     inputs: VecDeque<(usize, Input)>,
     outputs: Vec<Output>,
     answered: u64,
-    /// Of each key: the context of its last answer.
+    /// The context of each key's last answer.
     contexts: Vec<Bytes>,
     /// The key of each open request, by its ticket.
     keys: Vec<usize>,
@@ -90,7 +88,7 @@ impl Cluster {
         }
     }
 
-    /// Hands out everything that waits, and what comes of it.
+    /// Handles queued inputs, and the messages they cause, until none are left.
     fn settle(&mut self, now: Now) {
         let mut outputs = std::mem::take(&mut self.outputs);
         while let Some((node, input)) = self.inputs.pop_front() {
@@ -123,7 +121,7 @@ impl Cluster {
     }
 }
 
-/// Carries out the work; gives how long it took.
+/// Runs the workload and returns the CPU time it took.
 fn measure(work: Work, detail: &str) -> Duration {
     let mut cluster = Cluster::new(detail);
     if let Work::Get = work {
@@ -174,7 +172,7 @@ fn carry_out(cluster: &mut Cluster, work: Work, operations: u64) {
     );
 }
 
-/// The same values in a map, and nothing else.
+/// The baseline: the same workload on a bare hash map.
 fn measure_bare(work: Work) -> Duration {
     let mut map: HashMap<Bytes, Bytes, FixedState> = HashMap::default();
     let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
@@ -192,7 +190,7 @@ fn measure_bare(work: Work) -> Duration {
     on_processor() - start
 }
 
-/// How long this thread has been on a processor.
+/// This thread's CPU time.
 fn on_processor() -> Duration {
     let told = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux tells it");
     let nanoseconds = told.split(' ').next().and_then(|time| time.parse().ok());

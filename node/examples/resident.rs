@@ -1,6 +1,6 @@
-//! What a node's keys on disk cost in memory: writes many, reads some, and prints what the process has resident.
+//! Measures the memory use of on-disk storage: writes many keys, reads some, and prints the resident set size.
 //!
-//! `cargo run --release -p tidemark-node --example resident [KEYS] [VALUE_BYTES]`; a million of 100 bytes by default.
+//! `cargo run --release -p tidemark-node --example resident [KEYS] [VALUE_BYTES]`; the default is a million keys with 100-byte values.
 
 #![expect(clippy::disallowed_methods, reason = "a measurement reads the clock")]
 

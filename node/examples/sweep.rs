@@ -1,8 +1,8 @@
-//! What it costs to find out in what two nodes on disk differ: writes many keys on both, some of them again on one alone, and
-//! prints what a sweep compares and sends, beside what the formula says, and what both nodes have resident together.
+//! Measures the cost of a sweep between two on-disk nodes. Writes many keys to both and overwrites some on one node only. Prints how many
+//! keys the sweep compares and sends, the formula's prediction, and the nodes' combined resident memory.
 //!
-//! `cargo run --release -p tidemark-node --example sweep [KEYS] [VALUE_BYTES] [DIFFERING]`; by default a million of 100 bytes,
-//! 100 of which differ.
+//! `cargo run --release -p tidemark-node --example sweep [KEYS] [VALUE_BYTES] [DIFFERING]`; the default is a million keys with 100-byte
+//! values, of which 100 differ.
 
 #![expect(clippy::disallowed_methods, reason = "a measurement reads the clock")]
 
@@ -56,7 +56,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// What the process has in memory now, and had at most.
+/// The process's current and peak resident memory.
 fn resident() -> Result<String, Box<dyn Error>> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = |name: &str| status.lines().find_map(|line| line.strip_prefix(name));

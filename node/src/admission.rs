@@ -33,11 +33,12 @@ pub struct AdmissionOptions {
     /// How long the minimum queueing delay must exceed `target`. Too short: a burst counts as overload; too long: overload
     /// is detected late.
     pub interval: Span,
-    /// If the minimum queueing delay exceeds this, hints, anti-entropy, handovers and copies of keys for restarted nodes are postponed. Too
+    /// Background work (hints, anti-entropy, handovers, refilling restarted nodes) is postponed while the minimum queueing delay exceeds
+    /// this. Too
     /// short: they hardly progress under load; too long: they slow clients down.
     pub yield_above: Span,
-    /// The longest time for which a step of this background work is postponed. Too short: it slows down clients; too long: replicas
-    /// differ, and keys stay where they are, for as long as the load lasts.
+    /// The longest time for which a step of this background work is postponed. Too short: background work slows clients; too long: repair
+    /// and handover stall under load.
     pub patience: Span,
 }
 

@@ -72,14 +72,6 @@ pub struct Config {
     pub detail: Detail,
 }
 
-impl Config {
-    /// N: how many nodes hold a key. Defaults to all nodes if the replication options do not set it.
-    #[must_use]
-    pub fn replicas(&self) -> usize {
-        self.replication.replicas().unwrap_or(self.nodes.len())
-    }
-}
-
 /// Why a node cannot be built.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {

@@ -2,14 +2,15 @@
 
 use crate::admission::{Admission, Answered};
 use crate::durability::Sync;
-use crate::hints::{Hint, Hints, Overflow};
 use crate::input::Output;
 use crate::limits::Limits;
-use crate::news::{Change, FinishedRead, News};
+use crate::news::{FinishedRead, News};
 use crate::request::{Code, Refusal, Reply, Ticket};
 use crate::roll::{ROLL, Roll};
-use crate::storage::{Damage, Full, Storage};
-use crate::versioning::{Tombstone, Versioning, Versions, bytes_of, digest, operations};
+use crate::shelf::Shelf;
+use crate::shelf::hints::Overflow;
+use crate::storage::{Damage, Full};
+use crate::versioning::{Tombstone, Versions, bytes_of, digest, operations};
 use crate::view::{Belief, View};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -35,14 +36,10 @@ pub struct Context<'a> {
     pub limits: &'a Limits,
     /// Its admission control.
     pub admission: &'a mut Admission,
-    /// Its versioning strategy.
-    pub versioning: &'a mut dyn Versioning,
     /// Its view of the cluster.
     pub view: &'a mut View,
-    /// Its storage.
-    pub storage: &'a mut dyn Storage,
-    /// The hints that it keeps for other nodes.
-    pub hints: &'a mut Hints,
+    /// The data that it holds.
+    pub shelf: &'a mut Shelf,
     /// How many client requests it is coordinating. Only set for alarms and repair messages.
     pub in_flight: usize,
     /// The level of detail that is recorded.
@@ -50,8 +47,6 @@ pub struct Context<'a> {
     pub(crate) outputs: &'a mut Vec<Output>,
     /// News that the strategies have not received yet.
     pub(crate) news: &'a mut VecDeque<News>,
-    /// Whether any repair strategy wants news of every change to a stored key.
-    pub(crate) follows_stores: bool,
     /// Whether a read must repair stale replicas before it replies.
     pub blocks_reads: bool,
     /// Whether deleted keys leave a tombstone.
@@ -119,7 +114,7 @@ impl Context<'_> {
         let before = self.view.roll().clone();
         // Validate before writing: the next life starts with the roll that is on disk.
         let taken = self.view.enrol(roll).and_then(|()| {
-            let written = self.storage.write_record(ROLL, Some(bytes.into()));
+            let written = self.shelf.storage.write_record(ROLL, Some(bytes.into()));
             written.map_err(|full| {
                 let back = self.view.enrol(before);
                 back.expect("it went by that roll");
@@ -163,7 +158,7 @@ impl Context<'_> {
     /// Whether writes are on disk by the time they are acknowledged.
     #[must_use]
     pub fn is_durable(&self) -> bool {
-        self.storage.durability().sync == Sync::Batch
+        self.shelf.storage.durability().sync == Sync::Batch
     }
 
     /// Passes a finished read to the repair and deletion strategies.
@@ -176,21 +171,21 @@ impl Context<'_> {
     /// # Errors
     /// The stored copy is damaged. The error is also recorded.
     pub fn load(&mut self, key: &[u8], operation: OperationId) -> Result<Versions, Refusal> {
-        self.storage.load(key).map_err(|Damage| {
-            let name = String::from_utf8_lossy(key);
-            let message = format!("{}'s copy of {name:?} is damaged", self.id);
-            self.refuse(operation, message.clone());
-            if self.follows_stores {
-                self.news
-                    .push_back(News::Damaged(Bytes::copy_from_slice(key)));
-            }
-            Refusal::new(Code::DataLoss, message)
-        })
+        let held = self.shelf.load(key);
+        held.map_err(|Damage| self.damaged(key, operation))
+    }
+
+    /// Records that the stored copy of a key is damaged, and returns the refusal that says so.
+    pub(crate) fn damaged(&mut self, key: &[u8], operation: OperationId) -> Refusal {
+        let name = String::from_utf8_lossy(key);
+        let message = format!("{}'s copy of {name:?} is damaged", self.id);
+        self.refuse(operation, message.clone());
+        Refusal::new(Code::DataLoss, message)
     }
 
     /// Returns `true` if a peer's versions can be joined with this node's. Otherwise, records the reason.
     pub(crate) fn accepts(&mut self, versions: &Versions, operation: OperationId) -> bool {
-        let accepts = self.versioning.accepts_versions(versions);
+        let accepts = self.shelf.versioning.accepts_versions(versions);
         if !accepts {
             let reason = "a peer's versions come from another versioning strategy";
             self.refuse(operation, reason);
@@ -213,11 +208,10 @@ impl Context<'_> {
     pub fn known(&mut self, key: &[u8], operation: OperationId) -> Result<Versions, Refusal> {
         let held = self.load(key, operation)?;
         let is_replica = || self.view.preference(key, self.replicas).contains(&self.id);
-        if self.hints.is_empty() || is_replica() {
+        if self.shelf.hints.is_empty() || is_replica() {
             return Ok(held);
         }
-        let join = |known, hint: &Hint| self.versioning.sync(&known, &hint.versions);
-        Ok(self.hints.of_key(key).fold(held, join))
+        Ok(self.shelf.with_hints(key, held))
     }
 
     /// Stores versions on behalf of `replica`, as a hint. They are stored as this node's own if it is that replica, or if no repair
@@ -232,7 +226,7 @@ impl Context<'_> {
         versions: &Versions,
         operation: OperationId,
     ) -> Result<(), Refusal> {
-        if replica == self.id || self.hints.limits().is_none() {
+        if replica == self.id || self.shelf.hints.limits().is_none() {
             return self.hold(key, versions, operation, Method::Store);
         }
         self.keep_hint(replica, key, versions, operation)
@@ -249,27 +243,19 @@ impl Context<'_> {
         versions: &Versions,
         operation: OperationId,
     ) -> Result<(), Refusal> {
-        let Some(limits) = self.hints.limits() else {
+        let Some(limits) = self.shelf.hints.limits() else {
             let message = format!(
                 "{} keeps no hints: no repair is configured to deliver them",
                 self.id
             );
             return self.refusal(operation, Code::FailedPrecondition, message);
         };
-        let old = self.hints.get(replica, key);
-        let versions = match old {
-            Some(old) => self.versioning.sync(&old.versions, versions),
-            None => versions.clone(),
-        };
-        let hint = Hint {
-            versions,
-            operation,
-            since: old.map_or(self.now.elapsed, |old| old.since),
-        };
+        let now = self.now.elapsed;
+        let hint = self.shelf.hint(now, replica, key, versions, operation);
         let bytes = bytes_of(key, &hint.versions);
-        let has_room = self.hints.has_room(replica, key, &hint);
+        let has_room = self.shelf.hints.has_room(replica, key, &hint);
         if !has_room && limits.overflow == Overflow::Refuse {
-            let (hints, most) = (self.hints.len(), limits.bytes);
+            let (hints, most) = (self.shelf.hints.len(), limits.bytes);
             let message = format!(
                 "{} has no room for another hint: it keeps {hints}, and the limits are {} hints and {most} bytes",
                 self.id, limits.hints
@@ -278,13 +264,13 @@ impl Context<'_> {
         }
         let mut chore = Chore::HintDropped;
         if has_room {
-            if let Err(Full) = self.hints.keep(self.storage, replica, key, hint) {
+            if let Err(Full) = self.shelf.keep_hint(replica, key, hint) {
                 return self.refusal(operation, Code::ResourceExhausted, self.is_full());
             }
             self.news.push_back(News::HintKept(replica));
             chore = Chore::HintKept;
         }
-        let count = self.hints.len() as u64;
+        let count = self.shelf.hints.len() as u64;
         self.note_chore(chore, replica, |note| {
             note.operation = operation;
             note.key = key.clone();
@@ -294,8 +280,8 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// Joins incoming versions with the stored ones, and stores the result. Only a repair may overwrite a damaged copy, because
-    /// other writers have not recovered the lost versions from peers.
+    /// Joins incoming versions with the stored ones, and stores the result. Only a repair or a hand-over may overwrite a damaged copy,
+    /// because other writers have not recovered the lost versions from peers.
     ///
     /// # Errors
     /// The versions cannot be stored. The reason is recorded.
@@ -306,17 +292,17 @@ impl Context<'_> {
         operation: OperationId,
         by: Method,
     ) -> Result<(), Refusal> {
-        let held = match self.load(key, operation) {
-            Ok(held) => held,
-            Err(_) if by == Method::Repair => {
-                return self.replace(key, versions.clone(), operation, by);
+        let joined = match self.shelf.join(self.now, key, versions, by) {
+            Ok(Some(joined)) => joined,
+            Ok(None) => return Ok(()),
+            Err(Damage) => {
+                let refusal = self.damaged(key, operation);
+                if !matches!(by, Method::Repair | Method::Move) {
+                    return Err(refusal);
+                }
+                versions.clone()
             }
-            Err(refusal) => return Err(refusal),
         };
-        let joined = self.versioning.receive(self.now, &held, versions, by);
-        if joined == held {
-            return Ok(());
-        }
         self.replace(key, joined, operation, by)
     }
 
@@ -342,17 +328,11 @@ impl Context<'_> {
                 versions: operations(&versions),
             }))
         });
-        let change = self.follows_stores.then(|| Change {
-            key: key.clone(),
-            before: self.storage.load(key).unwrap_or_default(),
-            after: versions.clone(),
-        });
         let removed = !self.keeps_tombstones && Tombstone::of(key, &versions).is_some();
-        if let Err(Full) = self.storage.store(key, versions) {
+        if let Err(Full) = self.shelf.store(self.view, key, versions) {
             return self.refusal(operation, Code::ResourceExhausted, self.is_full());
         }
         self.outputs.extend(stored.map(Output::Note));
-        self.news.extend(change.map(News::Stored));
         if removed {
             return self.collect(key, operation);
         }

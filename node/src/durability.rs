@@ -19,7 +19,7 @@ pub enum Sync {
     Batch,
     /// The write's batch has been handed to the kernel: a crash loses nothing, a power loss loses what was written since the last sync.
     Interval,
-    /// Nothing: a crash loses what had not reached the engine, a power loss also what the kernel had not flushed.
+    /// Does not wait. A crash loses writes not yet passed to the storage engine. A power failure also loses unflushed writes.
     Off,
 }
 

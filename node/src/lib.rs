@@ -13,7 +13,6 @@ pub mod context;
 pub mod deletion;
 pub mod durability;
 pub mod handover;
-pub mod hints;
 mod holding;
 pub mod input;
 pub mod limits;
@@ -31,6 +30,7 @@ pub mod roll;
 pub mod seat;
 #[cfg(feature = "server")]
 pub mod server;
+pub mod shelf;
 pub mod storage;
 pub mod versioning;
 pub mod view;

@@ -21,7 +21,7 @@ pub struct Limits {
     /// too many: reads grow without bound.
     #[schemars(range(min = 1))]
     pub siblings: u32,
-    /// Versions of a key above which every put is logged. Too few: meaningless warnings; too many: no warning before
+    /// Logs a warning for each put once a key has more than this many versions. Too few: meaningless warnings; too many: no warning before
     /// puts are refused.
     #[schemars(range(min = 1))]
     pub warn_siblings: u32,

@@ -10,10 +10,6 @@ use tidemark_proto::id::{NodeId, OperationId};
 pub enum News {
     /// A read that this node coordinated expects no more answers.
     ReadFinished(FinishedRead),
-    /// The stored versions of a key changed. Only sent if a repair follows stores.
-    Stored(Change),
-    /// The stored copy of a key was found damaged. Only sent if a repair follows stores.
-    Damaged(Bytes),
     /// This node stored a hint for the given node.
     HintKept(NodeId),
     /// This node changed its belief about another.
@@ -33,15 +29,4 @@ pub struct FinishedRead {
     pub answers: Vec<(NodeId, Versions)>,
     /// The nodes that reported a damaged copy.
     pub damaged: Vec<NodeId>,
-}
-
-/// A change to the stored versions of a key.
-#[derive(Clone, Debug)]
-pub struct Change {
-    /// The key.
-    pub key: Bytes,
-    /// The old versions; empty if the key was absent.
-    pub before: Versions,
-    /// The new versions; empty if the key was removed.
-    pub after: Versions,
 }

@@ -76,7 +76,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "crash-loses-writes",
-        about: "a crash of the process loses what only a power loss may lose",
+        about: "a process crash loses unsynced data, as if the power had failed",
         breaks: Promise::SurvivesCrash,
         follows: &[
             Promise::KeepsAcknowledged,
@@ -116,7 +116,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "reused-clock-entry",
-        about: "a coordinator without a replica gives every write of a key the same number",
+        about: "a coordinator that does not store a key uses the same counter for every write to it",
         breaks: Promise::KeepsAcknowledged,
         follows: AFTER_REUSED_DOTS,
     },
@@ -134,7 +134,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "resurrecting-delete",
-        about: "a replica that holds a tombstone takes back what was deleted",
+        about: "a replica accepts a deleted value again, although it holds the tombstone",
         breaks: Promise::DeletesForGood,
         follows: &[
             Promise::SupersedesWhatWasRead,
@@ -169,6 +169,18 @@ pub const BUGS: &[Bug] = &[
         name: "tombstones-not-hashed",
         about: "hash trees leave out deleted keys",
         breaks: Promise::Converges,
+        follows: &[],
+    },
+    Bug {
+        name: "xor-hash-tree",
+        about: "hash trees combine values by XOR, so that equal values cancel out",
+        breaks: Promise::Converges,
+        follows: &[],
+    },
+    Bug {
+        name: "fallback-forgets",
+        about: "a fallback acknowledges a write, but does not keep its hint",
+        breaks: Promise::DeliversHints,
         follows: &[],
     },
     Bug {

@@ -6,7 +6,6 @@ use crate::context::Context;
 use crate::deletion::{self, Deletion};
 use crate::durability::{Due, Durability, Sync, claims_durability};
 use crate::handover::Handover;
-use crate::hints::Hints;
 use crate::holding;
 use crate::input::{Input, Output};
 use crate::limits::Limits;
@@ -19,8 +18,11 @@ use crate::replication::{self, Replication};
 use crate::request::{Code, Enrolled, Refusal, Reply};
 use crate::roll::{ROLL, Roll};
 use crate::seat::Seat;
+use crate::shelf::Shelf;
+use crate::shelf::forest::Forest;
+use crate::shelf::hints::Hints;
 use crate::storage::{Failed, Kept, Storage};
-use crate::versioning::{self, Versioning, digest, operations};
+use crate::versioning::{self, digest, operations};
 use crate::view::View;
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -45,7 +47,6 @@ pub struct Replica {
     admission: Admission,
     detail: Detail,
     view: View,
-    versioning: Box<dyn Versioning>,
     membership: Box<dyn Membership>,
     replication: Box<dyn Replication>,
     repairs: Vec<Box<dyn Repair>>,
@@ -53,18 +54,16 @@ pub struct Replica {
     handover: Handover,
     /// N: how many nodes hold a key.
     replicas: usize,
-    storage: Box<dyn Storage>,
+    shelf: Shelf,
     durability: Durability,
     /// When committed writes must be synced to disk, on the node's clock.
     sync_due: Option<Duration>,
     /// Outputs that wait for the disk, in order.
     held: Vec<Output>,
-    hints: Hints,
     /// News that the strategies have not received yet; empty between inputs.
     news: VecDeque<News>,
     /// The earliest timeout of any strategy, on the node's clock.
     alarm: Option<Duration>,
-    follows_stores: bool,
     blocks_reads: bool,
     keeps_tombstones: bool,
     may_leave_behind: usize,
@@ -116,11 +115,20 @@ impl Replica {
                 &config.replication.kind,
             ),
             &config.replication,
-            |build| build(&config.replication.options),
+            |build| build(&config.replication.options, seat),
         )?;
         let deletion = build("deletion", deletion::ENTRIES, &config.deletion, |build| {
             build(&config.deletion.options, seat)
         })?;
+        let replicas = replication.replicas();
+        let hint_limits = repairs.iter().find_map(|repair| repair.hint_limits());
+        let trees = repairs.iter().find_map(|repair| repair.trees());
+        let shelf = Shelf {
+            hints: Hints::new(hint_limits, &*storage),
+            forest: trees.map(|(shape, leaf_hash)| Forest::new(id, replicas, shape, leaf_hash)),
+            storage,
+            versioning,
+        };
         let mut replica = Self {
             id,
             life,
@@ -130,22 +138,16 @@ impl Replica {
             detail: config.detail,
             handover: Handover::new(config.handover.clone(), view.roll(), life),
             view,
-            versioning,
             membership,
-            replicas: config.replicas(),
+            replicas,
             keeps_tombstones: deletion.keeps_tombstones(),
             may_leave_behind: replication.may_leave_behind(),
             replication,
             deletion,
-            follows_stores: repairs.iter().any(|repair| repair.follows_stores()),
             blocks_reads: repairs.iter().any(|repair| repair.blocks_reads()),
-            hints: Hints::new(
-                repairs.iter().find_map(|repair| repair.hint_limits()),
-                &*storage,
-            ),
             repairs,
-            durability: storage.durability(),
-            storage,
+            durability: shelf.storage.durability(),
+            shelf,
             sync_due: None,
             held: Vec::new(),
             news: VecDeque::new(),
@@ -218,14 +220,11 @@ impl Replica {
             limits: &self.limits,
             admission: &mut self.admission,
             detail: self.detail,
-            versioning: &mut *self.versioning,
             view: &mut self.view,
-            storage: &mut *self.storage,
-            hints: &mut self.hints,
+            shelf: &mut self.shelf,
             in_flight: 0,
             outputs: out,
             news: &mut self.news,
-            follows_stores: self.follows_stores,
             blocks_reads: self.blocks_reads,
             keeps_tombstones: self.keeps_tombstones,
             replicas: self.replicas,
@@ -291,13 +290,13 @@ impl Replica {
                     self.deletion.timeout(&mut context);
                 }
                 for repair in &mut self.repairs {
-                    if is_due(repair.next_timeout()) {
+                    if is_due(repair.next_timeout(context.shelf)) {
                         repair.timeout(&mut context);
                     }
                 }
             }
         }
-        // One repair may produce news for the others. The loop ends because no strategy stores anything in response to a store.
+        // A strategy that reacts to news may add more.
         while let Some(news) = context.news.pop_front() {
             if let News::Believed(node, belief) = news {
                 self.replication.believed(&mut context, node, belief);
@@ -315,7 +314,7 @@ impl Replica {
 
     /// Removes the outputs that must wait for the disk from `out`, and keeps them until [`Replica::end_batch`].
     pub fn hold_back(&mut self, out: &mut Vec<Output>) {
-        if self.durability.sync != Sync::Off && self.storage.is_dirty() {
+        if self.durability.sync != Sync::Off && self.shelf.storage.is_dirty() {
             self.held
                 .extend(out.extract_if(.., |output| claims_durability(output)));
         }
@@ -327,7 +326,9 @@ impl Replica {
         let is_sync_due = |due: Duration| due <= self.clock.read(now);
         match self.durability.sync {
             Sync::Interval if self.sync_due.is_some_and(is_sync_due) => Due::Sync,
-            Sync::Batch | Sync::Interval | Sync::Off if !self.storage.is_dirty() => Due::Nothing,
+            Sync::Batch | Sync::Interval | Sync::Off if !self.shelf.storage.is_dirty() => {
+                Due::Nothing
+            }
             Sync::Batch => Due::Sync,
             Sync::Interval => Due::Commit,
             Sync::Off => Due::WriteBehind,
@@ -343,11 +344,11 @@ impl Replica {
         let due = self.due(now);
         match due {
             Due::Nothing => {}
-            Due::WriteBehind => self.storage.commit()?,
+            Due::WriteBehind => self.shelf.storage.commit()?,
             Due::Commit => {
                 let sync_due = self.clock.read(now) + self.durability.interval;
                 self.sync_due.get_or_insert(sync_due);
-                self.storage.commit()?;
+                self.shelf.storage.commit()?;
             }
             Due::Sync => self.sync()?,
         }
@@ -361,7 +362,11 @@ impl Replica {
     /// The storage has failed.
     pub fn sync(&mut self) -> Result<(), Failed> {
         self.sync_due = None;
-        planted!("sync-left-out", self.storage.commit(), self.storage.sync())
+        planted!(
+            "sync-left-out",
+            self.shelf.storage.commit(),
+            self.shelf.storage.sync()
+        )
     }
 
     /// Returns when `Input::Timeout` is due. The shell sets this one alarm and no other.
@@ -377,7 +382,10 @@ impl Replica {
     }
 
     fn next_alarm(&self) -> Option<Duration> {
-        let repairs = self.repairs.iter().map(|repair| repair.next_timeout());
+        let repairs = self
+            .repairs
+            .iter()
+            .map(|repair| repair.next_timeout(&self.shelf));
         let others = [
             self.replication.next_timeout(),
             self.membership.next_timeout(),
@@ -393,20 +401,20 @@ impl Replica {
         if planted!("crash-loses-writes") {
             return self.power_loss();
         }
-        let kept = self.storage.crash();
-        (self.storage, kept)
+        let kept = self.shelf.storage.crash();
+        (self.shelf.storage, kept)
     }
 
     /// Simulates a power loss and returns the storage that survives.
     #[must_use]
     pub fn power_loss(mut self) -> (Box<dyn Storage>, Kept) {
-        let kept = self.storage.power_loss();
-        (self.storage, kept)
+        let kept = self.shelf.storage.power_loss();
+        (self.shelf.storage, kept)
     }
 
     /// Mutable access to the storage, for injecting disk faults.
     pub fn disk(&mut self) -> &mut dyn Storage {
-        &mut *self.storage
+        &mut *self.shelf.storage
     }
 
     /// One event per stored key. At startup, these tell the history which versions actually survived.
@@ -415,14 +423,14 @@ impl Replica {
         let mut last: Option<Bytes> = None;
         let keys = std::iter::from_fn(move || {
             if page.len() == 0 {
-                let keys = self.storage.keys(0..=u64::MAX, last.as_ref(), PAGE);
+                let keys = self.shelf.storage.keys(0..=u64::MAX, last.as_ref(), PAGE);
                 page = keys.into_iter();
             }
             last = page.next();
             last.clone()
         });
         keys.filter_map(move |key| {
-            let versions = self.storage.load(&key).ok()?;
+            let versions = self.shelf.storage.load(&key).ok()?;
             let (node, operation, method) = (self.id, OperationId::NONE, Method::FetchReply);
             Some(Event::Stored(Box::new(Stored {
                 at,
@@ -439,7 +447,7 @@ impl Replica {
     /// This node's storage.
     #[must_use]
     pub fn storage(&self) -> &dyn Storage {
-        &*self.storage
+        &*self.shelf.storage
     }
 }
 

@@ -1,5 +1,5 @@
-//! Members come and go while clients read and write, messages overtake each other, and some are lost: no acknowledged
-//! write is lost, none is missed by a read, and in the end keys are where they belong and nowhere else.
+//! Members join and leave while clients read and write and messages are reordered or lost. No acknowledged write may be lost or missed by a
+//! read, and keys must end up on their replicas only.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -22,7 +22,7 @@ use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Message;
 use tidemark_proto::wire;
 
-/// If this fails, a read during a change of the members misses a write, or a change loses one or never ends.
+/// If this fails, a read misses a write during a membership change, or a change loses a write or never ends.
 #[test]
 fn members_come_and_go_and_no_read_misses_a_write() {
     let mut moved = 0;
@@ -35,8 +35,7 @@ fn members_come_and_go_and_no_read_misses_a_write() {
     );
 }
 
-/// If this fails, a node that nobody waits for, since it has left or is yet to join, coordinates by a roll whose quorums
-/// need not meet those of today.
+/// If this fails, a former or future member coordinates with an outdated roll, whose quorums may not overlap the current ones.
 #[test]
 fn whoever_is_asked_no_read_misses_a_write() {
     for seed in 0..SEEDS {
@@ -46,7 +45,7 @@ fn whoever_is_asked_no_read_misses_a_write() {
     }
 }
 
-/// If this fails, somebody may begin a change that cannot be, and is not told why.
+/// If this fails, an invalid change is accepted, or refused without the right reason.
 #[test]
 fn changes_that_cannot_be_are_refused_with_their_reason() {
     let mut story = Story::of(1);
@@ -90,7 +89,7 @@ fn changes_that_cannot_be_are_refused_with_their_reason() {
     );
 }
 
-/// If this fails, somebody is told that a change has begun which nobody will ever hear of.
+/// If this fails, a change is reported as started although the registrar could not store it.
 #[test]
 fn a_change_that_cannot_be_kept_is_refused() {
     let mut story = Story::on_disk(1);
@@ -110,7 +109,7 @@ fn a_change_that_cannot_be_kept_is_refused() {
     assert_eq!(enrolled.roll.number, 1);
 }
 
-/// If this fails, a node that crashes when a change is over keeps others' keys until the next change.
+/// If this fails, a node that crashes right after a change keeps other nodes' keys until the next change.
 #[test]
 fn who_restarts_after_a_change_gives_up_what_is_no_longer_its_own() {
     let mut story = Story::on_disk(1);
@@ -125,7 +124,7 @@ fn who_restarts_after_a_change_gives_up_what_is_no_longer_its_own() {
     assert!((0..KEYS).any(|key| !story.cluster.held(n4, &format!("key{key}")).is_empty()));
 }
 
-/// If this fails, a node keeps for ever what a late message brings it of a key that it has given up.
+/// If this fails, a late message makes a node keep a key for ever that it had already given up.
 #[test]
 fn what_comes_late_is_given_up_again() {
     let mut story = Story::of(1);
@@ -216,7 +215,38 @@ fn the_only_member_is_replaced_whoever_restarts() {
     }
 }
 
-/// If this fails, nodes tell the registrar again and again what it knows.
+/// If this fails, a late reply to a node's earlier life acknowledges other keys, which then never move.
+#[test]
+fn a_restarted_node_does_not_reuse_the_numbers_of_its_offers() {
+    let mut story = Story::on_disk(1);
+    let [n1, n2] = [1, 2].map(NodeId::node);
+    story.fill(200);
+    story.enrol(n1, Some("+n4".parse().unwrap())).unwrap();
+    let mut offers = Vec::new();
+    for _ in 0..10_000 {
+        match story
+            .cluster
+            .bag
+            .first()
+            .map(|parcel| (parcel.from, &parcel.message))
+        {
+            Some((from, Message::Move(offer))) if from == n2 => {
+                offers.push(offer.request);
+                story.cluster.bag.clear();
+                story.cluster.crash(n2);
+                story.cluster.restart(n2);
+            }
+            Some(_) => drop(story.cluster.deliver(0)),
+            None => story.wait(Duration::from_millis(1)),
+        }
+        if let [before, after] = offers[..] {
+            return assert_ne!(before, after);
+        }
+    }
+    panic!("n2 made only these offers: {offers:?}");
+}
+
+/// If this fails, nodes keep sending the registrar redundant replies.
 #[test]
 fn who_has_nothing_new_to_say_says_nothing() {
     let mut story = Story::on_disk(1);
@@ -237,11 +267,11 @@ fn who_has_nothing_new_to_say_says_nothing() {
     }
     let roll = story.roll(n1).unwrap().roll;
     assert_eq!(roll.under_way, None);
-    // Beside what it is asked, each node but the registrar has one thing to say: that it has moved its keys.
+    // Apart from its answers, each node except the registrar sends one report: that it has moved its keys.
     assert!(answered <= told + 5, "{told} told, {answered} answered");
 }
 
-/// If this fails, a change goes on without a quorum of those who hold a key: what they alone acknowledged is not moved.
+/// If this fails, a change proceeds without a quorum of a key's replicas, and misses writes that only the absent ones hold.
 #[test]
 fn a_change_waits_for_whom_a_quorum_needs() {
     let roll = |down: &[&str]| {
@@ -258,12 +288,12 @@ fn a_change_waits_for_whom_a_quorum_needs() {
         }
         story.roll(n1).unwrap().roll.number
     };
-    // Reads and writes take two replicas of three: one may be left behind, and not two.
+    // Quorums are two of three replicas, so one may be down, but not two.
     assert_eq!(roll(&["n3"]), 5, "it is over");
     assert_eq!(roll(&["n2", "n3"]), 1, "it is announced, and no more");
 }
 
-/// If this fails, a change stops for ever whose registrar has died, and no other can be begun.
+/// If this fails, a change stalls for ever when its registrar dies, and blocks all later changes.
 #[test]
 fn who_takes_the_place_of_the_registrar_goes_on_with_its_change() {
     let mut story = Story::of(1);
@@ -298,7 +328,7 @@ fn who_takes_the_place_of_the_registrar_goes_on_with_its_change() {
     assert!(story.enrol(n2, Some("+n5".parse().unwrap())).is_ok());
 }
 
-/// If this fails, what is kept for a node is lost when that leaves.
+/// If this fails, the hints for a node are lost when it leaves.
 #[test]
 fn what_was_kept_for_who_has_left_goes_to_who_holds_the_key_now() {
     let [n1, n2, n3, n4] = [1, 2, 3, 4].map(NodeId::node);
@@ -384,11 +414,11 @@ struct Story {
     asked: Asked,
 }
 
-/// Whom clients ask.
+/// Which nodes clients send requests to.
 #[derive(Clone, Copy, PartialEq)]
 enum Asked {
     Members,
-    /// Also those who have left, and those who have yet to join.
+    /// Former and future members too.
     Anybody,
 }
 
@@ -412,9 +442,9 @@ struct Seen {
 /// A request that waits for its reply.
 struct Open {
     key: String,
-    /// The write's number and the writes that it supersedes, itself included; `None`: it reads.
+    /// The write's number and the writes that it supersedes, itself included. `None` for a read.
     write: Option<(u64, BTreeSet<u64>)>,
-    /// What was owed when it began.
+    /// The key's `owed` writes when the request began.
     owed: BTreeSet<u64>,
 }
 
@@ -451,7 +481,7 @@ impl Story {
         }
     }
 
-    /// The same with storage that outlives a process.
+    /// Like `of`, but with storage that survives a crash.
     fn on_disk(seed: u64) -> Self {
         let mut story = Self::of(seed);
         let mut config = story.cluster.config.clone();
@@ -460,7 +490,7 @@ impl Story {
         story
     }
 
-    /// A cluster that delivers hints, and versions that a node may keep for another.
+    /// A cluster that delivers hints, and some versions to use as a hint.
     fn with_hints(membership: Value) -> (Self, Versions) {
         let mut story = Self::of(1);
         story.fill(1);
@@ -472,7 +502,7 @@ impl Story {
         (story, versions)
     }
 
-    /// Has a node keep versions of a key for a replica.
+    /// Gives `keeper` a hint for `replica`.
     fn keep_hint(&mut self, keeper: NodeId, replica: NodeId, key: &str, versions: &Versions) {
         let store = wire::Store {
             key: Bytes::copy_from_slice(key.as_bytes()),
@@ -497,7 +527,7 @@ impl Story {
         self.cluster.settle();
     }
 
-    /// Asks n1 for a change, and lets it come to its end.
+    /// Asks n1 for a change and waits until it completes.
     fn complete(&mut self, change: &str) {
         let n1 = NodeId::node(1);
         self.enrol(n1, Some(change.parse().unwrap())).unwrap();
@@ -516,7 +546,7 @@ impl Story {
         self.cluster.settle();
     }
 
-    /// How many keys a node holds of which it is no replica.
+    /// How many keys a node holds without being their replica.
     fn held_for_others(&mut self, node: NodeId) -> usize {
         let roster = self.roll(node).unwrap().roll.roster;
         let partitioner = partitioner_of(&self.cluster.config, &roster).unwrap();
@@ -527,11 +557,11 @@ impl Story {
             .count()
     }
 
-    /// Gives how many keys were handed over.
+    /// Runs the story and returns the number of keys handed over.
     fn play(mut self) -> u64 {
         for _ in 0..MOST_STEPS {
             match self.chance.random_range(0..20u32) {
-                // As many messages leave the bag as come into it.
+                // The weights keep the bag from growing.
                 0 => self.ask(),
                 1..=16 if !self.cluster.bag.is_empty() => {
                     let index = self.chance.random_range(0..self.cluster.bag.len());
@@ -560,7 +590,7 @@ impl Story {
             self.seed,
             self.changes
         );
-        // All is delivered, and what waits for time gets it.
+        // Deliver all messages and let timers fire.
         for _ in 0..100 {
             let outputs = self.cluster.settle();
             self.absorb(outputs);
@@ -570,7 +600,7 @@ impl Story {
         self.handed_over
     }
 
-    /// In the end all members go by one roll, and who holds a key is who is to hold it.
+    /// Checks that all nodes have the same roll, and that each key is on a quorum of its replicas and nowhere else.
     fn check_places(&mut self) {
         let seed = self.seed;
         let rolls: Vec<_> = (1..=6).map(|node| self.roll(NodeId::node(node))).collect();
@@ -614,7 +644,7 @@ impl Story {
         }
     }
 
-    /// A client reads or writes some key through some node that was once a member.
+    /// Reads or writes a random key through a random node.
     fn ask(&mut self) {
         let members: Vec<NodeId> = match (self.asked, self.roll(NodeId::node(4))) {
             (Asked::Anybody, _) => self.cluster.ids(),

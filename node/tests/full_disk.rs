@@ -1,4 +1,4 @@
-//! Disks that fill up while writes, hints, epochs and rolls go onto them: clients are told, and nothing acknowledged is lost.
+//! Disks fill up while nodes store writes, hints, epochs and rolls. Clients must get an error, and no acknowledged write may be lost.
 
 mod harness;
 
@@ -18,7 +18,7 @@ use tidemark_proto::event::Event;
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::upkeep::Chore;
 
-/// If this fails, something was acknowledged, by a hint or a new epoch or under new members, that a full disk did not take.
+/// If this fails, a write was acknowledged although a full disk refused it, or refused its hint, epoch or roll.
 #[test]
 fn what_is_acknowledged_while_disks_fill_up_is_there_afterwards() {
     let mut seen = BTreeMap::new();
@@ -49,7 +49,7 @@ fn what_is_acknowledged_while_disks_fill_up_is_there_afterwards() {
     }
 }
 
-/// If this fails, a client waits in vain for a store whose disks are full, or is told something else.
+/// If this fails, a client gets no answer, or the wrong error, when the disks are full.
 #[test]
 fn a_client_is_told_that_the_disks_are_full_and_can_read() {
     let mut story = Story::new("strict", 1);
@@ -85,7 +85,7 @@ struct Story {
     chance: Xoshiro256PlusPlus,
     /// Each key has one writer.
     keys: BTreeMap<String, Key>,
-    /// What was written under which key, through whom.
+    /// The key, value and contacted node of each open write.
     open: BTreeMap<Ticket, (String, u64, NodeId)>,
     operations: u64,
     seen: BTreeMap<&'static str, usize>,
@@ -175,7 +175,7 @@ impl Story {
         self.absorb(&outputs);
     }
 
-    /// Delivers what waits, in any order; one message of so many is lost.
+    /// Delivers pending messages in random order. Drops one in `lost`, or none if `lost` is 0.
     fn settle(&mut self, lost: u32) {
         for _ in 0..MOST_DELIVERED {
             if self.cluster.bag.is_empty() {
@@ -191,11 +191,11 @@ impl Story {
         }
     }
 
-    /// A process dies and comes back on what its disk has.
+    /// Crashes a random node and restarts it from its disk.
     fn restart(&mut self) {
         let node = self.node();
         self.cluster.crash(node);
-        // Nobody answers these any more.
+        // Its open requests will never be answered.
         self.open.retain(|_, (.., via)| *via != node);
         self.settle(20);
         for (_, outputs) in self.cluster.wait(Duration::from_secs(2)) {
@@ -205,7 +205,7 @@ impl Story {
         self.count("restarts", 1);
     }
 
-    /// Somebody joins, if there is room for the roll.
+    /// Adds the spare node, if the registrar has disk space for the new roll.
     fn join(&mut self) {
         for node in self.cluster.ids() {
             let enrol = Input::Enrol(Ticket(0), Some(Change::Join(SPARE)));
@@ -246,7 +246,7 @@ impl Story {
         }
     }
 
-    /// Every disk has room again, and all is delivered: a read of everybody finds what was acknowledged last, or newer.
+    /// Frees all disks and delivers all messages. A read of all replicas must then return the last acknowledged write or a newer one.
     fn check(&mut self) {
         for node in self.cluster.ids() {
             self.cluster.disk(node).limit(None);

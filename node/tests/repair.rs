@@ -1,4 +1,4 @@
-//! What papers claim of repair, with the section, and what the options of its strategies do.
+//! Tests the papers' claims about repair, and the options of the repair strategies.
 
 mod harness;
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_node::input::{Input, Output};
-use tidemark_node::repair::sweep::merkle;
+use tidemark_node::shelf::merkle;
 use tidemark_node::versioning::bytes_of;
 use tidemark_proto::event::Event;
 use tidemark_proto::id::{NodeId, OperationId};
@@ -38,7 +38,7 @@ fn a_hint_is_kept_apart_answered_delivered_and_forgotten() {
     assert_eq!(answer_of(&mut cluster, KEEPER, &key), vec![]);
 }
 
-/// Without a strategy that would deliver it, a fallback's hint is its own version: Dynamo without §4.6.
+/// Without a strategy that delivers hints, a fallback stores a hint as its own version: Dynamo without §4.6.
 #[test]
 fn who_delivers_no_hints_holds_them_as_its_own() {
     let mut cluster = cluster(SHAPE, &[]);
@@ -47,7 +47,7 @@ fn who_delivers_no_hints_holds_them_as_its_own() {
     assert_eq!(cluster.held(KEEPER, "x"), written);
 }
 
-/// Of the writes that are owed to a node, those beyond the limit are dropped or refused: max(0, owed − limit).
+/// Hints beyond the limit are dropped or refused: max(0, owed − limit) of them.
 #[test]
 fn what_is_beyond_the_limits_is_dropped_or_refused() {
     let one = bytes_of(b"0", &written(&mut cluster(SHAPE, &[]), "0"));
@@ -107,7 +107,7 @@ fn a_hint_that_is_too_old_is_forgotten() {
     assert_eq!(cluster.held(TARGET, "x"), vec![]);
 }
 
-/// If this fails, a node that comes back is flooded, or hints for one that is gone keep those for others waiting.
+/// If this fails, a returning node is flooded, or hints for a dead node hold up hints for other nodes.
 #[test]
 fn hints_leave_at_their_rate() {
     let options = json!({ "rate": 2, "batch": 1, "retry": "10s" });
@@ -203,7 +203,7 @@ fn a_sweep_compares_the_keys_of_leaves_that_differ_and_sends_what_differs() {
     }
 }
 
-/// The negative control: leaves that omit their keys miss two rows of one value, which sums of keyed hashes do not.
+/// Negative control: leaf hashes that omit keys miss two rows with the same value. Sums of keyed hashes detect them.
 #[test]
 fn paired_rows_are_missed_by_leaves_without_keys() {
     for (leaf_hash, heals) in [("sum", true), ("xor-without-key", false)] {
@@ -230,7 +230,7 @@ fn paired_rows_are_missed_by_leaves_without_keys() {
     }
 }
 
-/// If this fails, a sweep takes the time of clients.
+/// If this fails, sweeps slow down client requests.
 #[test]
 fn a_sweep_waits_while_more_requests_are_in_flight_than_it_may_disturb() {
     let options = json!({ "yield_above": 1, "period": "100ms", "timeout": "50ms" });
@@ -243,7 +243,7 @@ fn a_sweep_waits_while_more_requests_are_in_flight_than_it_may_disturb() {
             drop(cluster.ask(WRITER, get(operation, "x", None)));
         }
         cluster.bag.clear();
-        // Shorter than a coordinator waits.
+        // Shorter than the coordinator's timeout.
         cluster.wait(Duration::from_millis(400));
         let sweeps = cluster.bag.iter().filter(|parcel| parcel.from == WRITER);
         let sweeps = sweeps.filter(|parcel| parcel.message.method() == Method::Sweep);
@@ -253,7 +253,7 @@ fn a_sweep_waits_while_more_requests_are_in_flight_than_it_may_disturb() {
     assert_eq!(sweeps_of(2), 0);
 }
 
-/// If this fails, a node that lost all it had is not told again what it is to hold, or by more than asked.
+/// If this fails, a node that lost its data does not get it back, or gets it from more peers than configured.
 #[test]
 fn a_node_that_starts_empty_pulls_what_it_is_to_hold() {
     for (from, copies) in [("successor", 1), ("all", 2)] {
@@ -272,7 +272,7 @@ fn a_node_that_starts_empty_pulls_what_it_is_to_hold() {
 
         cluster.crash(KEEPER);
         cluster.restart(KEEPER);
-        // The first questions are lost.
+        // The first pull requests are lost.
         cluster.wait(Duration::from_millis(1));
         cluster.bag.clear();
         let said = run(&mut cluster, 3 * SECOND);
@@ -290,7 +290,7 @@ fn a_node_that_starts_empty_pulls_what_it_is_to_hold() {
     }
 }
 
-/// Read repair is done after the share of reads that its chance says, or after none.
+/// Read repair runs for the share of reads set by `chance`, and never if it is off.
 #[test]
 fn reads_repair_by_chance() {
     for (options, expected) in [
@@ -313,13 +313,13 @@ fn reads_repair_by_chance() {
     }
 }
 
-/// What was said and noted in some time.
+/// The messages and outputs of a period of time.
 struct Said {
     sent: Vec<(NodeId, Message)>,
     notes: Vec<Output>,
 }
 
-/// Lets time pass in which every message arrives at once.
+/// Advances time, delivering every message instantly.
 fn run(cluster: &mut Cluster, time: Duration) -> Said {
     let end = cluster.elapsed + time;
     let (mut sent, mut notes) = (Vec::new(), Vec::new());
@@ -334,7 +334,7 @@ fn run(cluster: &mut Cluster, time: Duration) -> Said {
     Said { sent, notes }
 }
 
-/// What a write leaves at the node that coordinates it, whose messages are lost.
+/// Writes a key on its coordinator only, and returns the stored versions.
 fn written(cluster: &mut Cluster, key: &str) -> Vec<StoredVersion> {
     let number = cluster.elapsed.as_nanos() as u64 + u64::from(key.as_bytes()[0]);
     let operation = OperationId::new(NodeId::client(1), number);
@@ -343,7 +343,7 @@ fn written(cluster: &mut Cluster, key: &str) -> Vec<StoredVersion> {
     cluster.held(WRITER, key)
 }
 
-/// The keeper is told to hold versions in the target's place.
+/// Gives `KEEPER` a hint for `TARGET`.
 fn hint(cluster: &mut Cluster, key: &str, versions: &[StoredVersion]) -> Vec<Output> {
     let store = wire::Store {
         request: 1,
@@ -359,7 +359,7 @@ fn hint(cluster: &mut Cluster, key: &str, versions: &[StoredVersion]) -> Vec<Out
     outputs
 }
 
-/// What a node answers to a coordinator.
+/// The versions that a node returns for a `Fetch`.
 fn answer_of(cluster: &mut Cluster, node: NodeId, key: &str) -> Vec<StoredVersion> {
     let fetch = wire::Fetch {
         digest: false,

@@ -1,19 +1,19 @@
-//! Scripts with the whole expected conversation: `scenarios/*.txt`, one story a file. `UPDATE=1` rewrites what they
-//! expect, to be read as a diff.
+//! Runs the scripts in `scenarios/*.txt`, each one scenario with its full expected output. `UPDATE=1` rewrites the expected output, so that
+//! you can review the diff.
 //!
-//! A block is commands, `----` and what came of them. The commands:
+//! A block consists of commands, `----` and their output. The commands are:
 //!
-//! - `cluster nodes=3 gateways=1 n=3 r=1 w=2 coordinator=any timeout=500ms repair=read`: what is written out is the
-//!   default; `requests`, `siblings`, `warn_siblings`, `counters` and `hints` set limits; `repair=none` runs none, `repair=read+hint`
-//!   both, `repair=blocking` one before the reply; `replication=sloppy versioning=vector deletion=keep storage=model` choose
-//!   those, every option of a quorum strategy has its name, and `deletion.pace.every=5s` sets one of the others;
-//!   `down=n3@2s`: from then on everybody believes that n3 is down.
-//! - `c1 put x a via n1`, `c1 get x via n1`, `c1 delete x via n1`; then, as wanted, `seen=c1.1` (the context of that
-//!   operation's answer), `quorum=2`, `primaries=2`, `durable=2`, `timeout=100ms`, `siblings` (answer them), `unnamed`
-//!   (no operation is sent), `local` (of a get: what the node itself holds).
-//! - `deliver all` (until nothing is on its way); `deliver`, `drop` or `duplicate` with `n1->n2`, `*->n2`, a method,
-//!   an operation, or several of these: the messages on their way that fit.
-//! - `disk n2 full`, `disk n2 free`, `disk n2 flips x` (a bit of what it holds of x).
+//! - `cluster nodes=3 gateways=1 n=3 r=1 w=2 coordinator=any timeout=500ms repair=read`: the values shown are the defaults. `requests`,
+//!   `siblings`, `warn_siblings`, `counters` and `hints` set limits. `repair=none` disables repair, `repair=read+hint` runs both, and
+//!   `repair=blocking` repairs before the reply. `replication=sloppy versioning=vector deletion=keep storage=model` choose strategies.
+//!   Quorum options are set by name, others by path: `deletion.pace.every=5s`. With `down=n3@2s`, all nodes believe from 2s on that n3 is
+//!   down.
+//! - `c1 put x a via n1`, `c1 get x via n1`, `c1 delete x via n1`, optionally followed by `seen=c1.1` (use the context of that operation's
+//!   answer), `quorum=2`, `primaries=2`, `durable=2`, `timeout=100ms`, `siblings` (return siblings), `unnamed` (send no operation id) or
+//!   `local` (get only the node's own versions).
+//! - `deliver all` delivers until no message is left. `deliver`, `drop` and `duplicate` act on the messages in flight that match `n1->n2`,
+//!   `*->n2`, a method, an operation, or several of these.
+//! - `disk n2 full`, `disk n2 free`, `disk n2 flips x` (flips a bit in n2's copy of x).
 //! - `ahead n1 1s` (its wall clock, from now on); `tick 500ms`; `crash n2`, `restart n2`; `where x` (its preference list), `show x` (what its replicas hold).
 
 mod harness;
@@ -39,7 +39,7 @@ use tidemark_proto::registry::{Options, find};
 use tidemark_proto::span::Span;
 use tidemark_proto::wire::{self, sweep::Body};
 
-/// If this fails, nodes say something else to each other or to clients than was reviewed; the diff shows what.
+/// If this fails, the nodes' messages or replies differ from the reviewed ones; the diff shows how.
 #[test]
 fn every_scenario_goes_as_it_is_written() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
@@ -64,7 +64,7 @@ fn every_scenario_goes_as_it_is_written() {
     );
 }
 
-/// The script with what comes of it now.
+/// Runs a script and returns it with the actual output.
 fn play(script: &str) -> String {
     let mut stage = None;
     let blocks = script.trim_end().split("\n\n").map(|block| {
@@ -90,7 +90,7 @@ fn play(script: &str) -> String {
     blocks.collect::<Vec<_>>().join("\n\n") + "\n"
 }
 
-/// A cluster, its clients, and what was said since the last command.
+/// A cluster, its clients, and the output since the last command.
 struct Stage {
     cluster: Cluster,
     n: usize,
@@ -179,7 +179,7 @@ impl Stage {
                 }
             }
             ["deliver", pattern @ ..] => {
-                // What is sent meanwhile waits behind what was there.
+                // Messages sent during this command stay in the bag.
                 let mut left = self.cluster.bag.len();
                 let mut index = 0;
                 while index < left {
@@ -326,7 +326,7 @@ impl Stage {
         };
         self.said
             .push(format!("{operation} asks {}", rest[via + 1]));
-        // A reply may come at once, so the ticket must be known before the outputs are told.
+        // A reply may come at once, so register the ticket before printing the outputs.
         let (ticket, outputs) = self.cluster.ask(parse(rest[via + 1]), request);
         self.asked.insert(ticket, operation);
         self.tell(&outputs);
@@ -561,7 +561,7 @@ impl Stage {
     }
 }
 
-/// What a cluster's words may say of its replication.
+/// The replication options that the `cluster` command accepts.
 const OF_REPLICATION: &[&str] = &[
     "basic_quorum",
     "coordinator",
@@ -579,7 +579,7 @@ const OF_REPLICATION: &[&str] = &[
     "timeout",
 ];
 
-/// Whether a message is one of those that a pattern's words mean.
+/// Whether a message matches every word of a pattern.
 fn fits(parcel: &Parcel, pattern: &[&str]) -> bool {
     let is = |word: &str, what: &dyn std::fmt::Display| word == "*" || word == what.to_string();
     pattern.iter().all(|word| match word.split_once("->") {
@@ -594,7 +594,7 @@ fn option<'a>(words: &[&'a str], name: &str) -> Option<&'a str> {
         .find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
 }
 
-/// A strategy as a script chooses it: `seam=kind`, and `seam.option=value` for its options and those within them.
+/// Parses a script's choice of strategy: `seam=kind`, and `seam.option=value` for its options, which may be nested.
 fn choice(words: &[&str], seam: &str, default: Choice) -> Choice {
     let mut choice = option(words, seam).map_or(default, |kind| Choice {
         kind: kind.to_owned(),
@@ -632,7 +632,7 @@ fn clock(entries: &[(Actor, u64)]) -> String {
     format!("{{{}}}", entries.join(" "))
 }
 
-/// What a replica's answer refuses.
+/// Formats a replica's refusal, if any.
 fn refusal(refusal: Option<&wire::Refusal>) -> String {
     refusal.map_or_else(String::new, |refusal| {
         format!("refused: {}", refusal.message)

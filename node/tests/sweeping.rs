@@ -1,18 +1,17 @@
-//! Two nodes on disk find out in what they differ: `examples/sweep.rs` at a size for tests.
+//! A sweep between two on-disk nodes: a test-sized version of `examples/sweep.rs`.
 
 #[path = "harness/pair.rs"]
 mod pair;
 
 use pair::{Pair, formula, name};
 use std::collections::BTreeSet;
-use tidemark_node::repair::sweep::merkle;
+use tidemark_node::shelf::merkle;
 
-/// If this fails, a sweep of what is on disk compares other keys than those of the leaves that differ, sends values that the
-/// other has, or leaves differences behind.
+/// If this fails, an on-disk sweep compares the wrong keys, sends values that the peer already has, or leaves differences behind.
 #[test]
 fn a_sweep_of_what_is_on_disk_compares_by_the_formula_and_sends_what_differs() {
     let folder = tempfile::tempdir().unwrap();
-    // The second life has to count the hashes of what the first has left.
+    // The second life must rebuild the hashes from the first life's data.
     for life in 1..=2 {
         let mut pair = Pair::open(folder.path(), LEAVES, life).unwrap();
         if life == 1 {

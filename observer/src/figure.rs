@@ -191,7 +191,7 @@ const OTHERS: &[Figure<'static>] = &[
     .means("operations that succeeded before their client gave up"),
     available("availability", "availability").means("the share of operations that succeeded"),
     share("stale", "stale reads").means(
-        "of the reads that could have been stale, the share that missed a write that had completed before they began",
+        "share of reads that missed an already completed write; reads of unwritten keys are excluded",
     ),
     time("t_staleness_p99_ms", "t-staleness p99", "t_staleness", 0.99)
         .means("time from the completion of the oldest missed write to the start of the stale read"),
@@ -351,7 +351,7 @@ const OTHERS: &[Figure<'static>] = &[
         "time to converge after the partition",
         Unit::Seconds,
     )
-    .means("from the end of the last partition until every key whose replicas differed has been in sync at least once"),
+    .means("how long all diverged keys took to converge after the last partition healed; later divergence is ignored"),
 ];
 
 /// The prefix of figure names that end with an age.

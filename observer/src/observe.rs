@@ -310,8 +310,7 @@ impl Observation {
                 ("operations during the warm-up", self.early),
                 ("writes whose outcome is missing", self.judge.unfinished()),
                 (
-                    "keys whose lost writes are not counted, because a node holds a value whose \
-                     write is unknown",
+                    "keys not checked for lost writes, because a node holds a value of unknown origin",
                     self.judge.strange_keys(|key| self.holdings.versions(key)),
                 ),
                 (

@@ -6,7 +6,7 @@
 //! after the write completes: t* = max(0, min over the read set of W_i − R_i, minus the write's latency). P(fresh | age t)
 //! is the share of t* at or below t, and t-visibility at p is the p-quantile of t*.
 //!
-//! Requests are independent, clients are at no distance, and replicas receive a version only from the write itself. A
+//! Requests are independent, clients are at no distance, and replicas get new versions only from writes, never from repair. A
 //! replica that is down misses the write and answers no read; coordinators know that and ask the others. All R and W share
 //! the same trials.
 //!

@@ -319,7 +319,7 @@ fn found(read: &Operation) -> String {
 }
 
 /// Names versions after the operations that wrote them.
-fn named(versions: &[OperationId]) -> String {
+pub(crate) fn named(versions: &[OperationId]) -> String {
     let names: Vec<String> = versions.iter().map(ToString::to_string).collect();
     match &names[..] {
         [] => "nothing".to_owned(),

@@ -228,7 +228,7 @@ const MEANINGS: [&str; 6] = [
     "stale     share of reads that lack a write which had completed before they started [95% interval]",
     "t-stale   how long ago the oldest missed write had completed; k: how many writes were missed",
     "siblings  share of reads that returned several versions, because concurrent writes are both kept",
-    "fresh     share of reads that return a write right away; then the age at which 90, 99, 99.9% do so",
+    "fresh     share of reads that see a just-completed write, and the time until 90, 99, 99.9% see it",
     "          by reads: from what clients read; by arrivals: from when writes reached the replicas",
     "latency   from when the workload wanted the operation to start, so it includes waiting",
 ];
@@ -281,7 +281,10 @@ mod tests {
         figures.values.push(sample::late(1.05, 322.0));
         let text = check(&figures).replace('\n', " ");
         assert!(text.contains("The machine was busy"), "{text}");
-        assert!(text.contains("1.05 ms late, and one 322 ms late"), "{text}");
+        assert!(
+            text.contains("1.05 ms late; the worst delay was 322 ms"),
+            "{text}"
+        );
     }
 
     #[test]

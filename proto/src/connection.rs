@@ -17,8 +17,8 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ConnectionLimits {
-    /// Bytes held for one connection: unread answers, unfinished messages, and 4 KiB per open call. At the limit, calls are
-    /// refused; below it, one more message of any length is accepted. Too low: clients that read many large values at once
+    /// Bytes held for one connection: unread answers, unfinished messages, and 4 KiB per open call. Calls are refused once the limit is
+    /// reached. The last accepted message may overshoot it. Too low: clients that read many large values at once
     /// are refused. Too high: one client can use all the memory.
     #[schemars(range(min = 4_096))]
     pub bytes: u32,

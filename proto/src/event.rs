@@ -102,9 +102,9 @@ impl Event {
 pub enum Detail {
     /// Operations, faults and milestones: enough for staleness, latency and availability.
     None,
-    /// Also refusals, most background work, and all messages that a fault affected: enough to show what each fault hit.
+    /// Also records refused requests, most background work, and every message affected by a fault.
     Faults,
-    /// Also which write reached which replica when: enough for lost writes, convergence, and t-visibility by arrival.
+    /// Also records when each write reached each replica. Needed to measure lost writes, convergence and arrival-based t-visibility.
     Arrivals,
     /// Also every message with its fate: enough for measured one-way delays.
     #[default]

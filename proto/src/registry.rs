@@ -74,7 +74,7 @@ impl Promise {
             Self::PlacesEveryKey => "every key has N distinct replicas, the same on every node",
             Self::EveryNodeOwns => "every node is the first replica of some keys",
             Self::MovesFewOwners => {
-                "when a node joins, a key's first replica stays the same or becomes the new node; when one leaves, only keys that had it as their first replica get a new one"
+                "a key's first replica moves only to a joining node or away from a leaving node"
             }
             Self::MovesFewReplicas => {
                 "a join moves replicas only to the new node; a leave moves only those of the leaving node"
@@ -82,7 +82,7 @@ impl Promise {
             Self::ReplacesInPlace => "a replacement gets exactly the keys of the node it replaces",
             Self::KeepsConcurrent => "no concurrent write is ever lost",
             Self::SupersedesWhatWasRead => {
-                "a version is never a sibling of one that its writer had read"
+                "a write always replaces the versions that its client had read"
             }
             Self::AgreesInAnyOrder => {
                 "replicas that receive the same writes hold the same versions, whatever the order"
@@ -120,7 +120,7 @@ impl Promise {
                 needs: &[Self::KeepsConcurrent],
                 // A tombstone does not hide a version beside it, even one that the delete had read.
                 with_deletes: &[Self::SupersedesWhatWasRead, Self::DeletesForGood],
-                broken_by: &[("failed_write", "roll-back")],
+                broken_by: &[("failed_write", "roll-back"), ("basic_quorum", "true")],
             },
             Self::KeepsAcknowledged => Conditions {
                 needs: &[Self::KeepsConcurrent],

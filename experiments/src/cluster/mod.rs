@@ -130,6 +130,8 @@ fn prepared(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
     plan.duration = request.length.scaled(1.0 / plan.time_scale);
     plan.warmup = Span::default();
     plan.question.clear();
+    // The checks know only the faults of a plan, not those made by hand.
+    plan.check_promises = false;
     plan.settle = plan.settle.min(LONGEST_SETTLE);
     if plan.system.kind != OWN {
         // Other stores do not tell who wrote a value that somebody typed.

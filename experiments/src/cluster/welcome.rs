@@ -27,7 +27,7 @@ pub(super) fn text(
         let these = if left_out == 1 { "fault" } else { "faults" };
         write!(
             text,
-            " The plan's {these} will not happen: break the cluster yourself."
+            " The plan's {these} will be skipped: break the cluster yourself."
         )?;
     }
     text += "\n\n";

@@ -17,7 +17,7 @@ Keys whose reads returned siblings cannot be judged. A history with such keys is
 pub(super) struct Arguments {
     /// A history from Jepsen, Porcupine, Tidemark or your own program, or the folder of a run.
     file: PathBuf,
-    #[arg(long, value_name = "MODEL", help = format!("The data type to check every key as [one of: {}; by default, the usual one for the format]", model::names().join(", ")))]
+    #[arg(long, value_name = "MODEL", help = format!("Treat every key as this data type [one of: {}; by default, the usual one for the format]", model::names().join(", ")))]
     model: Option<String>,
     /// Initial value of every object, in EDN: 3, "text", nil.
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]

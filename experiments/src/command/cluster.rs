@@ -47,7 +47,7 @@ pub(super) struct Up {
     /// Change the plan, like `--set replication.r=2`; may be repeated.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     sets: Vec<String>,
-    /// Use fixed ports: this one for control, this one + i for node i; by default any free ports.
+    /// Base port: control uses PORT, n1 uses PORT+1, and so on; by default any free ports.
     #[arg(long)]
     port: Option<u16>,
     /// Maximum time to keep the cluster up.

@@ -16,7 +16,7 @@ use tidemark_proto::span::Span;
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     /// Test this plan, with random seeds, and random faults in place of its own. By default, whole plans are random.
-    #[arg(value_parser = PlanName, hide_possible_values = true)]
+    #[arg(long, value_parser = PlanName, hide_possible_values = true)]
     plan: Option<String>,
     /// Number of seeds to try; by default 1,000, or as many as fit into `--time`.
     #[arg(long)]
@@ -67,6 +67,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         return Ok(Class::Interrupted.into());
     }
     if found.is_empty() {
+        print("\nNo promise was broken.\n")?;
         return Ok(ExitCode::SUCCESS);
     }
     let found = counted(found.len() as u64, "plans");

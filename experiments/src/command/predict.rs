@@ -19,8 +19,7 @@ use tidemark_observer::predict::{
 #[derive(clap::Args)]
 #[command(after_help = choices(), after_long_help = choices())]
 pub(super) struct Arguments {
-    /// How long replicas take to answer a coordinator, in one of the forms below; repeat it to set the parts below
-    /// separately.
+    /// Latency between coordinator and replica (formats below). Repeat the option to set reads, writes or each direction separately.
     #[arg(long, required = true, visible_alias = "fit")]
     latency: Vec<String>,
     /// N: replicas of a key.
@@ -50,7 +49,7 @@ pub(super) struct Arguments {
     /// Which node coordinates requests: a gateway, which holds no keys, or a random replica, whose own answer takes no time.
     #[arg(long, value_enum, default_value_t = By::Gateway)]
     coordinator: By,
-    /// Writes reach a replica in order, as over a TCP connection, and this many are sent to it in a second. A late write delays those
+    /// Model in-order delivery, as with TCP, at this many writes per second per replica. A late write delays those
     /// behind it.
     #[arg(long, value_name = "WRITES_PER_SECOND")]
     ordered: Option<f64>,

@@ -30,10 +30,10 @@ pub(super) struct Arguments {
     #[arg(long = "set", value_name = "KEY=VALUE")]
     sets: Vec<String>,
     /// Run the plan with each of these values and compare them, like `--vary versioning.kind=vector,dotted`; may be repeated.
-    /// The plan's expected values (`oracle`) are not checked, because they apply only to what the plan itself varies.
+    /// Skips the plan's `oracle` checks, which are valid only for its original sweep.
     #[arg(long = "vary", value_name = "KEY=VALUE,...")]
     axes: Vec<Varied>,
-    /// Number of seeds to run for each combination of what the plan varies, counting up from the plan's seed.
+    /// Seeds per combination of settings, starting at the plan's seed.
     #[arg(long)]
     seeds: Option<NonZeroUsize>,
     /// The figures to compare cells by, in place of the plan's, like `--report stale,siblings_at_end_mean`. `tidemark list` has

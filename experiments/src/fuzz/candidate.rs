@@ -90,9 +90,10 @@ impl Candidate {
         Some(place)
     }
 
-    /// The plan as a file.
+    /// The plan as a file. `tidemark run` simulates it, and checks its promises.
     pub(super) fn text(&self) -> String {
-        toml::to_string(&self.0).expect("a plan is a table without nulls")
+        let table = toml::to_string(&self.0).expect("a plan is a table without nulls");
+        format!("backend = \"sim\"\ncheck_promises = true\n{table}")
     }
 }
 

@@ -4,11 +4,12 @@ use super::candidate::Candidate;
 use super::findings::Findings;
 use super::forms::{FAULT, Kind, NETWORK, Part, forms};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_observer::report::table::table;
 use tidemark_observer::report::words::{count, counted};
 use tidemark_observer::summary::Style;
+use tidemark_proto::upkeep::Chore;
 
 /// The seeds that were tried, and what they reached.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -23,7 +24,7 @@ pub struct Corpus {
     pub plans: u64,
     /// How many seeds gave no valid plan.
     pub refused: u64,
-    /// What plans had: strategies, rules and faults, and pairs of a strategy and a fault.
+    /// What plans had: strategies, rules and faults, and pairs of a strategy and a fault. Also the states that nodes reached.
     reached: BTreeMap<String, Reached>,
     /// The promises that could have been broken.
     tested: BTreeMap<String, Reached>,
@@ -67,13 +68,14 @@ impl Corpus {
                 }
             }
         }
-        let tested = findings.iter();
+        times.extend(findings.chores.iter().map(|chore| (state(*chore), 1)));
+        let tested = findings.promises.iter();
         let tested = tested.map(|(promise, record)| ((*promise).to_owned(), record.chances));
         note(&mut self.reached, seed, times);
         note(&mut self.tested, seed, tested);
     }
 
-    /// What no plan has had yet: strategies, rules and faults, then pairs of a strategy and a fault.
+    /// What no plan has had yet: strategies, rules and faults, then states of nodes and pairs of a strategy and a fault.
     #[must_use]
     pub fn missing(&self) -> [Vec<String>; 2] {
         let alone = forms().parts.iter().flat_map(|part| {
@@ -83,7 +85,12 @@ impl Corpus {
         let is_missing = |name: &String| !self.reached.contains_key(name);
         [
             alone.filter(is_missing).collect(),
-            pairs().filter(is_missing).collect(),
+            Chore::ALL
+                .map(state)
+                .into_iter()
+                .chain(pairs())
+                .filter(is_missing)
+                .collect(),
         ]
     }
 
@@ -112,28 +119,22 @@ impl Corpus {
             let names = part.kinds.iter().map(|kind| name(part, kind));
             row(part.name, names.collect())
         });
-        let parts = parts.chain([row("strategy and fault", pairs().collect())]);
-        let tested = self.tested.iter().map(|(promise, reached)| {
-            let [times, plans] = [reached.times, reached.plans].map(count);
-            [promise.clone(), times, plans]
-        });
-        let tables = [
-            table(["", "tried", "plans with each"], parts),
-            table(["promise", "chances to break it", "plans"], tested),
-        ];
-        let mut text = format!(
-            "{}, and {} without a valid plan\n",
-            counted(self.plans, "plans"),
-            counted(self.refused, "seeds")
+        let parts = parts.chain([
+            row("strategy and fault", pairs().collect()),
+            row("node state", Chore::ALL.map(state).into()),
+        ]);
+        let mut text = format!("tried {}", counted(self.plans, "plans"));
+        if self.refused > 0 {
+            text += &format!("; {} gave no valid plan", counted(self.refused, "seeds"));
+        }
+        let parts = table(["", "reached", "plans with each"], parts).lines(COLUMNS, style);
+        text += &format!(
+            "\n\n{}\n\n    plans      checks  promise\n",
+            parts.join("\n")
         );
-        for table in tables {
-            text.push('\n');
-            text.extend(
-                table
-                    .lines(COLUMNS, style)
-                    .iter()
-                    .flat_map(|line| [line.as_str(), "\n"]),
-            );
+        for (promise, reached) in &self.tested {
+            let [times, plans] = [reached.times, reached.plans].map(count);
+            text += &format!("{plans:>9} {times:>11}  {promise}\n");
         }
         for missing in self.missing().iter().filter(|missing| !missing.is_empty()) {
             let rest = match missing.len().saturating_sub(LISTED) {
@@ -141,7 +142,7 @@ impl Corpus {
                 rest => format!(" and {} more", count(rest as u64)),
             };
             let some = &missing[..missing.len().min(LISTED)];
-            text += &format!("\nnever tried: {}{rest}\n", some.join(", "));
+            text += &format!("\nnever reached: {}{rest}\n", some.join(", "));
         }
         text
     }
@@ -185,6 +186,10 @@ fn name(part: &Part, kind: &Kind) -> String {
     format!("{} {}", part.name, kind.name)
 }
 
+fn state(chore: Chore) -> String {
+    format!("state {}", json!(chore).as_str().unwrap_or_default())
+}
+
 fn pair(part: &Part, kind: &Kind, fault: &Kind) -> String {
     format!("{} with {}", name(part, kind), fault.name)
 }
@@ -207,7 +212,6 @@ const LISTED: usize = 10;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     /// If this fails, another version does not profit from what this one found, or tries seeds for nothing.
     #[test]
@@ -217,7 +221,7 @@ mod tests {
             Candidate(json!({ "versioning": { "kind": "dotted" }, "fault": [{ fault: "n1" }] }))
         };
         for (seed, fault) in [(3, "crash"), (4, "crash"), (5, "pause")] {
-            corpus.add(seed, &plan(fault), &Findings::new());
+            corpus.add(seed, &plan(fault), &Findings::default());
             corpus.next = seed + 1;
         }
         let missing = corpus.missing().concat();

@@ -20,7 +20,8 @@ pub(super) struct Base {
 
 impl Base {
     pub(super) fn new(plan: &Plan) -> anyhow::Result<Self> {
-        let table: toml::Table = to_toml(plan)?.parse()?;
+        let mut table: toml::Table = to_toml(plan)?.parse()?;
+        table.remove("check_promises");
         let mut table = serde_json::to_value(table)?;
         // The checks need every event, at the time that the plan says.
         table["events"] = "all".into();
@@ -186,6 +187,12 @@ fn strategies(
     };
     // Without hints, there is nothing to deliver.
     repairs.retain(|repair| keeps_hints || !is_hint(repair));
+    for repair in &mut repairs {
+        // An age near the default would outlast every run.
+        if let Some(age) = repair.get_mut("max_age") {
+            *age = span(timeout).into();
+        }
+    }
     strategies.push(("repair", repairs.into()));
     strategies
 }

@@ -10,13 +10,23 @@ use super::{placing, settled};
 use crate::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 use tidemark_proto::event::{Event, FaultSpan};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::registry::Promise;
 use tidemark_proto::span::Span;
+use tidemark_proto::upkeep::Chore;
+
+/// What a run showed.
+#[derive(Default)]
+pub(super) struct Findings {
+    pub(super) promises: Records,
+    /// What nodes did for the cluster, such as suspecting a peer or dropping a hint.
+    pub(super) chores: BTreeSet<Chore>,
+}
 
 /// The promises that a run could have broken, in words.
-pub(super) type Findings = BTreeMap<&'static str, Record>;
+pub(super) type Records = BTreeMap<&'static str, Record>;
 
 /// How often a promise could have been broken, and how it was broken first.
 #[derive(Default)]
@@ -43,10 +53,14 @@ impl Record {
 
 /// Runs a plan and checks it.
 pub(super) fn find(plan: &Plan, plant: Plant) -> Findings {
-    match caught(|| patiently(plan, plant)) {
-        Ok(Ok(findings)) => findings,
-        Ok(Err(reason)) => [(ENDS, Record::broken(reason))].into(),
-        Err(panic) => [(NO_PANIC, Record::broken(panic))].into(),
+    let (promise, example) = match caught(|| patiently(plan, plant)) {
+        Ok(Ok(findings)) => return findings,
+        Ok(Err(reason)) => (ENDS, reason),
+        Err(panic) => (NO_PANIC, panic),
+    };
+    Findings {
+        promises: [(promise, Record::broken(example))].into(),
+        chores: BTreeSet::new(),
     }
 }
 
@@ -59,27 +73,31 @@ pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// Checks a plan. What takes time counts as broken only if a quiet phase ten times as long does not mend it.
+/// Checks a plan. What takes time counts as broken only if a quiet phase ten times as long, and at least a minute, does not mend it.
 fn patiently(plan: &Plan, plant: Plant) -> Result<Findings, String> {
     let mut findings = once(plan, plant)?;
     let may_mend = |name: &str, record: &Record| record.broken.is_some() && takes_time(name);
-    if findings.iter().any(|(name, record)| may_mend(name, record)) {
+    if findings
+        .promises
+        .iter()
+        .any(|(name, record)| may_mend(name, record))
+    {
         let mut longer = plan.clone();
-        longer.settle = Span(longer.settle.0 * 10);
+        longer.settle = Span((longer.settle.0 * 10).max(Duration::from_secs(60)));
         // A run that does not end mends nothing.
         let Ok(mut later) = once(&longer, plant) else {
             return Ok(findings);
         };
-        for (name, record) in &mut findings {
+        for (name, record) in &mut findings.promises {
             if may_mend(name, record) {
-                record.broken = later.remove(name).and_then(|record| record.broken);
+                record.broken = later.promises.remove(name).and_then(|record| record.broken);
             }
         }
     }
     Ok(findings)
 }
 
-fn takes_time(name: &str) -> bool {
+pub(super) fn takes_time(name: &str) -> bool {
     let promises = [
         Promise::DeliversHints,
         Promise::Converges,
@@ -89,17 +107,43 @@ fn takes_time(name: &str) -> bool {
 }
 
 fn once(plan: &Plan, plant: Plant) -> Result<Findings, String> {
-    let trial = Trial::run(plan, plant)?;
+    let scaled = (plan.time_scale != 1.0).then(|| plan.clone().scaled());
+    let mut trial = Trial::run(plan, plant)?;
+    trial.plan = scaled.as_ref().unwrap_or(plan);
+    let mut promises = records(&trial);
+    if trial.is_thorough() {
+        let again = Trial::run(plan, plant)?;
+        let mut record = Record::default();
+        record.add(|| {
+            let mut both = trial.events.iter().zip(&again.events);
+            let first = both.find(|(one, other)| one != other);
+            let told = first.map(|(one, other)| format!("first {one:?}, then {other:?}"));
+            let is_longer = trial.events.len() != again.events.len();
+            told.or_else(|| is_longer.then(|| "one run has more events".to_owned()))
+        });
+        promises.insert(REPEATS, record);
+    }
+    let mut chores = BTreeSet::new();
+    for event in &trial.events {
+        if let Event::Upkeep(upkeep) = event {
+            chores.insert(upkeep.chore);
+        }
+    }
+    Ok(Findings { promises, chores })
+}
+
+pub(super) fn records(trial: &Trial<'_>) -> Records {
+    let plan = trial.plan;
     let ancestry = Ancestry::of(&trial.events);
     let memory = plan.config().versioning.options.get("retries").cloned();
     let memory = memory.and_then(|memory| serde_json::from_value(memory).ok());
     let mut replicas = Replicas::follow(&trial.events, &ancestry, memory);
-    let seen = Seen::of(&trial, &ancestry, &replicas);
+    let seen = Seen::of(trial, &ancestry, &replicas);
     let (mut stale, mut lost) = (Some(seen.stale), Some(seen.lost));
-    let mut records = placing::records(&trial);
+    let mut records = placing::records(trial);
     records.append(&mut replicas.records);
-    let mut findings = Findings::new();
-    let mut promised = promised(&trial);
+    let mut findings = Records::new();
+    let mut promised = promised(trial);
     if replicas.has_forgotten {
         promised.retain(|promise| !NEED_MEMORY.contains(promise));
     }
@@ -119,10 +163,10 @@ fn once(plan: &Plan, plant: Plant) -> Result<Findings, String> {
             Promise::KeepsAcknowledged => lost.take(),
             // Tested by the promises that rest on it.
             Promise::AgreesInAnyOrder => None,
-            Promise::RepairsWhatIsRead => Some(settled::reads(&trial, &replicas)),
-            Promise::DeliversHints => Some(settled::hints(&trial)),
-            Promise::Converges => Some(settled::convergence(&trial, &replicas)),
-            Promise::DetectsCrashes => Some(settled::beliefs(&trial)),
+            Promise::RepairsWhatIsRead => Some(settled::reads(trial, &replicas)),
+            Promise::DeliversHints => Some(settled::hints(trial)),
+            Promise::Converges => Some(settled::convergence(trial, &replicas)),
+            Promise::DetectsCrashes => Some(settled::beliefs(trial)),
         };
         findings.extend(record.map(|record| (promise.text(), record)));
     }
@@ -133,19 +177,7 @@ fn once(plan: &Plan, plant: Plant) -> Result<Findings, String> {
     if comes_to_rest(plan) {
         findings.insert(CHANGES, changes(&trial.events));
     }
-    if trial.is_thorough() {
-        let again = Trial::run(plan, plant)?;
-        let mut record = Record::default();
-        record.add(|| {
-            let mut both = trial.events.iter().zip(&again.events);
-            let first = both.find(|(one, other)| one != other);
-            let told = first.map(|(one, other)| format!("first {one:?}, then {other:?}"));
-            let is_longer = trial.events.len() != again.events.len();
-            told.or_else(|| is_longer.then(|| "one run has more events".to_owned()))
-        });
-        findings.insert(REPEATS, record);
-    }
-    Ok(findings)
+    findings
 }
 
 /// Checks that each operation returns, and no more than once.
@@ -203,7 +235,7 @@ const NEED_MEMORY: [Promise; 4] = [
     Promise::KeepsAcknowledged,
 ];
 
-const ENDS: &str = "every run ends";
+pub(super) const ENDS: &str = "every run ends";
 const NO_PANIC: &str = "no node panics";
 const RETURNS: &str = "every operation returns once";
 const CHANGES: &str = "every membership change completes";
@@ -235,7 +267,7 @@ mod tests {
                     "reorder": { "probability": 0.2, "by": "1s" },
                 }],
             }));
-            let findings = find(&plan.unwrap(), |_| {});
+            let findings = find(&plan.unwrap(), |_| {}).promises;
             let broken = findings.values().find_map(|record| record.broken.as_ref());
             assert_eq!(broken, None, "most: {most}");
             let text = Promise::DeletesForGood.text();

@@ -27,6 +27,8 @@ pub(super) struct Memory {
 }
 
 struct Written {
+    /// Its index among the writes of its key.
+    number: usize,
     past: Past,
     key: Bytes,
     invoked: Duration,
@@ -43,13 +45,14 @@ struct Past {
     perhaps: Set,
 }
 
-/// A set of writes, by index.
+/// A set of writes of one key, by their numbers.
 #[derive(Clone, Default)]
 struct Set(Vec<u64>);
 
 impl Ancestry {
     pub(super) fn of(events: &[Event]) -> Self {
         let mut ancestry = Self::default();
+        let mut counts: BTreeMap<&Bytes, usize> = BTreeMap::new();
         for event in events {
             match event {
                 Event::Invoked(write) => {
@@ -58,7 +61,10 @@ impl Ancestry {
                     if write.kind == Kind::Delete {
                         ancestry.deletes.push(place);
                     }
+                    let count = counts.entry(&write.key).or_default();
+                    *count += 1;
                     ancestry.writes.push(Written {
+                        number: *count - 1,
                         past: Past::default(),
                         key: write.key.clone(),
                         invoked: write.invoked,
@@ -102,7 +108,10 @@ impl Ancestry {
         let (Some(newer), Some(older)) = places else {
             return false;
         };
-        self.writes[*newer].past.surely.contains(*older)
+        self.writes[*newer]
+            .past
+            .surely
+            .contains(self.writes[*older].number)
     }
 
     /// Whether a copy of a write that arrives at this time may be applied again: the write was sent more than once, and its key may have
@@ -134,7 +143,11 @@ impl Ancestry {
             .collect();
         let is_excused = |write: &&OperationId| {
             let place = self.places.get(write);
-            place.is_none_or(|place| pasts.iter().any(|past| past.contains(*place)))
+            place.is_none_or(|place| {
+                pasts
+                    .iter()
+                    .any(|past| past.contains(self.writes[*place].number))
+            })
         };
         let missing = reached.iter().filter(|write| !held.contains(write));
         missing
@@ -153,7 +166,7 @@ impl Ancestry {
             let key = &self.writes[place].key;
             for (other, written) in self.writes.iter().enumerate() {
                 if other != place && written.key == *key && written.invoked < until {
-                    past.perhaps.insert(other);
+                    past.perhaps.insert(written.number);
                 }
             }
         }
@@ -168,13 +181,13 @@ impl Ancestry {
             Kind::Put | Kind::Delete => &own,
         };
         for place in versions.iter().filter_map(|write| self.places.get(write)) {
-            covered.take(*place, &self.writes[*place].past);
+            covered.take(self.writes[*place].number, &self.writes[*place].past);
         }
         if operation.kind == Kind::Get {
             for place in &self.deletes {
                 let written = &self.writes[*place];
                 if written.key == operation.key && written.invoked < operation.returned {
-                    covered.perhaps.insert(*place);
+                    covered.perhaps.insert(written.number);
                     covered.perhaps.join(&written.past.perhaps);
                 }
             }

@@ -214,7 +214,7 @@ impl Hunt<'_> {
             return Ok(None);
         };
         let findings = find(&plan, self.request.plant);
-        let broken = findings.iter();
+        let broken = findings.promises.iter();
         let broken =
             broken.filter_map(|(promise, record)| Some((*promise, record.broken.clone()?)));
         let broken: BTreeMap<_, _> = broken.collect();
@@ -225,7 +225,7 @@ impl Hunt<'_> {
         let example = example.unwrap_or_else(|| broken[first].clone());
         let head = format!("Breaks a promise: {first}\n{example}");
         let head = escaped(&head).replace('\n', "\n# ");
-        let text = format!("# {head}\n\nbackend = \"sim\"\n{}", smallest.text());
+        let text = format!("# {head}\n\n{}", smallest.text());
         let path = self.folder.write_found(seed, &text).class(Class::File)?;
         let found = Found { seed, broken, path };
         Ok(Some((candidate, findings, Some(found))))

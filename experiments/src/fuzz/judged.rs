@@ -1,6 +1,6 @@
 //! Checks what clients saw, with the judge that also computes the figures of reports.
 
-use super::findings::{Findings, Record};
+use super::findings::{Record, Records};
 use super::history::Ancestry;
 use super::replicas::Replicas;
 use super::trial::Trial;
@@ -15,7 +15,7 @@ pub(super) struct Seen {
     /// Acknowledged writes that no node holds at the end.
     pub(super) lost: Record,
     /// What no read may ever return, whatever the strategies promise.
-    pub(super) never: Findings,
+    pub(super) never: Records,
 }
 
 impl Seen {
@@ -55,7 +55,7 @@ impl Seen {
     }
 }
 
-fn never(trial: &Trial<'_>, ancestry: &Ancestry, judge: &Judge) -> Findings {
+fn never(trial: &Trial<'_>, ancestry: &Ancestry, judge: &Judge) -> Records {
     let [mut invented, mut early, mut failed] = [(); 3].map(|()| Record::default());
     for event in &trial.events {
         let Event::Returned(read) = event else {

@@ -13,6 +13,7 @@ mod judged;
 mod options;
 mod placing;
 mod promised;
+mod replay;
 mod replicas;
 mod settled;
 mod shrink;
@@ -20,6 +21,7 @@ mod trial;
 
 pub use corpus::Corpus;
 pub use hunt::{Found, Request, hunt};
+pub(crate) use replay::check;
 
 use crate::plan::Plan;
 use candidate::Candidate;
@@ -35,7 +37,7 @@ pub type Plant = fn(&mut Plan);
 /// Runs a plan, and returns the promises that it breaks, each with an example.
 #[must_use]
 pub fn broken(plan: &Plan, plant: Plant) -> BTreeMap<&'static str, String> {
-    let findings = findings::find(plan, plant).into_iter();
+    let findings = findings::find(plan, plant).promises.into_iter();
     let broken = findings.filter_map(|(promise, record)| Some((promise, record.broken?)));
     broken.collect()
 }

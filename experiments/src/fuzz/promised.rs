@@ -11,6 +11,7 @@ use tidemark_node::promises;
 use tidemark_proto::event::{Direction, Event, Kind, MachineChange};
 use tidemark_proto::message::Method;
 use tidemark_proto::registry::{OptionError, Promise, parse};
+use tidemark_proto::span::Span;
 use tidemark_proto::upkeep::Chore;
 
 /// Returns the promises that the run must keep.
@@ -54,7 +55,9 @@ pub(super) fn promised(trial: &Trial<'_>) -> BTreeSet<Promise> {
         // A node that answers a probe too late is believed to be down. If nodes forget others, one that was cut off may stay isolated.
         Promise::DetectsCrashes => {
             let forgets = plan.membership.options.get("forget_when_isolated");
-            plan.network.is_empty() && forgets != Some(&Value::Bool(true))
+            plan.network.is_empty()
+                && forgets != Some(&Value::Bool(true))
+                && waits_for_heartbeats(plan)
         }
         Promise::DeliversHints => comes_to_rest && has_time_for_hints(trial),
         Promise::PlacesEveryKey
@@ -113,6 +116,16 @@ pub(super) fn comes_to_rest(plan: &Plan) -> bool {
     })
 }
 
+/// Whether the failure detector's timeout, if it has one, is longer than the time between two heartbeats.
+fn waits_for_heartbeats(plan: &Plan) -> bool {
+    let options = &plan.membership.options;
+    let time = |value: Option<&Value>| value?.as_str()?.parse::<Span>().ok();
+    let timeout = options
+        .get("detector")
+        .and_then(|detector| time(detector.get("dead_after")));
+    timeout.is_none() || timeout > time(options.get("period"))
+}
+
 /// Whether nodes deliver hints fast enough for the quiet phase.
 fn has_time_for_hints(trial: &Trial<'_>) -> bool {
     let plan = trial.plan;
@@ -130,7 +143,8 @@ fn has_time_for_hints(trial: &Trial<'_>) -> bool {
 /// Whether a machine fault can take hints that a node had noted, because they had not reached its disk.
 pub(super) fn takes_hints(plan: &Plan, change: MachineChange) -> bool {
     match change {
-        MachineChange::Crashed => syncs_late(plan),
+        MachineChange::RestartedEmpty => true,
+        MachineChange::Crashed => syncs_late(plan) || says(&plan.storage, "sync", "off"),
         MachineChange::LostPower => syncs_late(plan) || !says(&plan.storage, "sync", "batch"),
         _ => false,
     }

@@ -131,7 +131,7 @@ impl<'a> Replicas<'a> {
             (
                 Promise::KeepsConcurrent,
                 (lost.first())
-                    .map(|lost| format!("{lost} is gone, but no later writer had read it")),
+                    .map(|lost| format!("{lost} was dropped, although no write superseded it")),
             ),
             (
                 Promise::SupersedesWhatWasRead,
@@ -160,7 +160,9 @@ impl<'a> Replicas<'a> {
             }
             record.add(|| {
                 let key = String::from_utf8_lossy(&key);
-                (was != is).then(|| format!("{node} held {was} of {key}, and after its crash {is}"))
+                (was != is).then(|| {
+                    format!("{key}: {node} held {was} before its crash and {is} afterwards")
+                })
             });
         }
     }

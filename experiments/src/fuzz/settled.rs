@@ -72,10 +72,11 @@ pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record 
     record
 }
 
-/// Checks that no node keeps a hint any more. A replica whose copy is damaged refuses hints, so those may be left.
+/// Checks that every hint was delivered or has expired. A replica whose copy is damaged refuses hints, so those may be left.
 pub(super) fn hints(trial: &Trial<'_>) -> Record {
     let mut record = Record::default();
-    let mut left: BTreeMap<NodeId, u64> = BTreeMap::new();
+    // The hints that a machine fault may have taken, and how many hints each node has reported since its last fault.
+    let (mut doubtful, mut left) = (BTreeSet::new(), BTreeMap::new());
     let mut kept: BTreeSet<(NodeId, Option<NodeId>, &Bytes)> = BTreeSet::new();
     for event in &trial.events {
         match event {
@@ -92,34 +93,34 @@ pub(super) fn hints(trial: &Trial<'_>) -> Record {
                     Chore::HintDropped => {}
                     _ => continue,
                 }
+                doubtful.remove(&hint);
                 left.insert(upkeep.node, upkeep.count);
             }
-            Event::Machine {
-                node,
-                change: MachineChange::RestartedEmpty,
-                ..
-            } => {
-                left.remove(node);
-                kept.retain(|(keeper, ..)| keeper != node);
-            }
-            // How many are left shows when the node next keeps or delivers one.
             Event::Machine { node, change, .. } if takes_hints(trial.plan, *change) => {
+                doubtful.extend(kept.extract_if(.., |(keeper, ..)| keeper == node));
                 left.remove(node);
             }
             _ => {}
         }
     }
     let damaged = Damaged::at_end(&trial.events);
-    for (keeper, replica, key) in kept {
+    for (keeper, replica, key) in kept.iter().chain(&doubtful) {
         if replica.is_some_and(|replica| damaged.contains(replica, key))
-            && let Some(count) = left.get_mut(&keeper)
+            && let Some(count) = left.get_mut(keeper)
         {
             *count = count.saturating_sub(1);
         }
     }
     let left = left.into_iter().find(|(_, count)| *count > 0);
-    record.broken =
-        left.map(|(node, count)| format!("{node} still keeps {}", counted(count, "hints")));
+    let left = left.map(|(node, count)| format!("{node} still keeps {}", counted(count, "hints")));
+    let undelivered = kept.into_iter().find_map(|(keeper, replica, key)| {
+        let replica = replica.filter(|replica| !damaged.contains(*replica, key))?;
+        let key = String::from_utf8_lossy(key);
+        Some(format!(
+            "{keeper} never delivered its hint for {key} to {replica}"
+        ))
+    });
+    record.broken = undelivered.or(left);
     record
 }
 

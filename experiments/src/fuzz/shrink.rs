@@ -246,7 +246,7 @@ const SIZES: [&str; 13] = [
     "workload.records",
     "workload.value_bytes",
 ];
-const MOST_TRIES: usize = 500;
+const MOST_TRIES: usize = 10_000;
 
 #[cfg(test)]
 mod tests {

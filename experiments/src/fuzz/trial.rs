@@ -48,11 +48,13 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Whether a check looks at an event. Most messages arrive, and most are only gossip about which nodes are up.
-fn is_checked(event: &Event) -> bool {
+/// Whether a check looks at an event. Most messages arrive, and most are only gossip or comparisons of hashes.
+pub(super) fn is_checked(event: &Event) -> bool {
     match event {
         Event::Fate(passage) => passage.verdict == Verdict::Lost,
-        Event::Sent { method, .. } | Event::Received { method, .. } => *method != Method::Gossip,
+        Event::Sent { method, .. } | Event::Received { method, .. } => {
+            !matches!(method, Method::Gossip | Method::Sweep)
+        }
         _ => true,
     }
 }

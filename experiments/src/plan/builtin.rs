@@ -25,6 +25,7 @@ const BUILTIN: &[(&str, &str)] = plans![
     "kill",
     "overload",
     "elastic",
+    "hard-weather",
     "parity",
     "split",
     "split-sloppy",

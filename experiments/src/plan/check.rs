@@ -52,6 +52,16 @@ pub(super) fn resolve(plan: &mut Plan) -> Vec<PlanError> {
     errors.extend(names(plan));
     errors.extend(machine::check::faults(plan));
     errors.extend(foreign::check(plan));
+    if plan.check_promises && plan.system.kind != system::OWN {
+        let reason = format!(
+            "check_promises is true, but no promises are defined for {}",
+            plan.system.kind
+        );
+        errors.push(
+            PlanError::new(at("check_promises"), reason)
+                .help("state what you expect as a [[goal]]"),
+        );
+    }
     if errors.is_empty() {
         errors.extend(members::check(plan));
     }
@@ -169,8 +179,7 @@ fn hints_of_nobody(plan: &Plan) -> Option<PlanError> {
     let keeps_hints = || Some(plan.quorums()?.failed_write == FailedWrite::Hint);
     let help = match replication.kind.as_str() {
         "strict" if keeps_hints() != Some(true) => {
-            "choose sloppy replication and a failure detector, like membership.kind = \"swim\", to keep hints for replicas that are \
-             down; or failed_write = \"hint\" in [replication], to keep hints only for writes that got fewer than W acknowledgements"
+            "to keep hints for replicas that are down, choose sloppy replication and a failure detector (membership.kind = \"swim\"); to keep them only for failed writes, set replication.failed_write = \"hint\""
         }
         "fire-and-forget" => "choose sloppy replication, or another repair",
         "sloppy" if plan.replicas() >= usize::from(plan.cluster.nodes) => {

@@ -38,8 +38,7 @@ pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String
     match runs {
         0 | 1 => format!("a run in {backend} takes about {time} and {bytes} of disk"),
         runs => format!(
-            "{runs} runs in {backend} take about {time}, {jobs} at a time, and {bytes} of disk \
-             each until they are analysed"
+            "{runs} runs in {backend} take about {time}, {jobs} at a time; each uses {bytes} of disk until it is analysed"
         ),
     }
 }

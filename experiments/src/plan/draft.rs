@@ -188,8 +188,7 @@ fn overruled(below: &Table, above: &Table) -> Option<PlanError> {
             Step::Key(key) => place.get(key),
             Step::Index(index) => place.get(*index),
         })?;
-        let reason =
-            format!("{path} is {value}, but the plan that this one extends varies it: {cases}");
+        let reason = format!("{path} is {value}, but the base plan varies this setting: {cases}");
         let help = format!("to choose its values, write {name:?} = [{value}] under [vary]");
         Some(PlanError::new(path, reason).help(help))
     })

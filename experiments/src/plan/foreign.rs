@@ -29,7 +29,8 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
     };
     if plan.events > most {
         let events = written(&plan.events);
-        let reason = format!("is {events}, but {kind} does not report as much; choose {names}");
+        let reason =
+            format!("is {events}, but {kind} does not report that level of detail; choose {names}");
         errors.push(refuse("events", reason));
     }
     let has_gateways = plan.cluster.gateways > 0;

@@ -76,6 +76,9 @@ pub struct Plan {
     /// How much detail of the run is recorded.
     #[serde(default)]
     pub events: Detail,
+    /// Whether to check the run against the promises of its strategies, as `tidemark fuzz` does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub check_promises: bool,
     /// The store that runs.
     #[serde(default = "own")]
     #[schemars(schema_with = "schema::system")]
@@ -118,7 +121,7 @@ pub struct Plan {
     /// The operations that clients issue.
     #[schemars(schema_with = "schema::workload")]
     pub workload: Choice,
-    /// Network conditions outside faults.
+    /// Baseline network conditions, in effect for the whole run.
     #[serde(default)]
     #[schemars(schema_with = "schema::network")]
     pub network: Vec<RuleSpec>,
@@ -146,8 +149,8 @@ pub struct Cluster {
     #[serde(default)]
     #[schemars(range(max = 1_000))]
     pub spares: u16,
-    /// Where the participants are, in turn: n1, g1 and c1 in the first site, n2, g2 and c2 in the second, and so on; after the last, the
-    /// first again. Sites are regions of the network rule `regions`.
+    /// Sites, assigned round-robin: n1, g1 and c1 get the first; n2, g2 and c2 get the second; and so on. Each site is the name of a
+    /// region, like us-east-1; see the network rule `regions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<String>,
 }

@@ -194,8 +194,8 @@ fn vary() -> Value {
             }],
         } },
         "additionalProperties": {
-            "description": "An axis: either a path in quotes with a list of values, or a name with a \
-             table of cases. Each case is a table of paths and values. To leave out an inherited case, \
+            "description": "One dimension of the sweep. List values for one setting, or define named cases. Each case is a table of \
+             paths and values. To leave out an inherited case, \
              set it to false.",
             "anyOf": [
                 { "type": "array", "minItems": 1 },

@@ -314,7 +314,7 @@ impl<'a> Shape<'a> {
         {
             help =
                 "write for example crash = \"n1\" instead of kind = \"crash\"\n".to_owned() + &help;
-            "a fault has no key `kind`; its kind is itself a key, such as `crash`".to_owned()
+            "faults do not take `kind`; use the fault type as the key, such as `crash`".to_owned()
         } else if let Some(home) = self.home(key) {
             format!("{key} belongs in {home}")
         } else {

@@ -5,7 +5,7 @@ use super::members::steps;
 use super::{Plan, load, schema, shape};
 use crate::system::OWN;
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use tidemark_node::replication::quorum::Quorums;
 use tidemark_proto::span::Span;
@@ -145,7 +145,8 @@ fn times(plan: &Plan) -> String {
         })
         .collect();
     // List a repeated fault once.
-    faults.dedup();
+    let mut listed = BTreeSet::new();
+    faults.retain(|fault| listed.insert(fault.clone()));
     faults.extend(plan.spec().fault.iter().filter_map(|rule| {
         let period = rule.period?;
         let name = rule.name.as_deref().unwrap_or(&rule.kind);

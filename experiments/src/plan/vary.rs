@@ -355,8 +355,7 @@ impl Case {
                 });
             }
             Toml::Array(_) => format!(
-                "{inside} is a list, but a case is a table of changes; a path that varies is \
-                 written in quotes: \
+                "{inside} is a list, but a case is a table of changes; to vary a setting, put its name in quotes: \
                  \"{name}.{label}\" = {changes}"
             ),
             other => format!(

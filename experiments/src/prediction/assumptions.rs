@@ -27,7 +27,7 @@ pub fn broken(
         all.extend(by.map(|by| Broken { supposed, by }));
     };
     not(
-        "replicas receive a version only from the write itself",
+        "replicas get new versions only from writes, never from repair",
         repair(plan),
     );
     not(

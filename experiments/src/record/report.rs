@@ -20,7 +20,8 @@ impl Folder {
             _ => Vec::new(),
         };
         let question = &record.plan.question;
-        let page = page(figures, question, &scenes, &record.manifest);
+        let promises = self.check_promises(record)?;
+        let page = page(figures, question, &scenes, &promises, &record.manifest);
         self.write("report.html", shortened(&page))
     }
 

@@ -63,7 +63,7 @@ enum Commit {
     RemoteWrite,
     /// The disks of the primary and of every standby.
     On,
-    /// The primary's disk, and every standby showing the write to readers.
+    /// Waits until the write is on the primary's disk and readable on every standby.
     RemoteApply,
 }
 

@@ -44,7 +44,7 @@ struct ClusteredOptions {
     hot_keys: u64,
     /// The share of arrivals on hot keys, 0 to 1.
     hot_share: f64,
-    /// The share of arrivals that read, 0 to 1; the others write.
+    /// The share of operations that read, 0 to 1; the others write.
     reads: f64,
     /// Length of a value in bytes.
     value_bytes: Length,

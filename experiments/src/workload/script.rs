@@ -36,7 +36,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 pub struct Script {
     /// Number of keys; every step is done for each of them. More keys give narrower intervals.
     keys: u64,
-    /// How much later the script begins for the last key than for the first; the other keys are spread evenly between.
+    /// The script runs once per key, with start times spread evenly over this period.
     #[serde(default)]
     over: Span,
     /// Use only keys whose preference list begins with these nodes; by default, any keys.
@@ -137,8 +137,7 @@ impl Script {
         let names: Vec<_> = self.preference.iter().map(NodeId::to_string).collect();
         let (names, found) = (names.join(", "), keys.len());
         let reason = format!(
-            "preference is {names}, but of {tried} keys only {found} have a preference list that \
-             starts like this; {count} are needed"
+            "preference is {names}, but only {found} of {tried} keys match it; the script needs {count}"
         );
         Err(OptionError::of("preference", reason))
     }

@@ -41,9 +41,9 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct UniformOptions {
     /// Number of keys. Few: every read meets a recent write; many: hardly any does.
     keys: u64,
-    /// The share of arrivals that read, 0 to 1; the others write or delete.
+    /// The share of operations that read, 0 to 1; the others write or delete.
     reads: f64,
-    /// The share of arrivals that delete, 0 to 1.
+    /// The share of operations that delete, 0 to 1.
     #[serde(default, skip_serializing_if = "is_none")]
     deletes: f64,
     /// Length of a value in bytes.

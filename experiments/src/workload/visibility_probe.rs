@@ -36,7 +36,7 @@ struct ProbeOptions {
     immediate: f64,
     /// The longest wait of the other probes; each wait is drawn uniformly between 0 and this.
     range: Span,
-    /// The time between the first write of a key and the probe's write to it. Too short: that first write is still under way.
+    /// Each key gets its initial value this long before the probe writes it. Too short: that first write is still under way.
     #[serde(default = "default_lead")]
     lead: Span,
     /// Length of a value in bytes.

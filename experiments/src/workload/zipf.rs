@@ -39,7 +39,7 @@ struct ZipfOptions {
     /// The exponent s in 1 / i^s. 0 is uniform, 0.99 is YCSB's constant, and larger values concentrate the load on fewer keys.
     #[serde(default = "ycsb")]
     exponent: f64,
-    /// The share of arrivals that read, 0 to 1; the others write.
+    /// The share of operations that read, 0 to 1; the others write.
     reads: f64,
     /// Length of a value in bytes.
     value_bytes: Length,

@@ -299,9 +299,10 @@ fn is_grpc(headers: &HeaderMap) -> bool {
 
 fn refused(failure: Failure, to: NodeId) -> Answered {
     match failure {
-        Failure::Unreachable(why) => {
-            Ok(unreached(format!("{to} cannot be reached: {why}")).into_http())
-        }
+        Failure::Unreachable(why) => Ok(unreached(format!(
+            "{to} cannot be reached behind the fault proxy: {why}"
+        ))
+        .into_http()),
         Failure::Reset(reason) => Err(reason.into()),
     }
 }

@@ -31,7 +31,7 @@ impl Rule for Duplicate {
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "duplicate",
-    about: "delivers messages between nodes twice; a later latency or loss treats each copy on its own",
+    about: "delivers messages between nodes twice; rules listed after this one apply to each copy separately",
     promises: &[],
     resolve: resolve::<Chance>,
     schema: schema::<Chance>,

@@ -22,8 +22,8 @@ struct Partition {
     /// Groups of participants to cut off from each other. A participant in no group keeps all its links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     groups: Option<Vec<Vec<NodeId>>>,
-    /// How to split the nodes. Gateways and clients keep all their links. Spare nodes are not counted: the first is on the side of the first
-    /// node, the second on the side of the last, and so on in turn.
+    /// How to split the nodes. Gateways and clients keep all their links. Spares do not count towards the split. Half of them go on the
+    /// first node's side, and half on the last node's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     split: Option<Split>,
     /// Links to cut in one direction only: `["n1 -> n2", "n3 -> *"]`.
@@ -57,7 +57,7 @@ enum Split {
     RandomHalves,
     /// Each node reaches a majority, but no two reach the same one. Needs 4 nodes or more.
     MajoritiesRing,
-    /// Two halves that only the node in the middle connects. Needs 3 nodes or more.
+    /// Two halves, connected only through the middle node. Needs 3 nodes or more.
     Bridge,
 }
 

@@ -18,8 +18,8 @@ use tidemark_proto::span::Span;
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Regions {
-    /// The measured round trips. The cluster's `sites` say which regions its participants are in. Without them, n1, g1 and c1 are in the
-    /// first region of the matrix, n2, g2 and c2 in the second, and so on. Short form: `regions = "aws-21"`.
+    /// The measured round trips. The cluster's `sites` say which regions its participants are in. If `sites` is not set, regions are
+    /// assigned round-robin. Short form: `regions = "aws-21"`.
     matrix: Matrix,
 }
 

@@ -68,7 +68,7 @@ impl Rule for Status {
             | Code::Unavailable
             | Code::Unauthenticated => false,
         };
-        says_undone.then_some("clients conclude from this status that nothing was done")
+        says_undone.then_some("this status tells clients that the request was not executed")
     }
 
     fn apply(&self, _packet: &Packet, _draw: &mut Draw, _line: &mut Line, fate: &mut Fate) -> bool {
@@ -90,7 +90,7 @@ fn build(options: &Options, _setting: Setting<'_>) -> Built {
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "status",
-    about: "answers calls of clients with a gRPC status; with `direction = \"response\"`, after the node has carried them out",
+    about: "answers client calls with a gRPC status; with `direction = \"response\"`, the node executes the call first",
     promises: &[],
     resolve: resolve::<Status>,
     schema: schema::<Status>,

@@ -36,7 +36,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct AfterRepairOptions {
-    /// How often a node scans for tombstones, and how many keys at a time. Each scan asks again those replicas that have not yet confirmed a
+    /// How often a node scans for tombstones, and how many keys at a time. Each scan retries the replicas that have not yet confirmed a
     /// tombstone.
     pace: Pace,
 }

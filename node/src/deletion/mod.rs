@@ -62,7 +62,7 @@ impl Tombstone {
     /// Removes the key if this node holds exactly this tombstone.
     fn collect(&self, context: &mut Context<'_>) {
         // A damaged copy cannot be recognized as a tombstone.
-        let held = context.storage.load(&self.key).unwrap_or_default();
+        let held = context.shelf.storage.load(&self.key).unwrap_or_default();
         if Self::of(&self.key, &held).as_ref() == Some(self) {
             let deleted = held.last().map_or(0, |version| version.operation);
             // Removing a key needs no disk space.
@@ -89,7 +89,11 @@ pub(crate) fn message(
     let tombstone = Tombstone { key, digest };
     match step {
         Step::Ask => {
-            let held = context.storage.load(&tombstone.key).unwrap_or_default();
+            let held = context
+                .shelf
+                .storage
+                .load(&tombstone.key)
+                .unwrap_or_default();
             if Tombstone::of(&tombstone.key, &held).as_ref() == Some(&tombstone) {
                 tombstone.tell(context, &[from], Step::Held);
             }
@@ -148,11 +152,13 @@ impl Rounds {
         self.next = context.now.elapsed + self.pace.every.0;
         let limit = self.pace.keys as usize;
         let keys = context
+            .shelf
             .storage
             .keys(0..=u64::MAX, self.after.as_ref(), limit);
         self.after = keys.last().filter(|_| keys.len() == limit).cloned();
         self.over += u64::from(self.after.is_none());
-        let tombstone = |key| Tombstone::of(key, &context.storage.load(key).unwrap_or_default());
+        let tombstone =
+            |key| Tombstone::of(key, &context.shelf.storage.load(key).unwrap_or_default());
         keys.iter().filter_map(tombstone).collect()
     }
 }

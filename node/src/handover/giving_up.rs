@@ -42,6 +42,7 @@ impl GivingUp {
         }
         let batch = options.batch.max(1) as usize;
         let keys = context
+            .shelf
             .storage
             .keys(0..=u64::MAX, self.behind.as_ref(), batch);
         for key in &keys {

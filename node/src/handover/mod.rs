@@ -32,7 +32,7 @@ pub struct HandoverOptions {
     /// Keys offered at once to each new holder. Fewer: more messages; more: longer pauses for clients.
     #[schemars(range(min = 1, max = 10_000))]
     pub batch: u32,
-    /// Keys offered per second by a node, at most. Less: changes take longer; more: clients notice them.
+    /// Keys offered per second by a node, at most. Too low: membership changes take longer; too high: client requests slow down.
     #[schemars(range(min = 1))]
     pub rate: u32,
     /// How long to wait for an answer before resending a message. Shorter: needless messages; longer: a lost message

@@ -28,7 +28,7 @@ pub(super) struct Moving {
     /// Whether the last page has been read.
     at_end: bool,
     reported: bool,
-    pages: u64,
+    pages: u32,
     due: Duration,
     turn: Turn,
     sent: BTreeMap<NodeId, (u64, u64)>,
@@ -52,7 +52,8 @@ impl Moving {
             again: BTreeSet::new(),
             at_end: false,
             reported: false,
-            pages: 0,
+            // A late reply to an earlier life must not acknowledge a page of this one.
+            pages: context.life.wrapping_sub(1) << 24,
             due: context.now.elapsed,
             turn: Turn::default(),
             sent: BTreeMap::new(),
@@ -163,6 +164,7 @@ impl Moving {
             keys
         } else {
             let keys = context
+                .shelf
                 .storage
                 .keys(0..=u64::MAX, self.behind.as_ref(), batch);
             self.at_end = keys.len() < batch;
@@ -185,10 +187,10 @@ impl Moving {
             self.behind = self.page_end.take().or(self.behind.take());
         }
         for (node, keys) in pages {
-            self.pages += 1;
+            self.pages = self.pages.wrapping_add(1);
             let page = Page {
                 // The roll number prevents confusion with replies from another step.
-                number: context.view.roll().number << 32 | self.pages,
+                number: context.view.roll().number << 32 | u64::from(self.pages),
                 keys,
                 due: context.now.elapsed + options.retry.0,
             };
@@ -273,7 +275,7 @@ fn targets(context: &Context<'_>, key: &[u8]) -> Vec<NodeId> {
 
 /// The cursor that an earlier life saved for the current change.
 fn cursor(context: &Context<'_>) -> Option<Bytes> {
-    let record = context.storage.record(CURSOR)?;
+    let record = context.shelf.storage.record(CURSOR)?;
     let (number, key) = record.split_at_checked(8)?;
     let is_of_this = number == context.view.roll().number.to_be_bytes();
     (is_of_this && !key.is_empty()).then(|| record.slice(8..))
@@ -283,7 +285,10 @@ fn remember(context: &mut Context<'_>, cursor: Option<&Bytes>) {
     let mut record = context.view.roll().number.to_be_bytes().to_vec();
     record.extend_from_slice(cursor.map_or(&[], |key| key));
     // If the disk is full, the next life only has to repeat some pages.
-    let _ = context.storage.write_record(CURSOR, Some(record.into()));
+    let _ = context
+        .shelf
+        .storage
+        .write_record(CURSOR, Some(record.into()));
 }
 
 const CURSOR: &[u8] = b"handover";

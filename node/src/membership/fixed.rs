@@ -1,4 +1,4 @@
-//! The members are those of the plan, for the whole run; who is down from when on is told, not found out.
+//! Fixed membership without failure detection: the plan lists the members, and says which are down and from when.
 
 use super::{Build, Membership, Seat};
 use crate::context::Context;
@@ -15,7 +15,7 @@ use tidemark_proto::span::Span;
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "fixed",
-    about: "the plan's members, for the whole run; a node believes the nodes listed in `down` to be down, and all others to be up",
+    about: "no failure detection: only the nodes listed in `down` are treated as down",
     promises: &[],
     resolve: resolve::<FixedOptions>,
     schema: schema::<FixedOptions>,
@@ -37,7 +37,7 @@ struct FixedOptions {
 }
 
 struct Fixed {
-    /// Who will be down when, the next of them last.
+    /// When each node will be marked down, soonest last.
     due: Vec<(Duration, NodeId)>,
 }
 

@@ -1,12 +1,12 @@
-//! Gossip of heartbeat counters: who is not heard of for too long is believed to be down.
+//! Heartbeat gossip: a node that is silent for too long is believed to be down.
 //!
-//! Every node counts its own heartbeats, and tells some others, drawn anew each period, the largest count that it knows of
-//! each member. A count that grows is a sign of life, whoever tells of it.
+//! Every node counts its own heartbeats. Each period, it sends the highest count it knows for each member to a few random peers. A rising
+//! count is a sign of life, no matter which node reports it.
 //!
 //! Reference: van Renesse, Minsky, Hayden, A gossip-style failure detection service, Middleware 1998, §2.
-//! Departs from it: a count begins with the number of the node's life, as in Cassandra, so that a node that was started
-//! anew is heard at once; counts of the dead are kept, though not told, so that nobody is revived by an old one; whoever
-//! is believed to be down is sought.
+//! Differences from the paper: a count starts with the number of the node's life, as in Cassandra, so a restarted node is noticed at once.
+//! Counts of forgotten nodes are kept but not gossiped, so an old count cannot revive a node. Nodes believed to be down are still contacted
+//! occasionally.
 
 use super::{Build, Membership, Seat, is_member, newcomers, sought, stagger};
 use crate::chance;
@@ -64,8 +64,8 @@ struct Heartbeat {
 enum Detector {
     /// Silence for this long. Too short: slow news looks like a crash; too long: crashes are detected late.
     DeadAfter(Span),
-    /// Silence that is improbable, given the node's past heartbeats. Gossip is less regular than this assumes, so nodes that are up are
-    /// sometimes considered down until the next heartbeat.
+    /// Silence that is improbable, given the node's past heartbeats. Gossip arrives less regularly than this detector expects, so live
+    /// nodes are sometimes briefly marked down.
     Phi(Phi),
 }
 
@@ -81,26 +81,25 @@ impl Default for Heartbeat {
     }
 }
 
-/// What a node knows of the others.
+/// A node's table of its peers' heartbeats.
 struct Table {
     options: Heartbeat,
     seat: Seat,
     chance: Xoshiro256PlusPlus,
-    /// How many deviations beyond the mean a silence is too long, if that is the detector.
+    /// For the φ detector: by how many standard deviations a silence may exceed the mean interval.
     deviations: f64,
     count: u64,
     peers: BTreeMap<NodeId, Peer>,
-    /// When the next heartbeat is due; none: this life has not begun.
+    /// When the next heartbeat is due. `None` until the first timeout of this life.
     beat: Option<Duration>,
     due: Duration,
 }
 
-/// What is known of a peer.
 struct Peer {
     count: u64,
     /// When its count last grew.
     heard: Duration,
-    /// From how long a silence on it is believed to be down.
+    /// How long it may be silent before it is believed to be down.
     patience: Duration,
     intervals: Intervals,
     state: State,
@@ -123,7 +122,7 @@ impl Membership for Table {
         };
         for (node, count) in counts {
             if node == self.seat.id {
-                // Whoever has heard more of this node than it has said would not believe its next heartbeats.
+                // Catch up: a peer that knows a higher count for this node would ignore its next heartbeats.
                 self.count = self.count.max(count);
             } else {
                 self.hear(context, node, count);
@@ -173,7 +172,7 @@ impl Table {
         }
     }
 
-    /// Watches those who have joined, and no longer those who have left.
+    /// Starts watching nodes that have joined, and stops watching nodes that have left.
     fn admit(&mut self, context: &mut Context<'_>) {
         self.peers.retain(|node, _| is_member(context, *node));
         for node in newcomers(context, |node| self.peers.contains_key(&node)) {
@@ -192,7 +191,7 @@ impl Table {
         }
     }
 
-    /// Somebody tells of a peer's count; of strangers nothing is kept.
+    /// Handles a gossiped count. Unknown nodes are ignored.
     fn hear(&mut self, context: &mut Context<'_>, node: NodeId, count: u64) {
         let now = context.now.elapsed;
         let Some(peer) = self.peers.get_mut(&node).filter(|peer| peer.count < count) else {
@@ -201,7 +200,7 @@ impl Table {
         if planted!("return-not-noticed") && peer.state != State::Up {
             return;
         }
-        // While it was down it was silent for another reason.
+        // Downtime is not a heartbeat interval, so do not learn from it.
         if let (State::Up, Detector::Phi(phi)) = (peer.state, &self.options.detector) {
             peer.intervals.add(now - peer.heard, phi);
             peer.patience = self.options.patience(&peer.intervals, self.deviations);
@@ -210,7 +209,7 @@ impl Table {
         context.believe(node, Belief::Up);
     }
 
-    /// Draws the conclusions from who has been silent for how long.
+    /// Marks peers as down or forgotten, depending on how long they have been silent.
     fn judge(&mut self, context: &mut Context<'_>) {
         for (node, peer) in &mut self.peers {
             let silence = context.now.elapsed - peer.heard;
@@ -224,7 +223,7 @@ impl Table {
         }
     }
 
-    /// A heartbeat: some of those who are up are told, and one who is down is sought.
+    /// Sends a heartbeat to `fanout` peers that are up, and sometimes to one that is down.
     fn tell(&mut self, context: &mut Context<'_>) {
         self.count += 1;
         let of = |is_wanted: fn(State) -> bool| -> Vec<NodeId> {
@@ -245,7 +244,7 @@ impl Table {
         }
     }
 
-    /// What a peer is told: of those who are not forgotten, of itself in any case, and of this node.
+    /// The counts to send to `to`, including this node's. Forgotten peers are left out, except for `to` itself.
     fn counts(&self, to: NodeId) -> impl Iterator<Item = (NodeId, u64)> {
         let is_told = move |(node, peer): &(&NodeId, &Peer)| {
             peer.count > 0 && (peer.state != State::Forgotten || **node == to)
@@ -309,7 +308,7 @@ fn encode(counts: impl Iterator<Item = (NodeId, u64)>) -> Bytes {
     body.into()
 }
 
-/// None if it is no table.
+/// Returns `None` if `body` is not a valid table.
 fn decode(mut body: Bytes) -> Option<Vec<(NodeId, u64)>> {
     if body.try_get_u8() != Ok(FORM) || !body.len().is_multiple_of(ROW) {
         return None;
@@ -323,9 +322,9 @@ fn decode(mut body: Bytes) -> Option<Vec<(NodeId, u64)>> {
 
 /// The first byte of a table.
 const FORM: u8 = b'h';
-/// The bytes of a row.
+/// The size of a row in bytes.
 const ROW: usize = 10;
-/// Counts stay below it, so that each can be followed by others.
+/// Received counts must be below this, so that incrementing them cannot overflow.
 const LIMIT: u64 = 1 << 63;
 
 #[cfg(test)]

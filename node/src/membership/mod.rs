@@ -1,8 +1,7 @@
-//! Who is in the cluster and who is up: the seam of membership strategies.
+//! The seam of membership strategies, which track the nodes in the cluster and whether they are up.
 //!
-//! A strategy tells the node's [`View`](crate::view::View) what it believes; replication and repair look there. Whoever
-//! watches for crashes notes of everybody, when a life begins, that it believes them to be up: what is seen of a run tells
-//! who watches whom.
+//! A strategy writes its beliefs to the node's [`View`](crate::view::View), which replication and repair read. At the start of a life, a
+//! failure detector records every peer as up, so the history shows which nodes watch which.
 
 mod fixed;
 mod heartbeat;
@@ -20,15 +19,15 @@ use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options};
 use tidemark_proto::upkeep::Chore;
 
-/// A way of finding out who is up.
+/// A strategy for finding out which nodes are up.
 pub trait Membership: Send {
-    /// Another node's strategy says something.
+    /// Handles gossip from another node.
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, gossip: Bytes);
 
-    /// The alarm is due.
+    /// Called when the timeout is due.
     fn timeout(&mut self, context: &mut Context<'_>);
 
-    /// When it will be due next; at the start of a life zero, if the strategy has anything to do.
+    /// When the next timeout is due. Zero at the start of a life, if the strategy has work to do.
     fn next_timeout(&self) -> Option<Duration>;
 }
 
@@ -38,7 +37,7 @@ pub type Build = fn(&Options, Seat) -> Result<Box<dyn Membership>, OptionError>;
 /// Every membership strategy.
 pub const ENTRIES: &[Entry<Build>] = &[fixed::ENTRY, heartbeat::ENTRY, swim::ENTRY];
 
-/// Everybody but this node that it has not been watching, which it does from now on.
+/// Returns the peers that this node is not watching yet, and records that it believes them to be up.
 fn newcomers(context: &mut Context<'_>, is_watched: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
     let members = context.view.nodes().iter().chain(context.view.gateways());
     let newcomers = members.filter(|node| **node != context.id && !is_watched(**node));
@@ -49,19 +48,19 @@ fn newcomers(context: &mut Context<'_>, is_watched: impl Fn(NodeId) -> bool) -> 
     newcomers
 }
 
-/// Whether a node is still one of the cluster's.
+/// Whether a node still belongs to the cluster.
 fn is_member(context: &Context<'_>, node: NodeId) -> bool {
     context.view.nodes().contains(&node) || context.view.gateways().contains(&node)
 }
 
-/// A part of a period: nodes that start together do not act together.
+/// A random fraction of a period, so that nodes that start together do not act together.
 fn stagger(chance: &mut Xoshiro256PlusPlus, period: Duration) -> Duration {
     const STEPS: u32 = 1 << 16;
     period * chance::below(chance, STEPS as usize) as u32 / STEPS
 }
 
-/// One of those who are believed to be down, to be asked whether it is: the more of them there are, the more often. Without
-/// it, parts of a cluster that were cut off from each other would never meet again.
+/// May pick a node that is believed to be down, to check on it. The more nodes are down, the likelier a pick. Without this, the sides of a
+/// healed partition would never find each other again.
 ///
 /// Reference: Cassandra's gossip to unreachable endpoints, with the same probability, down / (up + 1).
 fn sought(chance: &mut Xoshiro256PlusPlus, up: usize, down: &[NodeId]) -> Option<NodeId> {

@@ -1,11 +1,11 @@
 //! The φ accrual failure detector: how long a peer may be silent, learnt from how regularly it was heard.
 //!
-//! φ(t) is −log₁₀ of the probability that a sign of life comes later than t after the last, if the intervals between them
-//! are normal with the mean and deviation of those in a window. That φ reaches a threshold is the same as that the silence
-//! reaches the mean and so many deviations: a time that is known in advance, for which an alarm can be set.
+//! φ(t) is −log₁₀ of the probability that the next heartbeat comes more than t after the last. It assumes normally distributed intervals,
+//! with the mean and standard deviation of a sliding window. φ reaches its threshold when the silence exceeds the mean by a fixed number of
+//! deviations. That time is known in advance, so a timer can be set for it.
 //!
-//! Reference: Hayashibara, Défago, Yared, Katayama, The φ accrual failure detector, SRDS 2004, §4.2. From Akka are the
-//! assumption about the first interval (with a quarter of it as deviation) and the least deviation.
+//! Reference: Hayashibara, Défago, Yared, Katayama, The φ accrual failure detector, SRDS 2004, §4.2. Akka is the source of the
+//! assumed first interval (with a quarter of it as deviation) and the minimum deviation.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ pub(super) struct Phi {
     /// Intervals from which mean and deviation are computed. Too few: false suspicions by chance; too many: it adapts slowly.
     #[schemars(range(min = LEAST_WINDOW))]
     pub window: u32,
-    /// The minimum deviation. Too short: a regular peer is suspected when it is late once; too long: slow detection.
+    /// The minimum deviation. Too short: one late heartbeat makes a punctual peer a suspect; too long: slow detection.
     pub min_deviation: Span,
     /// The assumed length of the first interval.
     pub first_interval: Span,
@@ -43,7 +43,7 @@ impl Default for Phi {
 }
 
 impl Phi {
-    /// For how many deviations beyond the mean a silence has to last until φ is the threshold.
+    /// By how many standard deviations a silence must exceed the mean interval for φ to reach the threshold.
     #[must_use]
     pub(super) fn deviations(&self) -> f64 {
         let (mut low, mut high) = (-10.0, 40.0);
@@ -59,7 +59,7 @@ impl Phi {
     }
 }
 
-/// φ of a silence that is so many deviations longer than the mean interval.
+/// φ of a silence that exceeds the mean interval by `deviations` standard deviations.
 #[must_use]
 pub(super) fn phi(deviations: f64) -> f64 {
     -libm::log10(libm::erfc(deviations / std::f64::consts::SQRT_2) / 2.0)
@@ -74,7 +74,7 @@ pub(super) struct Intervals {
 }
 
 impl Intervals {
-    /// What is assumed before the first sign of life.
+    /// The assumed intervals before the first heartbeat.
     #[must_use]
     pub(super) fn new(options: &Phi) -> Self {
         let (first, quarter) = (options.first_interval.0, options.first_interval.0 / 4);
@@ -98,12 +98,12 @@ impl Intervals {
         }
     }
 
-    /// For how long the peer may be silent, if that is so many deviations beyond the mean.
+    /// How long the peer may be silent: the mean interval plus `deviations` standard deviations.
     #[must_use]
     pub(super) fn patience(&self, deviations: f64, options: &Phi) -> Duration {
         let count = self.window.len() as f64;
         let mean = self.sum as f64 / count;
-        // Whole numbers until here: what is left of two large ones is exact.
+        // Use integers, so that the difference of two large numbers is exact.
         let squares = (self.window.len() as u128).saturating_mul(self.squares);
         let spread = squares.saturating_sub(self.sum.saturating_pow(2));
         let deviation = libm::sqrt(spread as f64) / count;
@@ -115,7 +115,7 @@ impl Intervals {
 /// One interval has no deviation.
 pub(super) const LEAST_WINDOW: u32 = 2;
 
-/// An interval counts as 13 days at most, in nanoseconds: the sum of its squares has room for many.
+/// The cap on an interval in nanoseconds (13 days), so that the sum of squares cannot overflow.
 const LONGEST: u64 = 1 << 50;
 
 #[cfg(test)]
@@ -148,8 +148,8 @@ mod tests {
         }
     }
 
-    /// If this fails, a node that beats as regularly as a clock may be suspected once a period for ever: a silence that ends a suspicion is
-    /// not learnt from.
+    /// If this fails, a node with perfectly regular heartbeats may be suspected once per period for ever, because the detector does not
+    /// learn from intervals that caused a suspicion.
     #[test]
     fn a_regular_peer_may_be_silent_for_a_period_whatever_part_of_one_came_first() {
         let period = Duration::from_secs(1);
@@ -185,7 +185,7 @@ mod tests {
         // 2, 4, 4, 6 s: a mean of 4 s and a deviation of √2 s.
         let learnt = patience(&[2_000, 4_000, 4_000, 6_000]).as_secs_f64();
         assert!((learnt - 4.0 - 2.0 * std::f64::consts::SQRT_2).abs() < 1e-6);
-        // Regular ones: the least deviation counts.
+        // Regular intervals: the minimum deviation applies.
         assert_eq!(patience(&[500; 9]), Duration::from_millis(700));
     }
 }

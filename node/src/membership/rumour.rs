@@ -1,58 +1,58 @@
-//! What the members of a SWIM group say to each other: a probe or its answer, and rumours about members.
+//! SWIM's messages: a probe or its answer, plus rumours about members.
 //!
 //! Reference: Das, Gupta, Motivala, SWIM: Scalable weakly-consistent infection-style process group membership protocol,
-//! DSN 2002, §3.1 (probes) and §4 (rumours that ride on them).
+//! DSN 2002, §3.1 (probes) and §4 (piggybacked rumours).
 
 use crate::view::Belief;
 use bytes::{Buf, BufMut, Bytes};
 use tidemark_proto::id::NodeId;
 
-/// A message of the group.
+/// A SWIM message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Packet {
-    /// What it is for.
+    /// The packet's role in the probe.
     pub kind: Kind,
-    /// Who probes.
+    /// The node that started the probe.
     pub origin: NodeId,
-    /// Who is probed.
+    /// The node being probed.
     pub target: NodeId,
     /// The origin's number for the probe.
     pub probe: u32,
-    /// The sender's incarnation: that it speaks shows that it lives.
+    /// The sender's incarnation, which this packet proves to be alive.
     pub incarnation: u64,
-    /// What has come to the sender's ears.
+    /// The piggybacked rumours.
     pub rumours: Vec<Rumour>,
 }
 
-/// What a packet is for.
+/// A packet's role in a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// The target is to answer to the sender.
+    /// Asks the target to answer the sender.
     Ping,
-    /// The receiver is to ping the target on the origin's behalf.
+    /// Asks the receiver to ping the target on the origin's behalf.
     PingRequest,
-    /// The target lives; to the origin, or to who has pinged for it and passes it on.
+    /// The target is alive. Sent to the origin, directly or through the node that pinged on its behalf.
     Acknowledgement,
 }
 
-/// That a member is up, suspected or down, in its incarnation of that number.
+/// A claim that one incarnation of a member is up, suspected or down.
 ///
-/// Of two rumours about a member the greater counts: the one about the later incarnation, then the worse one.
+/// The greater of two rumours about a member wins: first the later incarnation, then the worse belief.
 ///
-/// Departs from §4.2, where no incarnation refutes that a member is down: here a member that learns it begins a new one,
-/// which stands for its joining again under a new name. So it is in HashiCorp's memberlist.
+/// In §4.2, a member cannot refute that it is down and must rejoin under a new name. Here it starts a new incarnation instead, as in
+/// HashiCorp's memberlist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rumour {
     /// The member.
     pub node: NodeId,
-    /// Which of its incarnations; only the member itself begins a new one.
+    /// The member's incarnation. Only the member itself starts a new one.
     pub incarnation: u64,
-    /// What is believed of it.
+    /// The member's rumoured state.
     pub belief: Belief,
 }
 
 impl Packet {
-    /// It as bytes: `18 + 11 n` for `n` rumours.
+    /// Encodes the packet: `18 + 11 n` bytes for `n` rumours.
     #[must_use]
     pub(super) fn encode(&self) -> Bytes {
         let mut body: Vec<u8> = Vec::with_capacity(HEAD + ROW * self.rumours.len());
@@ -78,7 +78,7 @@ impl Packet {
         body.into()
     }
 
-    /// What was encoded; none if these bytes are no packet.
+    /// Decodes a packet. Returns `None` if the bytes are invalid.
     #[must_use]
     pub(super) fn decode(mut body: Bytes) -> Option<Self> {
         if body.len() < HEAD || body.get_u8() != FORM {
@@ -122,11 +122,11 @@ impl Packet {
 
 /// The first byte of a packet.
 const FORM: u8 = b's';
-/// The bytes of a packet without rumours.
+/// The size of a packet without rumours, in bytes.
 const HEAD: usize = 18;
-/// The bytes of a rumour.
+/// The size of a rumour in bytes.
 const ROW: usize = 11;
-/// Incarnations stay below it, so that each can be followed by others.
+/// Received incarnations must be below this, so that incrementing them cannot overflow.
 const LIMIT: u64 = 1 << 63;
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
-//! SWIM: every period each member probes one other, directly and then through others; who does not answer is suspected,
-//! then believed to be down, and rumours of it ride on the probes.
+//! SWIM: each period, every member probes one other, first directly and then indirectly. A member that does not answer is suspected, then
+//! believed to be down. Rumours about it are piggybacked on the probes.
 //!
 //! Reference: Das, Gupta, Motivala, SWIM: Scalable weakly-consistent infection-style process group membership protocol,
-//! DSN 2002: §3.1 (probes), §4.1 (rumours), §4.2 (suspicion), §4.3 (round robin).
-//! Departs from it, as HashiCorp's memberlist does: every message carries its sender's incarnation, who is not believed to
-//! be up is told so with every message to it, a member that learns that it passes for down begins a new incarnation (the
-//! paper has it join again under a new name), and whoever is believed to be down is sought.
+//! DSN 2002: §3.1 (probes), §4.1 (rumours), §4.2 (suspicion), §4.3 (round robin). This follows HashiCorp's memberlist rather than the paper
+//! in four ways. Every message carries its sender's incarnation. Every message to a suspected or down member tells it so. A member that
+//! learns it was declared down starts a new incarnation instead of rejoining under a new name. Members believed to be down are still pinged
+//! occasionally.
 
 use super::{Build, Membership, Seat, is_member, newcomers, sought, stagger};
 use crate::chance;
@@ -62,7 +62,7 @@ struct Swim {
     /// How many recent rumours a message carries. Too few: news spreads slowly; too many: large messages.
     #[schemars(range(min = 1))]
     rumours: u32,
-    /// How many times a rumour is passed on, as a multiple of the logarithm to base 2 of the number of members. Too low: it
+    /// Each rumour is forwarded spread × log2(members) times. Too low: it
     /// dies out; too high: it crowds out others.
     #[schemars(range(min = 1))]
     spread: u32,
@@ -104,28 +104,28 @@ impl Default for Swim {
     }
 }
 
-/// What a member knows of the group.
+/// One member's view of the group.
 struct Group {
     options: Swim,
     id: NodeId,
     chance: Xoshiro256PlusPlus,
     incarnation: u64,
     members: BTreeMap<NodeId, Member>,
-    /// Who is still to be probed in this round, the next one last.
+    /// Members still to be probed in this round, in reverse order.
     round: Vec<NodeId>,
     probe: Probe,
-    /// When the next period begins; none: this life has not begun.
+    /// When the next period begins. `None` until the first timeout of this life.
     period: Option<Duration>,
     due: Duration,
 }
 
-/// What is believed of a member.
+/// This node's belief about a member.
 struct Member {
     incarnation: u64,
     belief: Belief,
-    /// Since when.
+    /// When this node adopted the belief.
     since: Duration,
-    /// How often it was passed on.
+    /// How many times this node has gossiped the belief.
     told: u32,
 }
 
@@ -133,9 +133,9 @@ struct Member {
 #[derive(Default)]
 struct Probe {
     number: u32,
-    /// Who has not answered.
+    /// The probed member, until it answers.
     target: Option<NodeId>,
-    /// When others are to be asked.
+    /// When to start probing indirectly.
     indirect: Option<Duration>,
 }
 
@@ -203,7 +203,7 @@ impl Group {
         }
     }
 
-    /// Counts those in who have joined, and no longer those who have left.
+    /// Adds members that have joined and removes members that have left.
     fn admit(&mut self, context: &mut Context<'_>) {
         self.members.retain(|node, _| is_member(context, *node));
         for node in newcomers(context, |node| self.members.contains_key(&node)) {
@@ -218,13 +218,13 @@ impl Group {
         }
     }
 
-    /// A member that has joined is probed at a random place of the round (§4.3).
+    /// Inserts a new member at a random position in the round (§4.3).
     fn take_into_round(&mut self, node: NodeId) {
         let place = chance::below(&mut self.chance, self.round.len() + 1);
         self.round.insert(place, node);
     }
 
-    /// Believes a rumour if it is greater than what is believed; of strangers nothing is kept.
+    /// Adopts a rumour if it outranks the current belief. Unknown nodes are ignored.
     fn hear(&mut self, context: &mut Context<'_>, rumour: Rumour) {
         if rumour.node == self.id {
             return self.hear_of_itself(rumour);
@@ -248,7 +248,7 @@ impl Group {
         }
     }
 
-    /// A new incarnation refutes what is wrong (§4.2).
+    /// Refutes a false rumour about this node by starting a new incarnation (§4.2).
     fn hear_of_itself(&mut self, rumour: Rumour) {
         let is_wrong = match rumour.belief {
             Belief::Up => false,
@@ -294,7 +294,6 @@ impl Group {
         }
     }
 
-    /// Probes the next member.
     fn begin_probe(&mut self, context: &mut Context<'_>) {
         let Some(target) = self.next_target() else {
             return;
@@ -329,7 +328,7 @@ impl Group {
         }
     }
 
-    /// Asks some others to probe whoever has not answered.
+    /// Asks `k` other members to probe the target, if it has not answered.
     fn probe_through_others(&mut self, context: &mut Context<'_>) {
         self.probe.indirect = None;
         let Some(target) = self.probe.target else {
@@ -342,7 +341,7 @@ impl Group {
         }
     }
 
-    /// Who has not answered until now is suspected, or down.
+    /// If the target has not answered, marks it as suspected, or as down if suspicion is disabled.
     fn end_probe(&mut self, context: &mut Context<'_>) {
         let Some(node) = self.probe.target.take() else {
             return;
@@ -362,7 +361,7 @@ impl Group {
         self.hear(context, rumour);
     }
 
-    /// Who has been suspected for long enough is down (§4.2).
+    /// Marks members as down once their suspicion has timed out (§4.2).
     fn end_suspicions(&mut self, context: &mut Context<'_>) {
         let last = context.now.elapsed;
         let suspects = self
@@ -386,7 +385,7 @@ impl Group {
         is_suspected.then(|| member.since.saturating_add(length))
     }
 
-    /// Tells one of those who are believed to be down what is believed of it, so that it can refute it.
+    /// Occasionally pings a member that is believed to be down, so that it can refute the belief.
     fn seek(&mut self, context: &mut Context<'_>) {
         let down = self
             .members
@@ -420,7 +419,7 @@ impl Group {
         context.send(to, Message::Gossip(wire::Gossip { body }));
     }
 
-    /// What rides on a message: first what is believed of its receiver, unless it is up.
+    /// The rumours to piggyback on a message. If the receiver is suspected or down, that rumour has priority.
     fn rumours(&mut self, to: NodeId) -> Vec<Rumour> {
         let size = (self.members.len() + 1).ilog2().max(1);
         let most = self.options.spread.saturating_mul(size);
@@ -453,7 +452,7 @@ impl Group {
         others.collect()
     }
 
-    /// Whether a member is up or suspected: those who are suspected are probed, and asked to probe (§4.2).
+    /// Whether a member is up or only suspected. Suspected members are still probed and asked to probe (§4.2).
     fn is_up(&self, node: NodeId) -> bool {
         let member = self.members.get(&node);
         member.is_some_and(|member| member.belief != Belief::Down)

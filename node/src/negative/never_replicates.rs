@@ -8,6 +8,7 @@ use crate::input::Output;
 use crate::replication::quorum::{Coordinator, Quorums, Route};
 use crate::replication::{Build, Replication};
 use crate::request::{Request, Ticket};
+use crate::seat::Seat;
 use crate::view::Belief;
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
@@ -24,7 +25,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build,
 };
 
-fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
+fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
     let quorums: Quorums = parse(options)?;
     quorums.check(1)?;
     let alone = Quorums {
@@ -33,6 +34,7 @@ fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
         ..quorums
     };
     Ok(Box::new(NeverReplicates(Coordinator::new(
+        seat,
         alone,
         Route::to_replicas,
     ))))
@@ -58,6 +60,10 @@ impl NeverReplicates {
 }
 
 impl Replication for NeverReplicates {
+    fn replicas(&self) -> usize {
+        self.0.replicas()
+    }
+
     fn in_flight(&self) -> usize {
         self.0.in_flight()
     }

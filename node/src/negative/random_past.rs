@@ -8,6 +8,7 @@ use crate::input::Output;
 use crate::replication::quorum::{Coordinator, Quorums, Route};
 use crate::replication::{Build, Replication};
 use crate::request::{Answer, Call, Reply, Request, Ticket};
+use crate::seat::Seat;
 use crate::view::Belief;
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -40,7 +41,7 @@ struct RandomPastOptions {
     quorums: Options,
 }
 
-fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
+fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
     let RandomPastOptions {
         states,
         seed,
@@ -55,10 +56,9 @@ fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
     let quorums: Quorums = parse(&quorums)?;
     quorums.check(1)?;
     Ok(Box::new(RandomPast {
-        coordinator: Coordinator::new(quorums, Route::to_replicas),
+        coordinator: Coordinator::new(seat, quorums, Route::to_replicas),
         states,
-        seed,
-        chance: None,
+        chance: stream(seed, ENTRY.name, seat.id),
         asked: BTreeMap::new(),
         past: BTreeMap::new(),
     }))
@@ -67,9 +67,7 @@ fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
 struct RandomPast {
     coordinator: Coordinator,
     states: usize,
-    seed: u64,
-    /// `None` until first use, because the stream depends on the node's id.
-    chance: Option<Xoshiro256PlusPlus>,
+    chance: Xoshiro256PlusPlus,
     /// The keys of reads in flight.
     asked: BTreeMap<Ticket, Bytes>,
     /// The recent read results for each key, oldest first.
@@ -89,13 +87,13 @@ impl RandomPast {
                 && let Some(key) = self.asked.remove(ticket)
                 && let Reply::Got(answer) = reply
             {
-                self.recall(context.id, key, answer);
+                self.recall(key, answer);
             }
         }
     }
 
     /// Remembers an answer and replaces it with a random remembered one. The coordinator and the answering replicas are unchanged.
-    fn recall(&mut self, node: NodeId, key: Bytes, answer: &mut Answer) {
+    fn recall(&mut self, key: Bytes, answer: &mut Answer) {
         let past = self.past.entry(key).or_default();
         let last = past.back();
         if last.is_none_or(|last| last.versions != answer.versions) {
@@ -104,9 +102,7 @@ impl RandomPast {
         if past.len() > self.states {
             past.pop_front();
         }
-        let seed = self.seed;
-        let chance = (self.chance).get_or_insert_with(|| stream(seed, ENTRY.name, node));
-        let drawn = past[below(chance, past.len())].clone();
+        let drawn = past[below(&mut self.chance, past.len())].clone();
         *answer = Answer {
             versions: drawn.versions,
             context: drawn.context,
@@ -118,6 +114,10 @@ impl RandomPast {
 }
 
 impl Replication for RandomPast {
+    fn replicas(&self) -> usize {
+        self.coordinator.replicas()
+    }
+
     fn in_flight(&self) -> usize {
         self.coordinator.in_flight()
     }

@@ -18,7 +18,7 @@ use tidemark_proto::registry::{Entry, OptionError, Options, Promise, parse, reso
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "nearest",
-    about: "the node whose address digits best match the key's hash, then the nodes with the next addresses",
+    about: "a key goes to the node whose address best matches its hash; further replicas follow in address order",
     promises: &[Promise::PlacesEveryKey, Promise::MovesFewOwners],
     resolve: resolve::<NearestOptions>,
     schema: schema::<NearestOptions>,
@@ -31,8 +31,8 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct NearestOptions {
     /// The address of all nodes. Its digits affect each node's share of keys.
     host: Ipv4Addr,
-    /// The port of n1; n2 has the next, and so on. If ports differ only in their last digit, only the first and the last node own keys. To
-    /// avoid that, choose ports with different tens digits, like 7009 and 7010.
+    /// The port of n1; n2 has the next, and so on. With near-identical addresses, all keys go to the lowest or the highest address. To
+    /// avoid that, choose a first port such as 7009, so that the range crosses a multiple of ten.
     #[schemars(range(min = 1))]
     first_port: u16,
 }

@@ -11,8 +11,9 @@ use super::{Build, News, Repair};
 use crate::admission::Turn;
 use crate::backoff::backoff;
 use crate::context::Context;
-use crate::hints::{Hint, HintLimits, Overflow};
 use crate::seat::Seat;
+use crate::shelf::Shelf;
+use crate::shelf::hints::{Hint, HintLimits, Overflow};
 use crate::versioning::{bytes_of, digest};
 use crate::view::Belief;
 use bytes::Bytes;
@@ -102,7 +103,7 @@ impl Repair for HintRepair {
             News::HintKept(_) | News::Believed(_, Belief::Up) | News::Enrolled => {
                 self.set_alarm(context);
             }
-            News::Believed(..) | News::ReadFinished(_) | News::Stored(_) | News::Damaged(_) => {}
+            News::Believed(..) | News::ReadFinished(_) => {}
         }
     }
 
@@ -130,7 +131,7 @@ impl Repair for HintRepair {
 
     fn timeout(&mut self, context: &mut Context<'_>) {
         let now = context.now.elapsed;
-        while let Some((since, replica, key)) = context.hints.oldest()
+        while let Some((since, replica, key)) = context.shelf.hints.oldest()
             && since + self.options.max_age.0 <= now
         {
             let key = key.clone();
@@ -152,7 +153,7 @@ impl Repair for HintRepair {
         self.set_alarm(context);
     }
 
-    fn next_timeout(&self) -> Option<Duration> {
+    fn next_timeout(&self, _shelf: &Shelf) -> Option<Duration> {
         self.due
     }
 
@@ -169,7 +170,7 @@ impl HintRepair {
     /// Sends a node's hints to it, or readdresses those for keys that it no longer holds.
     fn deliver(&mut self, context: &mut Context<'_>, to: NodeId) {
         let room = self.options.batch as usize - self.on_their_way(to);
-        let waiting = context.hints.of(to);
+        let waiting = context.shelf.hints.of(to);
         let waiting = waiting
             .filter(|(key, _)| !self.sent.contains_key(&(to, (*key).clone())))
             .take(room);
@@ -208,6 +209,7 @@ impl HintRepair {
         };
         let ready = || {
             context
+                .shelf
                 .hints
                 .replicas()
                 .filter(is_ready)
@@ -226,6 +228,7 @@ impl HintRepair {
 
     fn set_alarm(&mut self, context: &Context<'_>) {
         let expires = context
+            .shelf
             .hints
             .oldest()
             .map(|(since, ..)| since + self.options.max_age.0);
@@ -252,15 +255,15 @@ fn readdress(context: &mut Context<'_>, former: NodeId, key: &Bytes, hint: &Hint
 
 /// Forgets an acknowledged hint, unless it has changed since it was sent.
 fn delivered(context: &mut Context<'_>, to: NodeId, key: &Bytes, sent: u64) {
-    let hint = context.hints.get(to, key);
+    let hint = context.shelf.hints.get(to, key);
     if hint.is_some_and(|hint| digest(&hint.versions) == sent) {
         forget(context, to, key, Chore::HintDelivered);
     }
 }
 
 fn forget(context: &mut Context<'_>, replica: NodeId, key: &Bytes, why: Chore) {
-    if let Some(hint) = context.hints.forget(context.storage, replica, key) {
-        let count = context.hints.len() as u64;
+    if let Some(hint) = context.shelf.forget_hint(replica, key) {
+        let count = context.shelf.hints.len() as u64;
         context.note_chore(why, replica, |note| {
             note.operation = hint.operation;
             note.key = key.clone();

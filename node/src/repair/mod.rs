@@ -3,12 +3,14 @@
 mod hint;
 mod pull;
 mod read;
-pub mod sweep;
+mod sweep;
 
 use crate::context::Context;
-use crate::hints::HintLimits;
 use crate::news::News;
 use crate::seat::Seat;
+use crate::shelf::Shelf;
+use crate::shelf::hints::HintLimits;
+use crate::shelf::merkle::{LeafHash, Shape};
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
@@ -17,7 +19,7 @@ use tidemark_proto::registry::{Entry, OptionError, Options};
 /// A way of finding replicas that are behind, and bringing them up to date.
 pub trait Repair: Send {
     /// Reacts to local news that may call for repair.
-    fn hear(&mut self, context: &mut Context<'_>, news: &News);
+    fn hear(&mut self, _context: &mut Context<'_>, _news: &News) {}
 
     /// Handles a repair message from a peer. Returns the message if it belongs to another strategy.
     fn message(
@@ -33,7 +35,7 @@ pub trait Repair: Send {
     fn timeout(&mut self, _context: &mut Context<'_>) {}
 
     /// When the alarm is due next. A strategy with background work returns zero at the start of a life.
-    fn next_timeout(&self) -> Option<Duration> {
+    fn next_timeout(&self, _shelf: &Shelf) -> Option<Duration> {
         None
     }
 
@@ -47,9 +49,9 @@ pub trait Repair: Send {
         None
     }
 
-    /// Whether it needs every [`News::Stored`] and [`News::Damaged`].
-    fn follows_stores(&self) -> bool {
-        false
+    /// The hash trees that the node must keep; `None` if this strategy compares none.
+    fn trees(&self) -> Option<(Shape, LeafHash)> {
+        None
     }
 }
 

@@ -5,11 +5,12 @@
 //! Reference: Cassiopeia, a store in the manner of Cassandra, whose new and revived nodes pull from their successor in
 //! place of hints. Departs from it: each key has a successor of its own, so that any partitioner will do.
 
-use super::{Build, News, Repair};
+use super::{Build, Repair};
 use crate::admission::Turn;
 use crate::backoff::backoff;
 use crate::context::Context;
 use crate::seat::Seat;
+use crate::shelf::Shelf;
 use crate::versioning::bytes_of;
 use bytes::Bytes;
 use schemars::JsonSchema;
@@ -94,8 +95,6 @@ struct Asked {
 }
 
 impl Repair for Pull {
-    fn hear(&mut self, _: &mut Context<'_>, _: &News) {}
-
     fn message(
         &mut self,
         context: &mut Context<'_>,
@@ -142,7 +141,7 @@ impl Repair for Pull {
         }
     }
 
-    fn next_timeout(&self) -> Option<Duration> {
+    fn next_timeout(&self, _shelf: &Shelf) -> Option<Duration> {
         match &self.asked {
             None => Some(Duration::ZERO),
             Some(asked) => asked.values().map(|asked| asked.due).min(),
@@ -196,6 +195,7 @@ fn tell(context: &mut Context<'_>, to: NodeId, bulk: wire::Bulk, most: usize) {
     let limit = most.min(bulk.limit as usize).max(1);
     let looked_at = limit * MOST_LOOKED_AT;
     let keys = context
+        .shelf
         .storage
         .keys(0..=u64::MAX, bulk.after.as_ref(), looked_at);
     let is_end = keys.len() < looked_at;
@@ -242,7 +242,7 @@ fn build(options: &Options, seat: Seat) -> Result<Box<dyn Repair>, OptionError> 
     Ok(Box::new(Pull {
         options,
         asked: None,
-        number: u64::from(seat.life) << 32,
+        number: seat.first_number(),
         turn: Turn::default(),
     }))
 }

@@ -6,7 +6,6 @@
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §5. Blocking: Cassandra. The chance: Cassandra's `read_repair_chance`.
 
 use super::{Build, News, Repair};
-use crate::chance::stream;
 use crate::context::Context;
 use crate::news::FinishedRead;
 use crate::seat::Seat;
@@ -72,12 +71,7 @@ impl Repair for ReadRepair {
                     repair(context, read);
                 }
             }
-            News::ReadFinished(_)
-            | News::Stored(_)
-            | News::Damaged(_)
-            | News::HintKept(_)
-            | News::Believed(..)
-            | News::Enrolled => {}
+            News::ReadFinished(_) | News::HintKept(_) | News::Believed(..) | News::Enrolled => {}
         }
     }
 
@@ -95,7 +89,7 @@ fn repair(context: &mut Context<'_>, read: &FinishedRead) {
         return;
     }
     let mut answers = read.answers.iter().map(|(_, versions)| versions);
-    let merged = context.versioning.merge(&mut answers);
+    let merged = context.shelf.versioning.merge(&mut answers);
     let merged = planted!("read-repair-backwards", first.clone(), merged);
     // Fallbacks only keep hints, so they are not repaired.
     let replicas = context.view.preference(&read.key, context.replicas);
@@ -129,6 +123,6 @@ fn build(options: &Options, seat: Seat) -> Result<Box<dyn Repair>, OptionError> 
             format!("chance is {chance}, but blocking read repair applies to every read; choose 1");
         return Err(OptionError::of("chance", reason));
     }
-    let draws = stream(seat.seed, &format!("read repair {}", seat.life), seat.id);
+    let draws = seat.chance("read repair");
     Ok(Box::new(ReadRepair { options, draws }))
 }

@@ -5,6 +5,7 @@
 
 use super::{Build, Replication};
 use crate::replication::quorum::{Coordinator, Quorums, Route};
+use crate::seat::Seat;
 use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
 
 /// See the module.
@@ -13,14 +14,22 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     about: "acknowledges a write as soon as it is sent to the N replicas (w = 0); reads wait for R",
     promises: &[],
     resolve: |options: &Options| {
-        build(options)?;
+        checked(options)?;
         resolve::<Quorums>(options)
     },
     schema: schema::<Quorums>,
     build,
 };
 
-fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
+fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
+    Ok(Box::new(Coordinator::new(
+        seat,
+        checked(options)?,
+        Route::to_replicas,
+    )))
+}
+
+fn checked(options: &Options) -> Result<Quorums, OptionError> {
     let quorums: Quorums = parse(options)?;
     quorums.check(0)?;
     let waits_for = [
@@ -44,7 +53,7 @@ fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
             false";
         return Err(OptionError::of("retarget", reason));
     }
-    Ok(Box::new(Coordinator::new(quorums, Route::to_replicas)))
+    Ok(quorums)
 }
 
 #[cfg(test)]
@@ -56,7 +65,7 @@ mod tests {
     #[test]
     fn whoever_wants_to_wait_is_told_that_nobody_does() {
         let table = json!({ "n": 3, "r": 1, "w": 2 });
-        let error = build(table.as_object().expect("it is a table")).err();
+        let error = checked(table.as_object().expect("it is a table")).err();
         assert_eq!(
             error.map(|error| error.to_string()).as_deref(),
             Some("w is 2, but this strategy waits for no replica; write w = 0, or choose strict")

@@ -7,6 +7,7 @@ mod strict;
 
 use crate::context::Context;
 use crate::request::{Request, Ticket};
+use crate::seat::Seat;
 use crate::view::Belief;
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
@@ -15,6 +16,9 @@ use tidemark_proto::registry::{Entry, OptionError, Options};
 
 /// A way of coordinating requests.
 pub trait Replication: Send {
+    /// N: how many nodes hold a key.
+    fn replicas(&self) -> usize;
+
     /// The number of requests in flight.
     fn in_flight(&self) -> usize;
 
@@ -42,7 +46,7 @@ pub trait Replication: Send {
 }
 
 /// Builds a strategy from its options.
-pub type Build = fn(&Options) -> Result<Box<dyn Replication>, OptionError>;
+pub type Build = fn(&Options, Seat) -> Result<Box<dyn Replication>, OptionError>;
 
 /// Every replication strategy.
 pub const ENTRIES: &[Entry<Build>] = &[strict::ENTRY, sloppy::ENTRY, fire_and_forget::ENTRY];

@@ -6,6 +6,7 @@
 
 use super::{Build, Replication};
 use crate::replication::quorum::{Coordinator, Quorums, Route, Side, Target};
+use crate::seat::Seat;
 use crate::view::View;
 use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
 
@@ -19,10 +20,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build,
 };
 
-fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
+fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
     let quorums: Quorums = parse(options)?;
     quorums.check(1)?;
-    Ok(Box::new(Coordinator::new(quorums, route)))
+    Ok(Box::new(Coordinator::new(seat, quorums, route)))
 }
 
 fn route(view: &View, key: &[u8], n: usize) -> Route {

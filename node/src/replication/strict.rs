@@ -5,6 +5,7 @@
 
 use super::{Build, Replication};
 use crate::replication::quorum::{Coordinator, Quorums, Route};
+use crate::seat::Seat;
 use tidemark_proto::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
 
 /// See the module.
@@ -17,12 +18,16 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build,
 };
 
-fn build(options: &Options) -> Result<Box<dyn Replication>, OptionError> {
+fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
     let quorums: Quorums = parse(options)?;
     quorums.check(1)?;
     if quorums.retarget {
         let reason = "retarget is true, but strict has no fallbacks; choose sloppy, or write retarget = false";
         return Err(OptionError::of("retarget", reason));
     }
-    Ok(Box::new(Coordinator::new(quorums, Route::to_replicas)))
+    Ok(Box::new(Coordinator::new(
+        seat,
+        quorums,
+        Route::to_replicas,
+    )))
 }

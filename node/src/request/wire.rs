@@ -48,8 +48,8 @@ impl Request {
             return Ok(request);
         }
         Err(Refusal::invalid(format!(
-            "operation is {:#x}, but its upper 16 bits name no node or client; leave it out, or put the issuer into the \
-             upper 16 bits (0x8003 is client c3) and its operation number into the other 48: c3.17 is 0x8003000000000011",
+            "operation is {:#x}, but its upper 16 bits name no node or client; leave it out, or use a 16-bit node or client ID followed \
+             by a 48-bit sequence number: c3.17 is 0x8003000000000011",
             request.operation.bits()
         )))
     }

@@ -23,7 +23,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::oneshot;
 use tokio::task::{JoinSet, yield_now};
 
-/// One replica and all that its outputs go to.
+/// A replica and the destinations of its outputs.
 pub(super) struct Driver {
     replica: Replica,
     orders: Arc<Queue<Order>>,
@@ -32,31 +32,31 @@ pub(super) struct Driver {
     machine: Shared,
     /// The machine's conditions, as of the current batch.
     conditions: Conditions,
-    /// Who waits for a reply. A caller that gives up stays until the core replies, at its deadline at the latest.
+    /// Callers waiting for a reply. One that cancels stays here until the core replies, at the latest by the request's deadline.
     waiting: BTreeMap<Ticket, Caller>,
-    /// What the replica wants done; empty between inputs.
+    /// The replica's pending outputs; empty between inputs.
     outputs: Vec<Output>,
-    /// Whether something was put in the outbox since its bell was rung.
+    /// Whether the outbox has received anything since its task was last woken.
     has_put: bool,
 }
 
 /// A driver's thread, which ends by itself only if the storage fails.
 pub(super) type Thread = JoinHandle<Result<(), Failed>>;
 
-/// The way to a driver: a bounded queue.
+/// A handle to a driver's bounded input queue.
 #[derive(Clone)]
 pub(super) struct Inbox {
     orders: Arc<Queue<Order>>,
-    /// The next ticket. None is given twice.
+    /// The next ticket. Tickets are never reused.
     tickets: Arc<AtomicU64>,
     driver: thread::Thread,
     reporter: Reporter,
 }
 
-/// What comes of asking for the members.
+/// The result of a membership request.
 type Told = Result<Box<Enrolled>, Refusal>;
 
-/// An input, since when it has waited, and who waits for the answer.
+/// An input, the time it was queued, and the caller waiting for the answer.
 struct Order {
     since: Duration,
     input: Input,
@@ -65,12 +65,12 @@ struct Order {
 
 enum Caller {
     Client(oneshot::Sender<Reply>),
-    /// Asks for the members, or for a change of them.
+    /// Asks for the member list, or for a membership change.
     Administrator(oneshot::Sender<Told>),
 }
 
 impl Driver {
-    /// A driver that takes so many orders and hands what is to be delivered to an outbox.
+    /// Creates a driver that queues at most `limit` orders and puts its messages and replies in `outbox`.
     pub(super) fn new(
         replica: Replica,
         limit: u32,
@@ -91,8 +91,7 @@ impl Driver {
         }
     }
 
-    /// Starts the thread, and the task that wakes it. The last of the three resolves when the thread ends, whatever the
-    /// reason.
+    /// Starts the thread and the task that wakes it. The returned receiver resolves when the thread ends for any reason.
     pub(super) fn start(
         self,
         bells: &mut JoinSet<()>,
@@ -132,7 +131,7 @@ impl Driver {
         self.replica.sync()
     }
 
-    /// Learns what is wrong with the machine now, and does to the replica what that causes.
+    /// Reads the current machine faults and applies them to the replica.
     fn look_at_machine(&mut self, now: Duration) {
         self.conditions = self.machine.take();
         let drift = self.conditions.skew.steady_drift();
@@ -176,7 +175,7 @@ impl Driver {
         self.input(began.saturating_sub(order.since), order.input);
     }
 
-    /// A slow disk takes its time; whoever rings meanwhile is heard afterwards.
+    /// Blocks for `time` to simulate a slow disk. Wake-ups do not shorten the wait.
     fn wait(&self, time: Duration) {
         let until = self.reporter.clock.elapsed() + time;
         while let Some(left) = until.checked_sub(self.reporter.clock.elapsed())
@@ -201,7 +200,7 @@ impl Driver {
         self.release();
     }
 
-    /// Hands on what the replica wants done.
+    /// Dispatches the replica's pending outputs.
     fn release(&mut self) {
         let mut outputs = std::mem::take(&mut self.outputs);
         for output in outputs.drain(..) {
@@ -215,7 +214,7 @@ impl Driver {
                 }
                 Output::Enrolled(ticket, enrolled) => {
                     if let Some(Caller::Administrator(caller)) = self.waiting.remove(&ticket) {
-                        // A caller that gave up hears nothing.
+                        // The caller may have cancelled.
                         let _ = caller.send(enrolled);
                     }
                 }
@@ -233,7 +232,7 @@ impl Driver {
         }
     }
 
-    /// Lets leave together what was put in the outbox.
+    /// Wakes the outbox task once for all new deliveries.
     fn ring(&mut self) {
         if std::mem::take(&mut self.has_put) {
             self.outbox.ring();
@@ -242,7 +241,7 @@ impl Driver {
 }
 
 impl Drop for Driver {
-    /// Whoever waits for a driver that has ended learns it.
+    /// Tells waiting callers that the driver has stopped.
     fn drop(&mut self) {
         self.orders.abandon();
         self.outbox.close();
@@ -251,7 +250,7 @@ impl Drop for Driver {
 }
 
 impl Inbox {
-    /// Hands a client's request to the driver; the reply comes by itself.
+    /// Queues a client request and returns a receiver for the reply.
     pub(super) fn ask(&self, request: Request) -> Result<oneshot::Receiver<Reply>, Refusal> {
         let operation = request.operation;
         self.order(operation, Caller::Client, |ticket| {
@@ -259,7 +258,7 @@ impl Inbox {
         })
     }
 
-    /// Asks the driver for the members, or for a change of them.
+    /// Asks the driver for the member list, or for a membership change.
     pub(super) fn enrol(&self, change: Option<Change>) -> Result<oneshot::Receiver<Told>, Refusal> {
         self.order(OperationId::NONE, Caller::Administrator, |ticket| {
             Input::Enrol(ticket, change)
@@ -294,7 +293,6 @@ impl Inbox {
         }
     }
 
-    /// An order that waits from now on.
     fn order_of(&self, input: Input, caller: Option<(Ticket, Caller)>) -> Order {
         Order {
             since: self.reporter.clock.elapsed(),
@@ -303,7 +301,7 @@ impl Inbox {
         }
     }
 
-    /// Hands a peer's message to the driver; a full queue drops it, and notes that.
+    /// Queues a peer's message. If the queue is full, drops the message and records the drop.
     pub(super) fn hear(&self, from: NodeId, message: Message) {
         let order = self.order_of(Input::Message(from, message), None);
         match self.orders.push(order) {
@@ -321,22 +319,22 @@ impl Inbox {
         }
     }
 
-    /// Ends the driver after all that is in its queue.
+    /// Stops the driver once it has drained its queue.
     pub(super) fn stop(&self) {
         self.orders.close();
         self.driver.unpark();
     }
 }
 
-/// What wakes the driver; it ends with its bell.
+/// Wakes the driver. Dropping the bell stops the driver.
 struct Bell(Inbox);
 
 impl Bell {
-    /// Wakes the driver once for all that one turn of the runtime brings in.
+    /// Wakes the driver once for all inputs that arrive in one scheduler pass.
     async fn toll(self) {
         loop {
             self.0.orders.rung().await;
-            // Until everybody else who is ready has had a turn.
+            // Let all other ready tasks run first.
             yield_now().await;
             self.0.driver.unpark();
         }
@@ -349,7 +347,7 @@ impl Drop for Bell {
     }
 }
 
-/// A batch that takes longer is noted.
+/// Batches that take longer than this are reported.
 const SLOW: Duration = Duration::from_millis(50);
 
 #[cfg(test)]
@@ -363,7 +361,7 @@ mod tests {
     use tidemark_proto::wire::{self, StoredVersion};
     use tokio::sync::oneshot::error::TryRecvError;
 
-    /// Otherwise a client could be told of a write that a power loss then takes back.
+    /// Otherwise a power loss could undo an acknowledged write.
     #[test]
     fn a_reply_waits_for_the_sync_and_a_request_to_a_peer_does_not() {
         let mut driver = driver(json!({ "kind": "model" }));
@@ -381,7 +379,7 @@ mod tests {
         ));
     }
 
-    /// Otherwise whatever is answered to a read, or to a write that others have acknowledged, would wait for a sync more.
+    /// Otherwise replies to reads, and to writes that other replicas have acknowledged, would wait for an extra sync.
     #[test]
     fn what_stores_nothing_does_not_wait_for_the_sync_of_its_batch() {
         let mut driver = driver(json!({ "kind": "model" }));
@@ -420,7 +418,7 @@ mod tests {
         }
     }
 
-    /// Otherwise what the kernel has would wait for the disk until the next write, or the disk for every batch.
+    /// Otherwise committed data would stay unsynced until the next write, or every batch would be synced.
     #[test]
     fn the_disk_is_given_what_the_kernel_has_once_an_interval() {
         let interval = json!({ "kind": "model", "sync": "interval", "interval": "1s" });
@@ -437,7 +435,7 @@ mod tests {
         assert_eq!(due, [first, nothing, nothing, (Sync, 0), nothing, nothing]);
     }
 
-    /// Otherwise a node with too much to do would do what nobody waits for any more, or waste what others have done.
+    /// Otherwise an overloaded node would serve abandoned requests, or waste work that other nodes have done.
     #[test]
     fn under_overload_what_has_waited_too_long_is_refused_if_a_client_asks_it() {
         let mut driver = driver(json!({ "kind": "memory" }));
@@ -524,14 +522,14 @@ mod tests {
         assert!(2 * sooner - due < Duration::from_nanos(2));
     }
 
-    /// A client asks, and the driver handles that at once.
+    /// Makes the driver handle a client request immediately.
     fn ask_now(driver: &mut Driver, request: Request) -> oneshot::Receiver<Reply> {
         let (order, caller) = asked(1, request);
         driver.carry_out(Duration::ZERO, order);
         caller
     }
 
-    /// The order of a client that has waited since the clock's epoch.
+    /// A client's order that has been queued since the clock's epoch.
     fn asked(ticket: u64, request: Request) -> (Order, oneshot::Receiver<Reply>) {
         let (ticket, (reply, caller)) = (Ticket(ticket), oneshot::channel());
         let order = Order {

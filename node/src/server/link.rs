@@ -1,8 +1,8 @@
-//! The links to other nodes: for each node and message class one client-streaming call, opened on the first message.
+//! Links to other nodes: one client-streaming call per node and method, opened on the first message.
 //!
-//! A lane is the queue of one class to one node and the call that carries it. It numbers messages as it hands them to
-//! the call, and counts on when a call has broken. What a broken call had taken is lost, and so is what was to be sent
-//! before the next one: a peer that was away does not get it all in one heap when it comes back.
+//! A lane is the queue for one method to one node, plus the call that carries it. It numbers messages as it passes them to the call, and
+//! the numbering continues across calls. When a call breaks, its messages are lost, as are those queued before the next call. This spares a
+//! returning peer a burst of old messages.
 
 use super::sealed::Sealed;
 use super::{Reporter, ServeError};
@@ -37,7 +37,7 @@ pub(super) struct Links {
 }
 
 impl Links {
-    /// Starts a task per lane; they end when the links are dropped and all that waits has been carried.
+    /// Starts one task per lane. The tasks end once the links are dropped and the queues are drained.
     pub(super) fn open(
         addresses: &BTreeMap<NodeId, String>,
         config: &Config,
@@ -80,7 +80,7 @@ impl Links {
         })
     }
 
-    /// Queues a message. Never waits: a full queue drops it, and notes that.
+    /// Queues a message without blocking. If the queue is full, drops the message and records the drop.
     pub(super) fn send(&self, to: NodeId, message: Message) {
         let method = message.method();
         let (message, why) = match self.queues.get(&(to, method)) {
@@ -107,7 +107,7 @@ struct Lane {
 }
 
 impl Lane {
-    /// Carries messages until nobody can send one any more.
+    /// Sends messages until the queue is closed and empty.
     async fn carry(mut self, peer: Channel, mut chance: impl Rng) {
         let mut failures = 0;
         while self.has_message().await {
@@ -127,7 +127,7 @@ impl Lane {
         }
     }
 
-    /// What was to be sent while the peer was away is lost, as on any network: it does not arrive in one heap later.
+    /// Drops messages queued while the peer was unreachable, as a network would, so that they do not arrive in a burst later.
     fn drop_waiting(&mut self) {
         let waiting =
             std::iter::from_fn(|| self.first.take().or_else(|| self.waiting.try_recv().ok()));
@@ -188,8 +188,8 @@ impl Lane {
     }
 }
 
-/// A lane lent to a call. A call that is over may be dropped late: by then the lane is back with its owner, and what
-/// is left of the call finds nothing to take.
+/// A lane lent to a call. A finished call may be dropped late; by then the owner has taken the lane back, so the call cannot consume any
+/// more messages.
 #[derive(Clone)]
 struct Loan(Arc<Mutex<Option<Lane>>>);
 
@@ -210,8 +210,8 @@ impl Stream for Loan {
     }
 }
 
-/// How long to wait before the next call: doubled with every failure, and drawn from its upper half, so that lanes
-/// which broke together do not dial together.
+/// The backoff before the next call. The limit doubles with every failure, and the pause is a random 50–100% of it, so that lanes that
+/// broke together do not reconnect together.
 fn pause(failures: u32, chance: &mut impl Rng) -> Duration {
     let longest = SHORTEST_PAUSE
         .saturating_mul(1 << failures.min(16))

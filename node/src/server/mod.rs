@@ -1,4 +1,4 @@
-//! The shell: a driver on its own thread, a link to every other node, and the door by which clients and peers come in.
+//! The shell: a driver on its own thread, a link to every other node, and the server that clients and peers connect to.
 
 mod door;
 mod driver;
@@ -34,37 +34,37 @@ use tokio::time::timeout;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-/// What one node's process is told.
+/// The settings of one node process.
 pub struct Settings {
-    /// What the nodes of the cluster are to be.
+    /// The cluster's configuration.
     pub config: Config,
-    /// Which of them this is.
+    /// This node's id.
     pub id: NodeId,
-    /// Which of its lives this is, from 1.
+    /// The number of this life of the node, starting at 1.
     pub life: u32,
-    /// Where to dial each other node, host:port: the listener of the directed link to it.
+    /// The address (host:port) of the directed link to each other node.
     pub links: BTreeMap<NodeId, String>,
     /// The run's clock.
     pub clock: Clock,
-    /// A folder of its own, for storage on disk.
+    /// The node's own folder for on-disk storage.
     pub data: Option<PathBuf>,
-    /// What is wrong with the machine, from moment to moment.
+    /// The current machine faults, which may change at any time.
     pub conditions: Shared,
 }
 
-/// Takes what a node notes.
+/// A sink for a node's events.
 pub trait Notes: Send + Sync {
-    /// Takes an event; must be cheap and never wait.
+    /// Records an event. Must be cheap and never block.
     fn note(&self, event: Event);
 
-    /// Takes an event, and is ready when it is where it outlives this process. False: it will never be there.
+    /// Records an event. Resolves to `true` once the event would survive a crash of this process, or to `false` if it never will.
     fn settle(&self, event: Event) -> Settled {
         self.note(event);
         Box::pin(ready(true))
     }
 }
 
-/// Whether an event outlives its process.
+/// Resolves to whether an event would survive a crash of its process.
 pub type Settled = Pin<Box<dyn Future<Output = bool> + Send>>;
 
 impl<F: Fn(Event) + Send + Sync> Notes for F {
@@ -73,20 +73,20 @@ impl<F: Fn(Event) + Send + Sync> Notes for F {
     }
 }
 
-/// Why a node cannot serve, or could not go on.
+/// Why a node failed to start or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// It cannot be built.
+    /// The node cannot be built from its configuration.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A link has no address.
+    /// A link's address is invalid.
     #[error("the link to {to} cannot be dialled at {address:?}: {error}; write host:port")]
     Link {
         /// The other node.
         to: NodeId,
-        /// What was given.
+        /// The address as given.
         address: String,
-        /// What is wrong with it.
+        /// Why the address is invalid.
         error: tonic::transport::Error,
     },
     /// The driver's thread cannot be started.
@@ -95,16 +95,16 @@ pub enum ServeError {
     /// The listener failed.
     #[error("the listener failed: {0}")]
     Listener(#[from] tonic::transport::Error),
-    /// The storage can neither be written nor be trusted any more.
+    /// The storage engine failed permanently.
     #[error("{0} cannot go on: {1}")]
     Storage(NodeId, Failed),
-    /// The driver's thread died of a bug, or the door closed by itself.
+    /// The driver's thread panicked, or the listener stopped by itself.
     #[error("the {0} of {1} stopped unexpectedly")]
     Ended(&'static str, NodeId),
 }
 
-/// Serves as one node until `shutdown`. Then new calls are refused, those in flight get their answers, and what was
-/// stored is synced. If nobody takes its notes, it makes as few as it can.
+/// Runs one node until `shutdown`, then refuses new calls, answers those in flight and syncs the storage. If `note` is `None`, the node
+/// produces as few events as possible.
 ///
 /// # Errors
 /// The node cannot be built from its settings, or a part of it fails.
@@ -134,7 +134,7 @@ pub async fn serve(
     let mut lanes = JoinSet::new();
     let outgoing = Links::open(&links, &config, &reporter, &mut lanes)?;
     let limit = config.limits.queue;
-    // Every request that waits for its reply, and what waits for the links.
+    // Room for a reply to every open request, plus the messages bound for the links.
     let outbox = Arc::new(Queue::new(limit.saturating_add(config.limits.requests)));
     lanes.spawn(outbox::deliver(Arc::clone(&outbox), outgoing));
     let driver = Driver::new(replica, limit, outbox, reporter.clone(), conditions);
@@ -168,7 +168,7 @@ pub async fn serve(
         }
         _ = died => return Err(ended(thread.join(), id)),
     };
-    // What does not end by itself in time ends when it is dropped: none of it is owed to anybody.
+    // Connections still open after the timeout can safely be dropped.
     let _ = timeout(DRAINED_WITHIN, server).await;
     let joined = spawn_blocking(move || {
         inbox.stop();
@@ -191,12 +191,12 @@ fn ended(joined: thread::Result<Result<(), Failed>>, id: NodeId) -> ServeError {
     }
 }
 
-/// Notes what this node's shell sees.
+/// Records the events of this node's shell.
 #[derive(Clone)]
 struct Reporter {
     id: NodeId,
     clock: Clock,
-    /// None: nobody listens.
+    /// `None` if events are not recorded.
     note: Option<Arc<dyn Notes>>,
 }
 
@@ -219,5 +219,5 @@ impl Reporter {
 
 /// How long calls in flight may take when the node shuts down.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
-/// How long connections, and afterwards links, may take to carry what was handed to them.
+/// How long connections, and then links, may take to drain at shutdown.
 const DRAINED_WITHIN: Duration = Duration::from_millis(200);

@@ -1,4 +1,4 @@
-//! What the driver wants delivered, on its way to callers and links.
+//! Delivers the driver's replies to callers and its messages to links.
 
 use super::link::Links;
 use super::queue::Queue;
@@ -8,15 +8,15 @@ use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
 use tokio::sync::oneshot;
 
-/// One thing to deliver.
+/// An outgoing reply or message.
 pub(super) enum Delivery {
-    /// To whoever waits for a reply.
+    /// A reply to a waiting caller.
     Reply(oneshot::Sender<Reply>, Reply),
-    /// To another node.
+    /// A message to another node.
     Send(NodeId, Message),
 }
 
-/// Delivers what the driver puts in, until the driver is gone and nothing is left.
+/// Delivers the outbox's contents until the driver has stopped and the outbox is empty.
 pub(super) async fn deliver(outbox: Arc<Queue<Delivery>>, links: Links) {
     let mut batch = Vec::new();
     while outbox.take(usize::MAX, &mut batch) {
@@ -25,7 +25,7 @@ pub(super) async fn deliver(outbox: Arc<Queue<Delivery>>, links: Links) {
         }
         for delivery in batch.drain(..) {
             match delivery {
-                // A caller that gave up hears nothing.
+                // The caller may have cancelled.
                 Delivery::Reply(caller, reply) => drop(caller.send(reply)),
                 Delivery::Send(to, message) => links.send(to, message),
             }

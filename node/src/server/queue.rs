@@ -1,12 +1,12 @@
-//! A bounded queue between the driver's thread and the tasks around it. Putting something in wakes nobody: a bell does,
-//! once for all that was put in together, since waking a thread costs more than most of what it is woken for.
+//! A bounded queue between the driver's thread and the tasks around it. Pushing does not wake the consumer. The producer rings a bell once
+//! per batch instead, because waking a thread costs more than handling most items.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::error::TrySendError;
 
-/// Items in order, and the bell of the task that waits for them.
+/// A FIFO queue with a bell that wakes its consumer.
 pub(super) struct Queue<T> {
     items: Mutex<Items<T>>,
     bell: Notify,
@@ -31,7 +31,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// How many items may wait.
+    /// The queue's capacity in items.
     pub(super) fn limit(&self) -> usize {
         self.limit
     }
@@ -49,7 +49,7 @@ impl<T> Queue<T> {
         Ok(())
     }
 
-    /// Moves at most so many items to `taken`. Tells whether more may come: false once it is closed and empty.
+    /// Moves up to `most` items to `taken`. Returns `false` if the queue is closed and was already empty.
     pub(super) fn take(&self, most: usize, taken: &mut Vec<T>) -> bool {
         let mut items = self.items();
         let count = most.min(items.waiting.len());
@@ -57,20 +57,20 @@ impl<T> Queue<T> {
         count > 0 || !items.is_closed
     }
 
-    /// Lets nothing in any more.
+    /// Rejects further items.
     pub(super) fn close(&self) {
         self.items().is_closed = true;
     }
 
-    /// Lets nothing in any more and drops what waits.
+    /// Closes the queue and drops its items.
     pub(super) fn abandon(&self) {
         self.close();
         let waiting = std::mem::take(&mut self.items().waiting);
-        // Not under the lock: what is dropped may wake somebody.
+        // Drop outside the lock, because dropping an item may wake a task.
         drop(waiting);
     }
 
-    /// Wakes whoever waits for the bell, now or next.
+    /// Wakes the consumer. If it is not waiting, its next wait returns immediately.
     pub(super) fn ring(&self) {
         self.bell.notify_one();
     }
@@ -89,7 +89,7 @@ impl<T> Queue<T> {
 mod tests {
     use super::*;
 
-    /// Otherwise a peer could make a node hold without bound, or lose what it was told was taken.
+    /// Otherwise a peer could make a node buffer without bound, or accepted items could be lost.
     #[test]
     fn what_is_let_in_comes_out_in_order_and_no_more_is_let_in() {
         let queue = Queue::new(3);

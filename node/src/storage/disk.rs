@@ -1,4 +1,4 @@
-//! The disk under an engine: while it is full, the engine is asked for nothing that needs room.
+//! The disk under an engine: while it is full, writes that need space are refused before they reach the engine.
 
 use crate::conditions::Shared;
 use crate::durability::Durability;
@@ -20,7 +20,7 @@ impl Disk {
         Box::new(Self { engine, conditions })
     }
 
-    /// Whether there is room for something.
+    /// Fails if the write needs space and the disk is full.
     fn room_for(&self, takes_room: bool) -> Result<(), Full> {
         if takes_room && self.conditions.is_disk_full() {
             return Err(Full);

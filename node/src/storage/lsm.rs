@@ -1,8 +1,7 @@
-//! A log-structured merge tree on disk, in a folder of the node's own.
+//! A log-structured merge tree on disk, in the node's own folder.
 //!
-//! Reference: O'Neil et al., The log-structured merge-tree, Acta Informatica 1996. The engine is fjall's. It is given what
-//! one batch wrote as one atomic batch of its own, and syncs when it is told to; until then, this holds what was written.
-//! Of what the engine has, this keeps in memory what was lately read or written.
+//! Reference: O'Neil et al., The log-structured merge-tree, Acta Informatica 1996. The engine is fjall. A batch's writes
+//! are staged here, passed to fjall as one atomic batch, and synced on request. Recently read or written values are cached in memory.
 
 use super::{Build, Damage, Failed, Full, Kept, Storage, place};
 use crate::durability::{Durability, Sync, default_interval};
@@ -72,10 +71,10 @@ struct Lsm {
     folder: PathBuf,
     reserve: u64,
     is_full: bool,
-    /// Keys' versions, sealed, under their places and keys.
+    /// The sealed versions of each key, indexed by place and key.
     keys: Shelf,
     records: Shelf,
-    /// Why the engine cannot go on; once it cannot, it never can.
+    /// The engine's first fatal error. It never recovers.
     failed: OnceCell<Failed>,
     engine: Database,
 }
@@ -146,7 +145,7 @@ impl Lsm {
         Ok(())
     }
 
-    /// Gives all that was written to the engine, and to the disk in this way.
+    /// Commits all staged writes to the engine and persists them according to `mode`.
     fn write(&mut self, mode: PersistMode) -> Result<(), Failed> {
         if let Some(failed) = self.failed.get() {
             return Err(failed.clone());
@@ -162,7 +161,7 @@ impl Lsm {
         self.measure()
     }
 
-    /// Remembers why the engine cannot go on.
+    /// Records a fatal error and returns the first one recorded.
     fn fail(&self, error: fjall::Error) -> Failed {
         let failed = || Failed(format!("{}: {error}", self.folder.display()));
         self.failed.get_or_init(failed).clone()
@@ -175,7 +174,7 @@ impl Lsm {
         Ok(())
     }
 
-    /// What can be read; what cannot is an end of the engine at the next write, and until then is not there.
+    /// Unwraps a read. On an error, treats the data as absent and makes the next commit fail.
     fn read<T: Default>(&self, read: fjall::Result<T>) -> T {
         read.unwrap_or_else(|error| {
             self.fail(error);
@@ -189,7 +188,7 @@ impl Storage for Lsm {
         match self.keys.get(&placed(key)) {
             Ok(Some(sealed)) => sealed::open(key, &sealed),
             Ok(None) => Ok(Versions::new()),
-            // A block that is damaged is damage of the keys in it.
+            // A damaged block only affects the keys in it.
             Err(error) if is_damage(&error) => Err(Damage),
             Err(error) => {
                 self.fail(error);
@@ -253,14 +252,14 @@ impl Storage for Lsm {
         self.write(PersistMode::SyncData)
     }
 
-    /// Its process dies with it, but for tests.
+    /// Only tests call this: a real crash kills the process.
     fn crash(&mut self) -> Kept {
         self.keys.staged.clear();
         self.records.staged.clear();
         Kept::Everything
     }
 
-    /// The power is not its to take away: all that the kernel has is kept.
+    /// A real engine cannot simulate a power loss, so all committed writes survive.
     fn power_loss(&mut self) -> Kept {
         self.crash()
     }
@@ -276,12 +275,12 @@ impl Storage for Lsm {
     }
 }
 
-/// A keyspace of the engine, and what was written since the last batch.
+/// A keyspace of the engine, plus the writes staged since the last batch.
 struct Shelf {
     keyspace: Keyspace,
-    /// What of it is in memory too: a search of the engine costs more than all else that a replica does with a key.
+    /// A cache: an engine lookup costs more than everything else a replica does with a key.
     recent: RefCell<Recent>,
-    /// Shadows what is in the engine; none: removed.
+    /// Uncommitted writes, which shadow the engine's entries. `None` marks a removal.
     staged: BTreeMap<Bytes, Option<Bytes>>,
     /// How a listing gets past a damaged block; `None` if it must fail, because no peer has the entries.
     past_damage: Option<PastDamage>,
@@ -319,7 +318,7 @@ impl Shelf {
         Ok(Some(value))
     }
 
-    /// At most `limit` entries from `first` on, those behind `after`, as long as they are within.
+    /// Up to `limit` entries, starting at `first` or just past `after`, for as long as `is_within` holds.
     fn range(
         &self,
         first: Bytes,
@@ -355,7 +354,7 @@ impl Shelf {
         Ok(found)
     }
 
-    /// Adds what the engine has from `first` on to what was found, and moves `first` along.
+    /// Appends the engine's entries from `first` onwards to `found`, advancing `first`.
     fn read_on(
         &self,
         first: &mut Bound<Bytes>,
@@ -394,11 +393,11 @@ impl Shelf {
     }
 }
 
-/// Finds where a listing can go on that cannot be read behind a name.
+/// Finds where a listing can resume when the entries after the given name are unreadable.
 type PastDamage = fn(&Keyspace, &Bytes) -> Option<Bytes>;
 
-/// The first place behind a key from which the engine can list keys again. Peers send what is left out. Looks twice as far
-/// each time, then halves the distance: the engine tells neither where a damaged block ends nor which keys were in it.
+/// The first place after `last` from which the engine can list keys again. Peers supply the skipped keys. Uses exponential and then binary
+/// search, because the engine reports neither where a damaged block ends nor which keys it held.
 fn next_readable(keys: &Keyspace, last: &Bytes) -> Option<Bytes> {
     let is_readable = |place: u64| {
         let mut found = keys.range(place.to_be_bytes()..);
@@ -427,15 +426,15 @@ fn next_readable(keys: &Keyspace, last: &Bytes) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(&readable.to_be_bytes()))
 }
 
-/// Whether an error is of blocks on the disk, not of the engine.
+/// Whether an error means damaged blocks rather than a failed engine.
 fn is_damage(error: &fjall::Error) -> bool {
     matches!(error, fjall::Error::Storage(_))
 }
 
-/// Values that were lately read or written, under their names.
+/// Recently read or written values, by name.
 type Recent = Cache<Bytes, Bytes, InMemory, RandomState>;
 
-/// Weighs what is kept by the memory that it takes.
+/// Weighs cache entries by their memory use.
 #[derive(Clone, Copy)]
 struct InMemory;
 
@@ -445,14 +444,14 @@ impl Weighter<Bytes, Bytes> for InMemory {
     }
 }
 
-/// Where a key stands in the engine: keys come in the order of their places.
+/// Prefixes a key with its place, so that the engine sorts keys by place.
 fn placed(key: &[u8]) -> Bytes {
     [&place(key).to_be_bytes(), key].concat().into()
 }
 
-/// What has the name of a log of the engine and is no file: the engine would end the process.
+/// Finds an entry that is named like an engine log but is not a file. The engine would crash the process on it.
 fn no_log(folder: &Path) -> Option<String> {
-    // A folder that cannot be read is the engine's to refuse.
+    // Leave it to the engine to report an unreadable folder.
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut logs = entries.filter(|entry| {
         let path = entry.path();
@@ -479,11 +478,11 @@ fn default_reserve() -> u64 {
     64 << 20
 }
 
-/// What keyspaces and names mean; a folder of another format is refused.
+/// The version of the on-disk layout. A folder with another version is refused.
 const FORMAT: &str = "1";
-/// What an entry takes in memory beside its bytes, about: two handles, a place in the table, two allocations.
+/// The approximate memory overhead of a cache entry: two handles, a table slot and two allocations.
 const ENTRY_BYTES: usize = 128;
-/// The bytes of a small entry.
+/// The size of a small entry in bytes.
 const SMALL: u64 = 256;
-/// The bytes of a place.
+/// The size of a place in bytes.
 const PLACE: usize = 8;

@@ -33,7 +33,7 @@ struct MemoryOptions {}
 
 #[derive(Default)]
 struct Memory {
-    /// There are no bytes with a checksum, so damage is marked.
+    /// Values have no checksum here, so damage is stored explicitly.
     keys: Placed<Result<Versions, Damage>>,
     records: BTreeMap<Bytes, Bytes>,
 }

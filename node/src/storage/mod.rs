@@ -1,4 +1,4 @@
-//! Where versions rest: the seam of storage engines.
+//! The seam of storage engines, which hold a replica's versions.
 
 mod disk;
 #[cfg(feature = "lsm")]
@@ -21,64 +21,64 @@ use std::path::Path;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options};
 
-/// What a replica holds, by key, and what else it must not forget, by name. Called synchronously; whoever drives the
-/// replica syncs once a batch, before acknowledgements leave.
+/// Stores a replica's versions by key, and its other durable state as named records. Calls are synchronous. The replica's driver syncs once
+/// per batch, before it sends acknowledgements.
 pub trait Storage: Send {
-    /// What is held of a key; empty if nothing is.
+    /// The stored versions of a key; empty if there are none.
     ///
     /// # Errors
-    /// What rests there is not what was stored.
+    /// The stored data is damaged.
     fn load(&self, key: &[u8]) -> Result<Versions, Damage>;
 
-    /// Holds these versions of a key in place of what was held; none: the key is gone.
+    /// Replaces the versions of a key. An empty list removes the key.
     ///
     /// # Errors
-    /// The disk is full, and what was held is held as before.
+    /// The disk is full. The old versions remain.
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), Full>;
 
-    /// At most `limit` keys in the order of their [`place`]s, which are within the range; those behind `after`.
+    /// Up to `limit` keys whose [`place`] is in `places`, ordered by place and starting just past `after`.
     fn keys(&self, places: RangeInclusive<u64>, after: Option<&Bytes>, limit: usize) -> Vec<Bytes>;
 
-    /// What else must outlive a crash, by name: hints, epochs, members, counters.
+    /// Reads a named record. Records hold other state that must survive a crash: hints, epochs, members, counters.
     fn record(&self, name: &[u8]) -> Option<Bytes>;
 
-    /// Keeps something under a name in place of what was there; none: the name is free again.
+    /// Replaces a named record. `None` removes it.
     ///
     /// # Errors
-    /// The disk is full, and what was there is there still.
+    /// The disk is full. The old record remains.
     fn write_record(&mut self, name: &[u8], value: Option<Bytes>) -> Result<(), Full>;
 
-    /// At most `limit` records whose names begin so, in the order of their names; those behind `after`.
+    /// Up to `limit` records whose names start with `prefix`, ordered by name and starting just past `after`.
     fn records(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)>;
 
-    /// How durable it is asked to be.
+    /// The configured durability.
     fn durability(&self) -> Durability;
 
-    /// Whether something was written that the engine was not given yet.
+    /// Whether there are uncommitted writes.
     fn is_dirty(&self) -> bool;
 
-    /// Gives the engine all that was written, as one: what the kernel has, a crash leaves there.
+    /// Atomically passes all staged writes to the kernel, where they survive a process crash.
     ///
     /// # Errors
-    /// The engine is broken; nothing that was written since the last time may be acknowledged.
+    /// The engine has failed. No write since the last commit may be acknowledged.
     fn commit(&mut self) -> Result<(), Failed>;
 
-    /// The same, and on to the disk.
+    /// Commits, then flushes to disk.
     ///
     /// # Errors
     /// As [`Storage::commit`].
     fn sync(&mut self) -> Result<(), Failed>;
 
-    /// The process dies: what the engine does not keep through that is gone.
+    /// Simulates a process crash: discards the data that would not survive one.
     fn crash(&mut self) -> Kept;
 
-    /// The machine loses power: what was not synced is gone too.
+    /// Simulates a power loss: like a crash, but unsynced writes are lost too.
     fn power_loss(&mut self) -> Kept;
 
-    /// From now on the disk takes no more than so many bytes; none: as many as the options say. Only a model can do it.
+    /// Sets the disk's capacity in bytes; `None` restores the configured capacity. Only a modelled engine supports this.
     fn limit(&mut self, _bytes: Option<u64>) {}
 
-    /// Flips a bit in what is stored of a key, so that the next read finds damage. Returns `false` if nothing is stored.
+    /// Flips a bit in a key's stored data, so that the next read finds damage. Returns `false` if nothing is stored.
     fn damage(&mut self, key: &[u8], bit: u64) -> bool;
 
     /// Damages about a tenth of the keys. Which ones depends on the seed and the node.
@@ -100,7 +100,7 @@ pub trait Storage: Send {
     }
 }
 
-/// What is held of a key does not match its checksum: it is told, never returned.
+/// A key's stored data does not match its checksum. Damaged data is never returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the stored data does not match its checksum")]
 pub struct Damage;
@@ -110,7 +110,7 @@ pub struct Damage;
 #[error("the disk is full")]
 pub struct Full;
 
-/// An engine that cannot go on.
+/// A fatal engine error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the storage has failed: {0}")]
 pub struct Failed(pub String);
@@ -118,13 +118,13 @@ pub struct Failed(pub String);
 /// What an engine kept through a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kept {
-    /// What it promises to keep.
+    /// Everything it promises to keep.
     Everything,
     /// No key at all.
     Nothing,
 }
 
-/// How an entry is built from its options, for a node, in a folder of its own if it was given one.
+/// Builds an engine from its options, the node's id and the node's folder, if it has one.
 pub type Build = fn(&Options, NodeId, Option<&Path>) -> Result<Box<dyn Storage>, OptionError>;
 
 /// Every storage engine.

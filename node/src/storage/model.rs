@@ -1,4 +1,4 @@
-//! A durable engine as the simulator models it: a crash leaves what the kernel was given, a power loss what was synced.
+//! The simulator's model of a durable engine: committed writes survive a crash, and synced writes also survive a power loss.
 //!
 //! It keeps the same bytes as an engine on a disk, so that a flipped bit is found in the same way.
 
@@ -44,10 +44,10 @@ struct ModelOptions {
     capacity: Option<u64>,
 }
 
-/// The model of an engine with these options, of which it takes those that it has too.
+/// Builds the model of an engine from that engine's options, ignoring those that the model does not have.
 ///
 /// # Errors
-/// One of them is wrong.
+/// An option is invalid.
 pub fn modelled(options: &Options) -> Result<Box<dyn Storage>, OptionError> {
     let mut options = options.clone();
     options.retain(|name, _| ["sync", "interval", "capacity"].contains(&name.as_str()));
@@ -57,11 +57,11 @@ pub fn modelled(options: &Options) -> Result<Box<dyn Storage>, OptionError> {
 struct Model {
     durability: Durability,
     capacity: Option<u64>,
-    /// In place of the capacity.
+    /// Overrides `capacity`.
     limit: Option<u64>,
     keys: Placed<Bytes>,
     records: BTreeMap<Bytes, Bytes>,
-    /// Bytes of keys, names and what is under them.
+    /// The total size of keys, record names and their values, in bytes.
     used: u64,
     /// Written, and not given to the kernel yet.
     staged: Undo,
@@ -69,7 +69,7 @@ struct Model {
     unsynced: Undo,
 }
 
-/// What was there before, of all that was written since.
+/// The previous value of each written key and record, for rolling back.
 #[derive(Default)]
 struct Undo {
     keys: BTreeMap<Bytes, Option<Bytes>>,
@@ -95,7 +95,7 @@ impl Model {
         })
     }
 
-    /// Whether something fits in place of something else; what takes less room always does.
+    /// Checks that there is space to replace `old` with `new`. A write that needs no extra space always fits.
     fn fits(&self, name: &[u8], old: Option<&Bytes>, new: Option<&Bytes>) -> Result<(), Full> {
         let used = self.used + size(name, new) - size(name, old);
         match self.limit.or(self.capacity) {
@@ -215,7 +215,7 @@ impl Storage for Model {
     }
 }
 
-/// The room that something takes under a name.
+/// The size of an entry in bytes, including its name.
 fn size(name: &[u8], value: Option<&Bytes>) -> u64 {
     value.map_or(0, |value| (name.len() + value.len()) as u64)
 }

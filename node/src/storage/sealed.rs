@@ -1,4 +1,4 @@
-//! What is held of a key as bytes that rest: a checksum tells whether they are still what was stored there.
+//! The stored form of a key's versions, with a checksum to detect damage.
 //!
 //! Layout: a byte that names the format, XXH3 of key and body, and the body, which is a `StoredVersions` of `peer.proto`.
 
@@ -9,7 +9,7 @@ use prost::Message as _;
 use tidemark_proto::wire::StoredVersions;
 use xxhash_rust::xxh3::Xxh3;
 
-/// What rests of a key that holds these versions; nothing of none.
+/// Encodes a key's versions for storage. Returns `None` if there are no versions.
 #[must_use]
 pub(super) fn seal(key: &[u8], versions: Versions) -> Option<Bytes> {
     if versions.is_empty() {
@@ -29,7 +29,7 @@ pub(super) fn seal(key: &[u8], versions: Versions) -> Option<Bytes> {
 /// The versions that were sealed for this key.
 ///
 /// # Errors
-/// These bytes are not what was sealed for it.
+/// The bytes are damaged or belong to another key.
 pub(super) fn open(key: &[u8], sealed: &Bytes) -> Result<Versions, Damage> {
     let header = sealed.get(..HEADER).ok_or(Damage)?;
     let body = sealed.slice(HEADER..);
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
     use tidemark_proto::wire::StoredVersion;
 
-    /// If this fails, damage is returned as if it had been written, or another key's versions are.
+    /// If this fails, a read can return damaged data or another key's versions.
     #[test]
     fn only_what_was_sealed_for_the_key_opens() {
         let version = StoredVersion {
@@ -92,7 +92,7 @@ mod tests {
         }
     }
 
-    /// If this fails, bytes of a damaged disk end the node.
+    /// If this fails, damaged bytes on disk can crash the node.
     #[test]
     fn arbitrary_bytes_are_versions_or_damage() {
         bolero::check!()

@@ -14,9 +14,10 @@ pub(crate) enum ContextCheck {
     /// Only malformed ones: a context that was issued for another key is accepted.
     #[default]
     Off,
-    /// Contexts that the store did not issue for the key. Every context that the store issues carries a checksum of key and context, keyed with the seed.
+    /// Contexts that the store did not issue for the key. Each context carries a checksum that ties it to its key, with the seed as the
+    /// secret.
     RejectUnknown,
-    /// Also contexts that do not cover every version that the coordinator holds: a put is then a compare-and-set there. A coordinator
+    /// Also refuses outdated contexts, so a put acts as a compare-and-set on the coordinator's copy. A coordinator
     /// without a replica of the key has nothing to compare with.
     RejectStale,
 }

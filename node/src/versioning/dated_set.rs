@@ -22,10 +22,10 @@ use tidemark_proto::time::{Timestamp, nanoseconds};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Memory {
-    /// How long an operation is remembered. Once this time has passed, the next operation on the same key removes it. If the plan's
-    /// clients need more time, it is raised automatically. Too short: a late retry brings back superseded values; too long: long clocks.
+    /// How long an operation is remembered. Expired entries are removed the next time the key is used. This setting is
+    /// raised automatically to cover the clients' retries. Too short: a late retry brings back superseded values; too long: long clocks.
     pub(crate) within: Span,
-    /// Operations remembered per key, at 16 bytes in each copy of its clock. Too few or too many: as for `within`.
+    /// How many operations are remembered per key. Each adds 16 bytes to the key's clock. Too few or too many: as for `within`.
     pub(crate) most: u32,
 }
 

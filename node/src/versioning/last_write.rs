@@ -45,7 +45,7 @@ struct LastWriteOptions {
     stamp: Stamper,
     /// Which clock the timestamps are taken from.
     clock: Clock,
-    /// A hybrid clock follows timestamps that are at most this far ahead of its own wall clock. Too short: new writes may
+    /// The furthest that a hybrid clock may jump ahead of its wall clock to match a received timestamp. Too short: new writes may
     /// sort before those already seen; too long: one wrong clock drags all others along.
     follow: Span,
 }

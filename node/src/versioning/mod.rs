@@ -130,8 +130,8 @@ pub(crate) enum Epochs {
     /// loses to any remaining copy of the tombstone.
     #[default]
     Life,
-    /// For each key: at the replica's first write after each restart, and at any later write if it no longer holds what it wrote (Riak KV
-    /// 2.1, per-key actor epochs).
+    /// Per key, as in Riak KV 2.1: a replica takes a new actor ID when it first writes the key after a restart, or after losing its own
+    /// earlier write.
     // Riak persists its epoch counter. Here every start is a new life, and therefore a new actor.
     Key,
 }

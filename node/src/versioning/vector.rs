@@ -74,7 +74,7 @@ struct VectorOptions {
 enum Prune {
     /// None.
     Off,
-    /// Clocks of writes, when the coordinator stamps them and when they reach a replica.
+    /// Prunes a write's clock at the coordinator, and again at each replica.
     Writes,
     /// Also clocks received by repair.
     Everywhere,

@@ -1,4 +1,4 @@
-//! What clients, the network and nodes do: one random sequence is one conversation.
+//! The actions of clients, the network and nodes. A conversation is a random sequence of them.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -16,7 +16,7 @@ pub(crate) enum Act {
         via: Index,
         seen: Seen,
     },
-    /// With a context: without, only the coordinator knows what it had seen.
+    /// Always has a context. Without one, only the coordinator would know which versions were deleted.
     Delete {
         client: u8,
         key: u8,
@@ -42,14 +42,14 @@ pub(crate) enum Seen {
     Newest,
 }
 
-/// What may happen to messages and nodes.
+/// The faults that messages and nodes may suffer.
 #[derive(Clone, Copy)]
 pub(crate) enum Network {
-    /// Messages arrive in any order, some several times, and nobody gives up.
+    /// Messages are reordered and duplicated, but nothing times out.
     Disorderly,
-    /// Some never arrive, and time passes.
+    /// Messages are also lost, and time passes.
     Lossy,
-    /// And nodes die and come back.
+    /// Nodes also crash and restart.
     LossyWithCrashes,
 }
 

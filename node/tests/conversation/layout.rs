@@ -11,7 +11,7 @@ use tidemark_proto::event::Detail;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::Entry;
 
-/// The parts that strategies are drawn for; versioning is gone through.
+/// A random choice of strategies. Versioning is not drawn: every versioning strategy is tested.
 #[derive(Clone, Debug)]
 pub(crate) struct Layout {
     pub(crate) shape: Shape,
@@ -22,9 +22,9 @@ pub(crate) struct Layout {
     storage: Index,
     deletion: Index,
     repairs: Vec<bool>,
-    /// Who coordinates, where a strategy leaves the choice.
+    /// Which node coordinates, if the strategy offers a choice.
     coordinator: &'static str,
-    /// What else replication is told, where it takes it, and whether read repair comes before the reply.
+    /// Selects extra replication options, which apply if the strategy accepts them.
     more: Index,
     mode: &'static str,
 }
@@ -66,7 +66,7 @@ impl Layout {
         let Shape {
             nodes, gateways, ..
         } = self.shape;
-        // Those that need no folder.
+        // Only engines that need no folder.
         let storages = storage::ENTRIES.iter().filter(|entry| {
             let options = options(entry, self.shape);
             (entry.build)(&options, NodeId::node(1), None).is_ok()
@@ -91,7 +91,7 @@ impl Layout {
             handover: Default::default(),
             admission: Default::default(),
             limits: Limits {
-                // Enough for all keys, or for one: then the counters of coordinators outside begin anew all the time.
+                // Room for all keys or for just one. With one, coordinators that are not replicas keep restarting their counters.
                 counters: 1 + u32::from(self.seed.is_multiple_of(2)),
                 ..Limits::default()
             },

@@ -1,5 +1,5 @@
-//! Laws of whole clusters: whatever clients say and the network does, nothing concurrent is lost, overlapping quorums
-//! are fresh, and what was read is repaired. Every versioning and replication strategy is held to what it promises.
+//! Laws of whole clusters: whatever clients and the network do, no concurrent write is lost, overlapping quorums give fresh reads, and keys
+//! that are read get repaired. Every versioning and replication strategy is checked against its promises.
 
 #[path = "../harness/mod.rs"]
 mod harness;
@@ -18,8 +18,7 @@ use tidemark_node::config::Config;
 proptest! {
     #![proptest_config(tries())]
 
-    /// If this fails, a write that reached everybody is gone though nobody who had seen it wrote: with messages that
-    /// arrive in any order, and more than once.
+    /// If this fails, reordered or duplicated messages can lose a write that reached every replica and was never superseded.
     #[test]
     fn when_all_is_delivered_nothing_concurrent_is_lost(
         layout in layout(), acts in acts(Network::Disorderly),
@@ -40,7 +39,7 @@ proptest! {
         }
     }
 
-    /// If this fails, a node that comes back with an empty memory makes others forget, or counts what it had counted.
+    /// If this fails, a node that restarts without its data makes other nodes lose writes, or reuses a counter value.
     #[test]
     fn a_node_that_forgot_everything_takes_nothing_from_the_others(
         layout in layout(), acts in acts(Network::LossyWithCrashes),
@@ -51,7 +50,7 @@ proptest! {
     }
 }
 
-/// Holds the conversation to its end, and then to what its strategies promise of the writes that are owed.
+/// Runs the conversation to its end, then checks the strategies' promises. `owed` selects the writes that must not be lost.
 fn check(
     config: Config,
     shape: Shape,

@@ -1,6 +1,6 @@
-//! A conversation as it is held, with the true history of what each client had seen.
+//! Runs a conversation and tracks which writes each client has really seen.
 //!
-//! What a write may replace is judged by the contexts that clients used, never by a clock.
+//! The contexts that clients used decide which versions a write may replace. Clocks are never consulted.
 
 use crate::act::{Act, FINAL, KEYS, Seen};
 use crate::harness::{Cluster, Shape, delete, get, put, replies};
@@ -24,41 +24,41 @@ pub(crate) struct Talk {
     promises: BTreeSet<Promise>,
     sequence: u64,
     open: BTreeMap<Ticket, Open>,
-    /// Of each client and key: the contexts it was given, each with the writes that it covers.
+    /// Per client and key: the contexts received, each with the writes that it covers.
     contexts: BTreeMap<(u8, u8), Vec<Known>>,
-    /// Of each write: the writes that its client had seen.
+    /// Per write: the writes that its client had seen.
     ancestors: BTreeMap<OperationId, BTreeSet<OperationId>>,
-    /// Deletes, and what their clients had seen. A read does not list a delete, but its context covers it, so what a
-    /// delete had seen may be gone with nobody left to show why.
+    /// Deletes, and the writes their clients had seen. A read's context covers a delete without listing it, so these writes may vanish with
+    /// no visible successor.
     deleted: BTreeSet<OperationId>,
     pub(crate) written: Writes,
     acknowledged: Writes,
-    /// Of each replica and key: the writes that it held at any time of its present life.
+    /// Per replica and key: every write held since the replica last lost its data.
     reached: BTreeMap<(NodeId, Bytes), BTreeSet<OperationId>>,
-    /// Of each replica and key: those of them that it holds no longer.
+    /// Per replica and key: the writes in `reached` that it no longer holds.
     left: BTreeMap<(NodeId, Bytes), BTreeSet<OperationId>>,
-    /// Writes as they were asked for, with their clients and keys.
+    /// The write requests issued, with their clients and keys.
     asked: Vec<(u8, u8, Request)>,
-    /// Contexts that writes were answered with.
+    /// The contexts that writes returned.
     stamped: BTreeMap<(u8, Bytes), OperationId>,
     /// Whether a node died, with all the requests that it had in flight.
     crashed: bool,
-    /// Whether a node lost what it held.
+    /// Whether a node lost its data.
     forgetful: bool,
 }
 
-/// Of each key: some of its writes.
+/// A set of writes per key.
 pub(crate) type Writes = BTreeMap<u8, BTreeSet<OperationId>>;
 
 /// A context, and the writes that it covers.
 type Known = (Bytes, BTreeSet<OperationId>);
 
-/// A request whose answer is still out.
+/// An unanswered request.
 struct Open {
     client: u8,
     key: u8,
     operation: OperationId,
-    /// What had been acknowledged when it was asked.
+    /// The writes acknowledged before the request was issued.
     before: BTreeSet<OperationId>,
 }
 
@@ -198,7 +198,7 @@ impl Talk {
         self.ask(client, key, via, request)
     }
 
-    /// Names a write whose client has seen what its context covers.
+    /// Registers a write whose client has seen `covered`, and returns its id.
     fn write(&mut self, client: u8, key: u8, covered: BTreeSet<OperationId>) -> OperationId {
         let operation = self.next(client);
         self.ancestors.insert(operation, covered);
@@ -240,7 +240,7 @@ impl Talk {
         Ok(())
     }
 
-    /// Sees what became of an input.
+    /// Records and checks a node's outputs.
     fn absorb(&mut self, outputs: &[Output]) -> Result<(), TestCaseError> {
         for output in outputs {
             if let Output::Note(Event::Stored(stored)) = output {
@@ -262,7 +262,7 @@ impl Talk {
         Ok(())
     }
 
-    /// Whatever reached a replica is held there, or was seen by a writer of what is held, and then does not come back.
+    /// Checks that every write that reached a replica is still held or was superseded, and that superseded writes never come back.
     fn stored(&mut self, stored: &Stored) -> Result<(), TestCaseError> {
         let held: BTreeSet<_> = stored.versions.iter().copied().collect();
         let place = (stored.node, stored.key.clone());
@@ -324,7 +324,7 @@ impl Talk {
         known.push((context, covered));
     }
 
-    /// What is on its way arrives, and requests that cannot be answered any more time out.
+    /// Delivers all messages in flight, and lets the remaining requests time out.
     pub(crate) fn finish(&mut self) -> Result<(), TestCaseError> {
         self.settle()?;
         self.wait(Duration::from_secs(60))?;
@@ -341,7 +341,7 @@ impl Talk {
         self.absorb(&outputs)
     }
 
-    /// The writes that the store may not lose, if it promises to lose none that it has acknowledged.
+    /// The acknowledged writes, if the store promises to keep them; otherwise empty.
     pub(crate) fn acknowledged(&self) -> Writes {
         match self.promises.contains(&Promise::KeepsAcknowledged) {
             true => self.acknowledged.clone(),
@@ -349,8 +349,8 @@ impl Talk {
         }
     }
 
-    /// A read of all replicas accounts for these writes and for all that any replica holds; it makes the replicas
-    /// equal; and one write with its context leaves one version.
+    /// Checks that a read of all replicas accounts for `owed` and for every write that reached a replica. The read must also make the
+    /// replicas equal, and a write with its context must leave one version.
     pub(crate) fn check_last_reads(&mut self, owed: &Writes) -> Result<(), TestCaseError> {
         let n = self.shape.n;
         for key in 0..KEYS {

@@ -1,4 +1,4 @@
-//! A cluster in one place: replicas, virtual time, and a bag in which messages wait until a test decides their fate.
+//! An in-process cluster: replicas, virtual time, and a bag in which messages wait until a test decides their fate.
 
 #![allow(dead_code, reason = "each test file uses the part it needs")]
 
@@ -28,7 +28,7 @@ pub(crate) struct Cluster {
     pub(crate) elapsed: Duration,
     /// Messages on their way, in the order in which they were sent.
     pub(crate) bag: Vec<Parcel>,
-    /// How far the wall clocks of some are ahead of the others'.
+    /// How far each listed node's wall clock is ahead.
     pub(crate) ahead: BTreeMap<NodeId, Duration>,
     members: BTreeMap<NodeId, Member>,
     tickets: u64,
@@ -82,12 +82,12 @@ impl Cluster {
         partitioner.preference(key.as_bytes(), n).to_vec()
     }
 
-    /// What a node holds of a key, whether it is up or down.
+    /// A node's stored versions of a key, whether the node is up or down.
     pub(crate) fn held(&self, node: NodeId, key: &str) -> Versions {
         self.held_or_damaged(node, key).expect("nothing is damaged")
     }
 
-    /// The same of a key whose record may be damaged.
+    /// Like `held`, for a key that may be damaged.
     pub(crate) fn held_or_damaged(&self, node: NodeId, key: &str) -> Result<Versions, Damage> {
         let storage = match &self.members[&node].state {
             State::Up(replica) => replica.storage(),
@@ -105,7 +105,7 @@ impl Cluster {
         }
     }
 
-    /// Hands an input to a node; what it sends goes into the bag too. A node that is down hears nothing.
+    /// Passes an input to a node and copies the messages it sends into the bag. A node that is down ignores the input.
     pub(crate) fn handle(&mut self, node: NodeId, input: Input) -> Vec<Output> {
         let ahead = self.ahead.get(&node).copied().unwrap_or_default();
         let now = Now::at(Timestamp(nanoseconds(ahead)), self.elapsed);
@@ -142,7 +142,7 @@ impl Cluster {
         self.handle(to, Input::Message(from, message))
     }
 
-    /// Delivers everything in the order sent, and what is sent meanwhile.
+    /// Delivers messages in the order sent until the bag is empty.
     pub(crate) fn settle(&mut self) -> Vec<Output> {
         let mut outputs = Vec::new();
         while !self.bag.is_empty() {
@@ -151,7 +151,7 @@ impl Cluster {
         outputs
     }
 
-    /// Lets time pass; every alarm rings when it is due.
+    /// Advances time, firing each timer when it is due.
     pub(crate) fn wait(&mut self, time: Duration) -> Vec<(NodeId, Vec<Output>)> {
         let end = self.elapsed + time;
         let mut rung = Vec::new();
@@ -163,7 +163,7 @@ impl Cluster {
         rung
     }
 
-    /// A node dies; its storage keeps what it can. A node that is down stays so.
+    /// Crashes a node. Returns what its storage kept, or `None` if it was already down.
     pub(crate) fn crash(&mut self, node: NodeId) -> Option<Kept> {
         let Member { life, state } = self.members.remove(&node)?;
         let (storage, kept) = match state {
@@ -178,7 +178,7 @@ impl Cluster {
         kept
     }
 
-    /// A node that is down starts its next life on what its storage kept.
+    /// Restarts a crashed node from its storage and returns the number of its new life.
     pub(crate) fn restart(&mut self, node: NodeId) -> u32 {
         let Member { life, state } = self.members.remove(&node).expect("the cluster has it");
         let State::Down(storage) = state else {
@@ -203,14 +203,14 @@ impl Cluster {
     }
 }
 
-/// The first life of a first node.
+/// The first life of n1.
 pub(crate) const SEAT: Seat = Seat {
     seed: 1,
     id: NodeId::node(1),
     life: 1,
 };
 
-/// What a cluster is made of, but for its strategies.
+/// A cluster's size and quorums.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
     pub(crate) nodes: u16,
@@ -220,7 +220,7 @@ pub(crate) struct Shape {
     pub(crate) w: usize,
 }
 
-/// A cluster in the manner of Dynamo's paper; `replication` is completed with the shape's quorums.
+/// A Dynamo-style cluster. The shape's quorums are added to `replication`.
 pub(crate) fn config(shape: Shape, replication: Value, repair: &[&str]) -> Config {
     let Shape {
         nodes,
@@ -266,7 +266,7 @@ pub(crate) fn choice_of(kind: &str) -> Choice {
     }
 }
 
-/// Options with which an entry can be built: its defaults, or the quorums written out.
+/// Valid options for an entry: its defaults, plus quorums if it requires them.
 pub(crate) fn options<B>(entry: &Entry<B>, shape: Shape) -> Options {
     let Shape { n, r, w, .. } = shape;
     let candidates = [
@@ -322,7 +322,7 @@ pub(crate) fn replies(outputs: &[Output]) -> Vec<(Ticket, Reply)> {
     outputs.iter().filter_map(reply).collect()
 }
 
-/// How properties are tried: the same cases on every run, unless PROPTEST_RNG_SEED says otherwise.
+/// The proptest settings: the same cases on every run, unless PROPTEST_RNG_SEED is set.
 pub(crate) fn tries() -> ProptestConfig {
     let default = ProptestConfig {
         failure_persistence: None,

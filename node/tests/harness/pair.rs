@@ -1,4 +1,4 @@
-//! Two nodes on disk that hold every key, and a sweep between them: what it compares, sends, and by the formula should.
+//! Two on-disk nodes that hold every key, for checking the cost of a sweep against the formula.
 
 use bytes::Bytes;
 use serde_json::json;
@@ -18,19 +18,19 @@ use tidemark_proto::time::{Now, Timestamp};
 use tidemark_proto::upkeep::Chore;
 use tidemark_proto::wire::sweep::Body;
 
-/// The two, the messages between them, and virtual time.
+/// Two nodes, the messages between them, and virtual time.
 pub(crate) struct Pair {
     nodes: [Replica; 2],
-    /// Each with the place of the node it is for.
+    /// Messages in flight, each with its receiver's index.
     sent: VecDeque<(usize, Message)>,
     elapsed: Duration,
     inputs: usize,
     operations: u64,
-    /// Of the last answer to a read.
+    /// The context that the last read returned.
     context: Bytes,
 }
 
-/// What came of a sweep.
+/// The cost of a sweep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Swept {
     /// Keys that were compared.
@@ -40,7 +40,7 @@ pub(crate) struct Swept {
 }
 
 impl Pair {
-    /// Starts both in a life, on what is in the folder; their trees have so many leaves.
+    /// Starts both nodes on the data in `folder`, with hash trees of `leaves` leaves.
     pub(crate) fn open(folder: &Path, leaves: u32, life: u32) -> Result<Self, Box<dyn Error>> {
         let config: Config = serde_json::from_value(json!({
             "seed": 7, "nodes": IDS, "gateways": [],
@@ -64,7 +64,7 @@ impl Pair {
         })
     }
 
-    /// Writes so many keys on both nodes.
+    /// Writes `keys` keys to both nodes.
     pub(crate) fn write(&mut self, keys: u64, value_bytes: usize) {
         for number in 0..keys {
             self.put(number, (number % 2) as usize, value_bytes, Bytes::new());
@@ -72,7 +72,7 @@ impl Pair {
         }
     }
 
-    /// Writes some of the keys again, each on one of the nodes alone: half of them on the first.
+    /// Overwrites each given key on one node only, alternating between the nodes.
     pub(crate) fn differ(&mut self, keys: impl Iterator<Item = u64>, value_bytes: usize) {
         for (place, number) in keys.enumerate() {
             let get = Call::Get {
@@ -86,7 +86,7 @@ impl Pair {
         }
     }
 
-    /// Lets time pass until one node has compared all that it holds with the other.
+    /// Advances time until one node has completed a sweep.
     pub(crate) fn sweep(&mut self) -> Swept {
         let mut swept = Swept::default();
         let mut over = false;
@@ -120,7 +120,7 @@ impl Pair {
         panic!("no sweep ends");
     }
 
-    /// What both hold of a key is the same.
+    /// Whether both nodes hold the same single version of a key.
     pub(crate) fn agree(&self, number: u64) -> bool {
         let [one, other] = self
             .nodes
@@ -158,7 +158,7 @@ impl Pair {
         }
     }
 
-    /// Gives what a node notes; what it sends waits.
+    /// Passes an input to a node, queues the messages it sends, and returns its upkeep events.
     fn handle(&mut self, place: usize, input: Input) -> Vec<Event> {
         self.inputs += 1;
         let now = Now::at(Timestamp(0), self.elapsed);
@@ -194,7 +194,7 @@ impl Pair {
     }
 }
 
-/// Of K keys, d of which differ, in trees of S leaves: d + (K − d)(1 − (1 − 1/S)^d).
+/// The expected number of keys compared if d of K keys differ and trees have S leaves: d + (K − d)(1 − (1 − 1/S)^d).
 pub(crate) fn formula(keys: u64, differing: u64, leaves: u32) -> f64 {
     let (k, d, s) = (keys as f64, differing as f64, f64::from(leaves));
     d + (k - d) * (1.0 - (1.0 - 1.0 / s).powf(d))
@@ -205,7 +205,7 @@ pub(crate) fn name(number: u64) -> Bytes {
     Bytes::from(format!("key{number:012}"))
 }
 
-/// Values that a message carries.
+/// The number of values in a message.
 fn values(message: &Message) -> u64 {
     let count = match message {
         Message::Store(store) => store.versions.len(),

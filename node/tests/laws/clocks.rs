@@ -1,6 +1,6 @@
 //! Laws of versioning, over the sets of versions that random conversations lead to.
 //!
-//! What a write may replace is judged by the contexts that clients used, never by a clock.
+//! The contexts that clients used decide which versions a write may replace. Clocks are never consulted.
 
 use crate::harness::{SEAT, tries};
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use tidemark_proto::wire::StoredVersion;
 proptest! {
     #![proptest_config(tries())]
 
-    /// If this fails, what replicas end up with depends on who told whom first, or never settles.
+    /// If this fails, the replicas' final state depends on the order of their exchanges, or never settles.
     #[test]
     fn sync_is_commutative_associative_and_idempotent(
         acts in acts(), pick: [Index; 3],
@@ -56,7 +56,7 @@ proptest! {
         }
     }
 
-    /// If this fails, the store refuses a context that it gave out itself, or what a peer rightly sends.
+    /// If this fails, the store refuses a context that it issued, or valid versions from a peer.
     #[test]
     fn what_is_given_out_is_accepted(acts in acts()) {
         for strategy in strategies() {
@@ -89,7 +89,7 @@ proptest! {
         }
     }
 
-    /// If this fails, two replicas that were told the same differ for ever.
+    /// If this fails, two replicas that received the same writes differ for ever.
     #[test]
     fn replicas_agree_in_whatever_order_they_hear(acts in acts(), first: Index) {
         for strategy in strategies().filter(|one| one.keeps(Promise::AgreesInAnyOrder)) {
@@ -109,7 +109,7 @@ proptest! {
         }
     }
 
-    /// If this fails, the clock that people and metrics see goes backwards when replicas meet.
+    /// If this fails, the clock that users and metrics see goes backwards when replicas sync.
     #[test]
     fn a_joined_context_describes_no_less_than_its_parts(acts in acts(), pick: [Index; 2]) {
         for strategy in strategies().filter(|one| one.keeps(Promise::KeepsConcurrent)) {
@@ -127,7 +127,7 @@ proptest! {
         }
     }
 
-    /// If this fails, a client that sends a damaged context can stop a node or make it hold what its peers refuse.
+    /// If this fails, a damaged context from a client can crash a node, or make it store versions that its peers refuse.
     #[test]
     fn a_damaged_context_is_refused_or_does_no_harm(
         acts in acts(), pick: Index, at: Index, junk in junk(), by in 0..COORDINATORS,
@@ -174,7 +174,7 @@ impl Chosen {
     }
 }
 
-/// Every entry as it is by default, and with each option that changes how versions compare and keeps what is promised.
+/// Every entry with its defaults, and with each option that changes how versions compare without breaking its promises.
 fn strategies() -> impl Iterator<Item = Chosen> {
     let tables = [
         json!({}),
@@ -196,46 +196,46 @@ fn strategies() -> impl Iterator<Item = Chosen> {
     })
 }
 
-/// A conversation about one key, with the true history of who had seen what.
+/// A conversation about one key, which tracks the writes that each client has really seen.
 struct Talk {
     versioning: Box<dyn Versioning>,
     keeps_concurrent: bool,
     replicas: Vec<Versions>,
-    /// Writes of coordinators outside, and of replicas, on their way.
+    /// The writes that coordinators have sent.
     sent: Vec<Versions>,
-    /// Everything that was ever held or on its way.
+    /// Every set of versions that was ever held or sent.
     states: Vec<Versions>,
     /// Contexts given to clients, each with the writes that it covers.
     contexts: Vec<(Bytes, BTreeSet<OperationId>)>,
-    /// Of each write: the writes that its client had seen.
+    /// Per write: the writes that its client had seen.
     ancestors: BTreeMap<OperationId, BTreeSet<OperationId>>,
-    /// Writes as their clients sent them: what each had read, and whether it deletes.
+    /// Each client write: its id, the index of its context, and whether it is a delete.
     asked: Vec<(OperationId, usize, bool)>,
-    /// Of each replica: every write that ever reached it.
+    /// Per replica: every write that ever reached it.
     reached: Vec<BTreeSet<OperationId>>,
     counters: [u32; COORDINATORS as usize],
-    /// How many actors began to count, beyond the first of each node.
+    /// The number of actors created, not counting each node's first.
     epochs: u32,
-    /// No two things happen at once.
+    /// Advances at every step, so no two events have the same time.
     now: Duration,
     last: OperationId,
 }
 
 #[derive(Clone, Debug)]
 enum Act {
-    /// A client writes through a coordinator; no context: blind.
+    /// A client writes through a coordinator. The write is blind if `seen` is `None`.
     Write {
         by: u8,
         seen: Option<Index>,
         is_delete: bool,
     },
-    /// The client of the newest context writes.
+    /// A client writes with the newest context.
     Answer { by: u8 },
     /// A client sends an earlier write again, through any coordinator.
     Retry { by: u8, write: Index },
     /// A message with a write arrives, perhaps not for the first time.
     Arrive { at: u8, sent: Index },
-    /// A replica is told all that another holds.
+    /// A replica receives all of another replica's versions.
     Exchange { at: u8, from: u8 },
     /// A client reads one or two replicas.
     Read { one: u8, other: u8 },
@@ -345,7 +345,7 @@ impl Talk {
         self.replace(at, joined)
     }
 
-    /// A replica holds something new: whatever reached it is held, or was seen by a writer of what is held.
+    /// Replaces a replica's versions, and checks that every write that reached it is still held or was superseded.
     fn replace(&mut self, at: usize, versions: Versions) -> Result<(), TestCaseError> {
         let held = operations(&versions);
         self.reached[at].extend(&held);
@@ -432,7 +432,7 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
     prop::collection::vec(act, 0..40)
 }
 
-/// Bytes that upset: the ends of what numbers can be, and anything.
+/// Bytes likely to cause trouble: all ones, all zeros, or random.
 fn junk() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         (0..9usize).prop_map(|length| vec![0xff; length]),
@@ -448,5 +448,5 @@ fn operations(versions: &Versions) -> BTreeSet<OperationId> {
 
 const KEY: &[u8] = b"key";
 const REPLICAS: u8 = 3;
-/// The replicas, and two coordinators that are none.
+/// The replicas, plus two coordinators that are not replicas.
 const COORDINATORS: u8 = 5;

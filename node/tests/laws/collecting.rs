@@ -1,4 +1,4 @@
-//! Laws of deletion, over whole clusters: what is not deleted stays, and what may be collected is.
+//! Laws of deletion, over whole clusters: live keys stay, and eligible tombstones are collected.
 
 use crate::SHAPE;
 use crate::harness::{Cluster, config, delete, get, put, replies, tries};
@@ -17,8 +17,7 @@ use tidemark_proto::registry::{Entry, Options, Promise};
 proptest! {
     #![proptest_config(tries())]
 
-    /// If this fails, a strategy takes a key that nobody deleted, keeps tombstones that it should collect, or collects
-    /// those that it promises to keep.
+    /// If this fails, a strategy removes a live key, keeps tombstones that it should collect, or collects ones that it promises to keep.
     #[test]
     fn tombstones_leave_and_nothing_else(
         writes in prop::collection::vec((0..KEYS, prop::bool::weighted(0.4), 1..=SHAPE.nodes), 0..20),
@@ -42,7 +41,7 @@ proptest! {
                 contexts.insert(*key, answer.context);
             }
             let before = held(&cluster);
-            // Every strategy has what it collects by: time, and a read of each key that hears from all replicas.
+            // Trigger every kind of collection: let time pass, then read each key from all replicas.
             wait(&mut cluster);
             for key in 0..KEYS {
                 let operation = OperationId::new(NodeId::client(2), 1 + u64::from(key));
@@ -60,7 +59,7 @@ proptest! {
     }
 }
 
-/// If this fails, a plan asks for rounds that never end.
+/// If this fails, a plan can configure rounds that never end.
 #[test]
 fn rounds_that_get_nowhere_are_refused() {
     for kind in ["grace", "after-repair"] {
@@ -81,7 +80,7 @@ fn rounds_that_get_nowhere_are_refused() {
     }
 }
 
-/// A cluster whose rounds take several looks and, with a grace, wait for one tombstone at a time.
+/// A cluster whose collection rounds take several steps. With a grace period, only one tombstone waits at a time.
 fn cluster(entry: &Entry<Build>) -> Cluster {
     let pace = json!({ "every": "1s", "keys": 2 });
     let candidates = [
@@ -100,7 +99,7 @@ fn cluster(entry: &Entry<Build>) -> Cluster {
     Cluster::new(config)
 }
 
-/// Lets time pass, and what is sent meanwhile arrive.
+/// Advances time and delivers all messages.
 fn wait(cluster: &mut Cluster) {
     for _ in 0..10 * u64::from(KEYS) {
         drop(cluster.wait(Duration::from_secs(1)));
@@ -108,7 +107,7 @@ fn wait(cluster: &mut Cluster) {
     }
 }
 
-/// What each node holds of each key.
+/// Each node's versions of each key.
 fn held(cluster: &Cluster) -> BTreeMap<(NodeId, u8), Versions> {
     let nodes = cluster.config.nodes.iter();
     let places = nodes.flat_map(|node| (0..KEYS).map(|key| (*node, key)));

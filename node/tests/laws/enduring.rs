@@ -22,7 +22,7 @@ fn a_killed_writer_has_written_what_it_acknowledged_and_at_most_one_batch_more()
     let mut moments = chance::stream(SEED, "moments", NodeId::node(1));
     let mut written = 0;
     for round in 0..ROUNDS {
-        // After so many batches, or while it opens what its predecessor has left.
+        // Kill the writer after this many batches. At 0, it dies while opening its predecessor's data.
         let acknowledged = below(&mut moments, MOST_ACKNOWLEDGED);
         let last = killed_after(acknowledged, folder.path());
         let held = State::of(&*open(folder.path(), json!({})).unwrap());
@@ -40,7 +40,7 @@ fn a_killed_writer_has_written_what_it_acknowledged_and_at_most_one_batch_more()
     assert!(written > ROUNDS, "only {written} batches were written");
 }
 
-/// Starts a writer and kills it. Gives the last batch of which it said that a crash would leave it, if it came to any.
+/// Starts a writer and kills it. Returns the last batch that it acknowledged, if any.
 fn killed_after(acknowledged: usize, folder: &Path) -> Option<usize> {
     let own = std::env::current_exe().expect("it runs");
     let mut child = Command::new(own)
@@ -51,7 +51,7 @@ fn killed_after(acknowledged: usize, folder: &Path) -> Option<usize> {
         .expect("it starts");
     let said = BufReader::new(child.stdout.take().expect("it is piped")).lines();
     let (mut last, mut heard) = (None, 0);
-    // What it said before it died counts, whenever it is read.
+    // Keep reading after the kill: acknowledgements still in the pipe count too.
     for line in said.map_while(Result::ok) {
         let Some(number) = line.strip_prefix(SAYS) else {
             continue;
@@ -70,7 +70,7 @@ fn killed_after(acknowledged: usize, folder: &Path) -> Option<usize> {
     last
 }
 
-/// The process that is killed: goes on from what the folder has, and says which batches a crash would leave.
+/// The writer process. Resumes from the folder's contents, and prints each batch's number once it would survive a crash.
 fn write_for_ever(folder: &Path) {
     if !say("nothing yet") {
         return;
@@ -83,13 +83,13 @@ fn write_for_ever(folder: &Path) {
     let mut state = state(done);
     for number in done..MOST_BATCHES {
         batch(&mut *engine, &mut state, number);
-        // The kernel is enough: the machine goes on.
+        // A commit is enough, because only the process dies.
         let written = match number % 2 {
             0 => engine.commit(),
             _ => engine.sync(),
         };
         written.expect("the disk works");
-        // The caller has gone if it cannot be told.
+        // If printing fails, the parent has exited.
         if !say(&number.to_string()) {
             return;
         }
@@ -121,7 +121,7 @@ fn batch(engine: &mut dyn Storage, state: &mut State, number: usize) {
     state.records.insert(Bytes::from_static(DONE), done);
 }
 
-/// What the model of the engine holds after so many batches.
+/// The modelled engine's state after `batches` batches.
 fn state(batches: usize) -> State {
     let model = find("storage", storage::ENTRIES, "model").expect("it is listed");
     let options = serde_json::Map::new();
@@ -134,7 +134,7 @@ fn state(batches: usize) -> State {
     state
 }
 
-/// If this fails, a node serves what another node has written, or what it cannot read.
+/// If this fails, a node serves another node's data, or data in a format that it cannot read.
 #[test]
 fn a_folder_of_another_node_or_format_is_refused() {
     let folder = tempfile::tempdir().unwrap();
@@ -178,7 +178,7 @@ fn a_folder_in_the_place_of_a_log_is_refused_by_its_name() {
     assert_eq!(open(folder.path(), json!({})).err(), Some(expected));
 }
 
-/// If this fails, damage of a disk is served as if it had been written.
+/// If this fails, data damaged on disk is served as valid.
 #[test]
 fn a_flipped_bit_on_the_disk_is_damage_and_is_written_over() {
     let folder = tempfile::tempdir().unwrap();
@@ -199,7 +199,7 @@ fn a_flipped_bit_on_the_disk_is_damage_and_is_written_over() {
     assert_eq!(State::of(&*engine), state);
 }
 
-/// If this fails, one damaged block on a disk ends its node, or hides intact keys from sweeps.
+/// If this fails, one damaged block stops the node, or hides intact keys from sweeps.
 #[test]
 fn a_damaged_block_costs_its_own_keys_and_no_others() {
     let folder = tempfile::tempdir().unwrap();
@@ -244,7 +244,7 @@ fn a_damaged_block_costs_its_own_keys_and_no_others() {
     );
 }
 
-/// If this fails, a node ends, or acknowledges nothing, where it could have refused writes and served reads.
+/// If this fails, a full disk stops or stalls a node that could have refused writes and served reads.
 #[test]
 fn a_full_disk_takes_nothing_but_removals() {
     let folder = tempfile::tempdir().unwrap();
@@ -282,7 +282,7 @@ fn raw(folder: &Path, keyspace: &str, work: impl FnOnce(fjall::Keyspace)) {
 
 const NAME: &str =
     "enduring::a_killed_writer_has_written_what_it_acknowledged_and_at_most_one_batch_more";
-/// Where the process that is killed writes.
+/// The environment variable that names the writer's folder.
 const FOLDER: &str = "TIDEMARK_TEST_FOLDER";
 const SAYS: &str = "kept: ";
 const DONE: &[u8] = b"record done";

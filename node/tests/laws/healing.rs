@@ -1,5 +1,5 @@
-//! Laws of repair strategies: what promises to make replicas equal does so, whatever they hold and whatever is lost on
-//! the way, and then says nothing of keys any more.
+//! Laws of repair: a strategy that promises convergence makes replicas equal from any state, despite lost messages, and then stops sending
+//! keys.
 
 use crate::SHAPE;
 use crate::harness::{Cluster, Shape, choice_of, config, options, put, tries};
@@ -21,7 +21,7 @@ use tidemark_proto::wire::{self, sweep::Body};
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..tries() })]
 
-    /// If this fails, replicas stay different for ever, or go on sending each other what they have.
+    /// If this fails, replicas stay different for ever, or keep sending each other data that both have.
     #[test]
     fn what_promises_to_converge_does_and_says_nothing_of_keys_afterwards(
         writes in prop::collection::vec(write(), 1..30),
@@ -104,7 +104,7 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 12, ..tries() })]
 
-    /// If this fails, a repair never ends where an answer takes longer than it waits for one.
+    /// If this fails, a repair never ends when the round trip is longer than its timeout.
     #[test]
     fn repairs_end_however_long_messages_take(
         writes in prop::collection::vec(write(), 1..20),
@@ -117,7 +117,7 @@ proptest! {
             let mut cluster = Cluster::new(config);
             diverge(&mut cluster, &writes);
             let [n1, n2] = [1, 2].map(NodeId::node);
-            // What n2 is to hold in the end.
+            // The writes that n2 must hold in the end.
             let mut owed: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
             for key in (0..KEYS).map(name) {
                 let replicas = cluster.replicas(&key, WIDE.n);
@@ -157,7 +157,7 @@ proptest! {
     }
 }
 
-/// A write, and who hears of it.
+/// A write, and which nodes receive it.
 #[derive(Clone, Debug)]
 struct Write {
     key: u8,
@@ -176,7 +176,7 @@ fn write() -> impl Strategy<Value = Write> {
     })
 }
 
-/// Replicas come to hold what they do because the others' stores were lost.
+/// Makes replicas diverge by dropping some of each write's `Store` messages.
 fn diverge(cluster: &mut Cluster, writes: &[Write]) {
     for (number, write) in (1..).zip(writes) {
         let operation = OperationId::new(NodeId::client(1), number);
@@ -196,7 +196,7 @@ fn diverge(cluster: &mut Cluster, writes: &[Write]) {
     }
 }
 
-/// Messages are lost as it is written down.
+/// Drops or delivers messages as `losses` dictates.
 fn lose(cluster: &mut Cluster, losses: &[bool]) {
     for is_lost in losses {
         if cluster.bag.is_empty() {
@@ -209,7 +209,7 @@ fn lose(cluster: &mut Cluster, losses: &[bool]) {
     }
 }
 
-/// Everything is delivered for a while: all that was said.
+/// Delivers all messages for 20 seconds and returns them.
 fn heal(cluster: &mut Cluster) -> Result<Vec<Message>, TestCaseError> {
     let mut said = Vec::new();
     for _ in 0..40 {
@@ -223,7 +223,7 @@ fn heal(cluster: &mut Cluster) -> Result<Vec<Message>, TestCaseError> {
     Ok(said)
 }
 
-/// Time passes, and every message takes as long: all that was said.
+/// Advances time, delaying every message by `leg`. Returns the messages sent.
 fn pass_slowly(cluster: &mut Cluster, leg: Duration, time: Duration) -> Vec<Message> {
     let (mut said, mut under_way) = (Vec::new(), VecDeque::new());
     let end = cluster.elapsed + time;
@@ -255,7 +255,7 @@ fn operations(versions: &Versions) -> BTreeSet<u64> {
     versions.iter().map(|version| version.operation).collect()
 }
 
-/// Whether a message says more than that trees are equal.
+/// Whether a message does more than gossip or confirm that trees are equal.
 fn is_of_keys(message: &Message) -> bool {
     match message {
         Message::Sweep(sweep) => match &sweep.body {
@@ -273,7 +273,7 @@ fn promising(promise: Promise) -> impl Iterator<Item = &'static Entry<repair::Bu
     entries.filter(move |entry| entry.promises.contains(&promise))
 }
 
-/// An entry with those of some options that it has.
+/// Chooses an entry with the options in `some` that it supports.
 fn with(entry: &Entry<repair::Build>, some: &Value) -> Choice {
     let all = options(entry, SHAPE);
     let resolved = (entry.resolve)(&all).expect("they are the entry's");

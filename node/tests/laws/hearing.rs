@@ -1,4 +1,4 @@
-//! Laws of the whole node about what peers send: the core never fails on it.
+//! Laws of the whole node: no message from a peer makes the core fail.
 
 use crate::SHAPE;
 use crate::harness::{Cluster, SEAT, config, get, options, put, tries};
@@ -19,7 +19,7 @@ use tidemark_proto::wire::{self, sweep::Body};
 proptest! {
     #![proptest_config(tries())]
 
-    /// If this fails, a peer that is out of its mind stops a node, or makes it hold what its peers would refuse.
+    /// If this fails, a faulty peer can crash a node, or make it store versions that its peers would refuse.
     #[test]
     fn whatever_peers_send_a_node_goes_on(acts in prop::collection::vec(act(), 0..40)) {
         for entry in versioning::ENTRIES {
@@ -61,11 +61,11 @@ enum Act {
     Put(NodeId),
     /// One of the messages on their way arrives, perhaps damaged.
     Deliver(Index, Option<Damage>),
-    /// A message arrives that nobody had reason to send.
+    /// A made-up message arrives.
     Invent(NodeId, Message),
 }
 
-/// Bytes of a clock are replaced, at a place.
+/// Overwrites part of a clock with junk.
 #[derive(Clone, Debug)]
 struct Damage {
     version: Index,
@@ -133,7 +133,7 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// Messages with numbers that requests in flight may have, and clocks that may be none.
+/// Random messages. Their request numbers may match requests in flight, and their clocks may be invalid.
 fn message() -> impl Strategy<Value = Message> {
     let number = prop_oneof![0..3u64, (1..4u64).prop_map(|used| used << 32), any::<u64>()];
     let operation = prop_oneof![

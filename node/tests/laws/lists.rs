@@ -1,4 +1,4 @@
-//! What holds for every entry whatever its seam: its name, its options, what it refuses.
+//! Laws for the names, options and errors of the entries of every seam.
 
 use crate::SHAPE;
 use crate::harness::{SEAT, options};
@@ -31,7 +31,7 @@ fn names_are_kebab_case_and_unique() {
     });
 }
 
-/// If this fails, a run's manifest is not the plan it came from, or a misspelt option is silently ignored.
+/// If this fails, a run's manifest differs from its plan, or a misspelt option is silently ignored.
 #[test]
 fn options_resolve_once_and_for_all_and_unknown_ones_are_refused_by_name() {
     for_each_seam(|_, entries| {
@@ -56,7 +56,7 @@ fn options_resolve_once_and_for_all_and_unknown_ones_are_refused_by_name() {
     });
 }
 
-/// If this fails, a plan with a mistyped kind does not tell what could have been meant.
+/// If this fails, the error for a mistyped kind does not list the valid ones.
 #[test]
 fn an_unknown_kind_is_refused_with_the_choices() {
     for_each_seam(|seam, entries| {
@@ -70,7 +70,7 @@ fn an_unknown_kind_is_refused_with_the_choices() {
     });
 }
 
-/// If this fails, a strategy is listed that no node can be built with, or accepts an option that it does not know.
+/// If this fails, a listed strategy cannot be built, or accepts an unknown option.
 #[test]
 fn every_entry_builds_a_node_and_names_itself_when_it_refuses() {
     for_each_seam(|seam, entries| {
@@ -87,7 +87,7 @@ fn every_entry_builds_a_node_and_names_itself_when_it_refuses() {
     });
 }
 
-/// If this fails, a strategy has nothing to do, or has it too late: it never comes to its turn.
+/// If this fails, a strategy's background work starts late or never.
 #[test]
 fn what_acts_by_itself_asks_for_its_first_turn_at_once() {
     let at_once = |due: Option<Duration>| due.is_none_or(|due| due.is_zero());
@@ -101,10 +101,15 @@ fn what_acts_by_itself_asks_for_its_first_turn_at_once() {
         let built = built.unwrap_or_else(|error| panic!("{}: {error}", entry.name));
         assert!(at_once(built.next_timeout()), "{}", entry.name);
     }
+    let alarm = |repair| node(&Config { repair, ..config() }).map(|node| node.next_timeout());
+    assert_eq!(
+        alarm(Vec::new()),
+        Ok(None),
+        "another alarm hides that of a repair"
+    );
     for entry in repair::ENTRIES {
-        let built = (entry.build)(&options(entry, SHAPE), SEAT);
-        let built = built.unwrap_or_else(|error| panic!("{}: {error}", entry.name));
-        assert!(at_once(built.next_timeout()), "{}", entry.name);
+        let due = alarm(vec![choice(entry.name, options(entry, SHAPE))]);
+        assert_eq!(due.map(at_once), Ok(true), "{}", entry.name);
     }
 }
 
@@ -136,7 +141,7 @@ fn listed<B>(entries: &[Entry<B>]) -> Vec<Listed> {
     entries.iter().map(list).collect()
 }
 
-/// A node of the first entry of each seam.
+/// A configuration that uses the first entry of each seam.
 fn config() -> Config {
     fn first<B>(entries: &[Entry<B>]) -> Choice {
         choice(entries[0].name, options(&entries[0], SHAPE))
@@ -181,8 +186,12 @@ fn choice_of<'a>(config: &'a mut Config, seam: &str) -> &'a mut Choice {
 }
 
 fn build(config: &Config) -> Result<(), String> {
+    node(config).map(drop)
+}
+
+fn node(config: &Config) -> Result<Replica, String> {
     let id = NodeId::node(1);
     let storage = config::simulated_storage(config, id).map_err(|error| error.to_string())?;
     let replica = Replica::new(config, id, 1, storage);
-    replica.map(drop).map_err(|error| error.to_string())
+    replica.map_err(|error| error.to_string())
 }

@@ -1,4 +1,4 @@
-//! Laws of every entry of every seam: a strategy that joins a list is held to them without another line of test.
+//! Laws for every entry of every seam. A newly listed strategy is tested automatically.
 
 #[path = "../harness/mod.rs"]
 mod harness;

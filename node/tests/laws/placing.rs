@@ -30,7 +30,7 @@ proptest! {
         }
     }
 
-    /// If this fails, a larger N moves replicas in place of adding some.
+    /// If this fails, raising N moves replicas instead of only adding some.
     #[test]
     fn a_shorter_list_opens_a_longer_one(
         seed: u64, key: Vec<u8>, roster in rosters(), n in 0..12usize,
@@ -42,7 +42,7 @@ proptest! {
         }
     }
 
-    /// If this fails, a join or a leave moves keys between nodes that were there before and are there after.
+    /// If this fails, a join or leave moves keys between uninvolved nodes.
     #[test]
     fn a_node_that_comes_or_goes_moves_no_keys_of_others(
         seed: u64, keys in vec(any::<Vec<u8>>(), 1..20), roster in rosters(), n in 1..6usize,
@@ -85,7 +85,7 @@ proptest! {
     }
 }
 
-/// If this fails, a node stands idle: nothing is ever coordinated by it as the first of a list.
+/// If this fails, some node is never first in a preference list.
 #[test]
 fn every_node_owns_something() {
     for entry in promising(Promise::EveryNodeOwns) {
@@ -113,7 +113,7 @@ fn laid_out(entry: &Entry<Build>, seed: u64, roster: &Roster) -> Box<dyn Partiti
     built.unwrap_or_else(|error| panic!("{}: {error}", entry.name))
 }
 
-/// Rosters of some of the nodes n1 to n11, and never of none.
+/// Non-empty rosters drawn from n1 to n11.
 fn rosters() -> impl Strategy<Value = Roster> {
     let node = || (1..STRANGER).prop_map(NodeId::node);
     let change = prop_oneof![
@@ -134,5 +134,5 @@ fn rosters() -> impl Strategy<Value = Roster> {
     })
 }
 
-/// A node that is in none of them.
+/// A node that is in no generated roster.
 const STRANGER: u16 = 12;

@@ -27,7 +27,7 @@ proptest! {
             let folder = tempfile::tempdir().expect("there is room for a folder");
             let own = folder.path().join("n1");
             let mut engine = Some(open(entry, &own, recent));
-            // What was synced, then what was held after each write since; and which of them the engine was given last.
+            // `states` is the synced state, followed by the state after each later write. `given` indexes the last committed one.
             let (mut states, mut given) = (vec![State::default()], 0);
             for (number, step) in steps.iter().enumerate() {
                 let held = engine.as_mut().expect("it is open between steps");
@@ -139,7 +139,7 @@ proptest! {
     }
 }
 
-/// The engine of n1 in a folder, which keeps so many bytes in memory too, if it is one that does.
+/// Opens n1's engine in a folder. If the engine has a cache, its size is `recent` bytes.
 fn open(entry: &Entry<Build>, folder: &Path, recent: u64) -> Box<dyn Storage> {
     let resolved = (entry.resolve)(&options(entry, SHAPE));
     let mut options = resolved.unwrap_or_else(|error| panic!("{}: {error}", entry.name));
@@ -150,7 +150,7 @@ fn open(entry: &Entry<Build>, folder: &Path, recent: u64) -> Box<dyn Storage> {
     built.unwrap_or_else(|error| panic!("{}: {error}", entry.name))
 }
 
-/// All that a storage holds.
+/// The full contents of an engine.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct State {
     keys: BTreeMap<Bytes, Versions>,
@@ -200,7 +200,7 @@ pub(crate) enum Write {
 }
 
 impl Write {
-    /// Writes the same to an engine and to what it is expected to hold.
+    /// Applies the write to an engine and to its expected state.
     pub(crate) fn to(&self, engine: &mut dyn Storage, state: &mut State, number: usize) {
         let written = match self {
             Self::Store(key) => {
@@ -275,5 +275,5 @@ fn versions(number: usize) -> Versions {
 }
 
 const KEYS: u8 = 4;
-/// The bytes that about two of them take in memory.
+/// A cache size in bytes that fits about two keys.
 const TWO_KEYS: u64 = 400;

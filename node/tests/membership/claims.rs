@@ -1,4 +1,4 @@
-//! One test per claim of the papers on failure detection, the section cited.
+//! One test per claim of the papers on failure detection. Each cites its section.
 //!
 //! References: Das, Gupta, Motivala, SWIM, DSN 2002; van Renesse, Minsky, Hayden, A gossip-style failure detection service,
 //! Middleware 1998; Hayashibara et al., The φ accrual failure detector, SRDS 2004; DeCandia et al., Dynamo, SOSP 2007.
@@ -11,9 +11,8 @@ use tidemark_node::view::Belief;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::upkeep::Chore;
 
-/// SWIM §3.1 and §4.3: until a crashed member is first probed by any of the m others it takes 1/(1−(1−1/m)^m) periods in
-/// the mean with random probing, and Σ ((m−j)/m)^m with rounds that begin with the crash. If this fails, members are not
-/// drawn evenly, or not in rounds.
+/// SWIM §3.1 and §4.3: the mean time until one of the m other members probes a crashed one is 1/(1−(1−1/m)^m) periods with random probing.
+/// It is Σ ((m−j)/m)^m with rounds that begin at the crash. If this fails, targets are not drawn uniformly, or not in rounds.
 #[test]
 fn the_first_failing_probe_comes_when_theory_says() {
     let m = 4.0_f64;
@@ -43,8 +42,8 @@ fn the_first_failing_probe_comes_when_theory_says() {
     }
 }
 
-/// SWIM §4.3: in rounds, a member is probed again by each after at most 2m − 1 periods; at random there is no such bound.
-/// If this fails, a crash can go unnoticed for any time.
+/// SWIM §4.3: with round robin, each member probes every other at least once in 2m − 1 periods. Random probing has no such bound.
+/// If this fails, a crash can go unnoticed indefinitely.
 #[test]
 fn in_rounds_everybody_probes_everybody_within_two_rounds() {
     let latest = |probe: &str| {
@@ -68,13 +67,13 @@ fn in_rounds_everybody_probes_everybody_within_two_rounds() {
         });
         runs.max().unwrap_or_default()
     };
-    // The last of them begins after 2m − 1 periods, and lasts one.
+    // The last probe begins within 2m − 1 periods and lasts one period.
     assert!(latest("round-robin") <= 10 * SECOND);
     assert!(latest("random") > 10 * SECOND);
 }
 
-/// SWIM §3.1: a member that is slow or badly reached, but not dead, is suspected once a period with the probability that
-/// the direct probe fails and all of the k indirect ones. If this fails, the indirect probes are of no use, or do not count.
+/// SWIM §3.1: a live member with lossy links is suspected only if the direct probe and all k indirect probes fail. If this fails, indirect
+/// probes do not work or are ignored.
 #[test]
 fn a_member_is_wrongly_suspected_if_all_probes_of_a_period_fail() {
     let periods = 4_000;
@@ -86,7 +85,7 @@ fn a_member_is_wrongly_suspected_if_all_probes_of_a_period_fail() {
         group.run(periods * SECOND, |parcel| {
             (parcel.from == badly_reached || parcel.to == badly_reached) && lost(parcel)
         });
-        // There and back.
+        // Both the ping and its answer must arrive.
         let fails = 1.0 - 0.5 * 0.5_f64;
         let expected = fails.powi(k + 1);
         let suspected = group.count(Chore::ProbeFailed, badly_reached) as f64;
@@ -98,8 +97,7 @@ fn a_member_is_wrongly_suspected_if_all_probes_of_a_period_fail() {
     }
 }
 
-/// SWIM §3.1: what a member sends a period does not depend on how many there are. If this fails, the load grows with the
-/// square of the cluster.
+/// SWIM §3.1: a member's messages per period do not depend on the group's size. If this fails, total load grows quadratically.
 #[test]
 fn a_member_sends_as_much_in_a_large_group_as_in_a_small_one() {
     for (kind, expected) in [("swim", 2.0), ("heartbeat", 3.0)] {
@@ -115,8 +113,7 @@ fn a_member_sends_as_much_in_a_large_group_as_in_a_small_one() {
     }
 }
 
-/// SWIM §4.2: who is suspected can refute it, at the cost of later detection. If this fails, suspicion is no more than a
-/// delay.
+/// SWIM §4.2: a member can refute a suspicion, at the cost of slower detection. If this fails, suspicion only adds delay.
 #[test]
 fn refutation_saves_members_that_were_suspected_wrongly() {
     let deaths = |refutation: bool| -> usize {
@@ -134,8 +131,8 @@ fn refutation_saves_members_that_were_suspected_wrongly() {
     );
 }
 
-/// SWIM §4.1: rumours ride on probes, at most so many; or, as in dht-node, all that is known. If this fails, one of them is
-/// the other.
+/// SWIM §4.1: a probe carries a limited number of rumours or, as in dht-node, all of the sender's beliefs. If this fails, one piggyback
+/// mode behaves like the other.
 #[test]
 fn a_message_carries_what_is_new_or_everything() {
     let longest = |options: Value| {
@@ -149,20 +146,20 @@ fn a_message_carries_what_is_new_or_everything() {
         let later = group.sent.iter().map(|parcel| parcel.message.size()).max();
         (quiet, later)
     };
-    // A packet's 18 bytes, and 11 for each of the rumours; around it two of the envelope's.
+    // 18 bytes per packet, 11 per rumour, and 2 for the envelope.
     let bytes = |rumours: usize| Some(20 + 11 * rumours);
     let (quiet, later) = longest(json!({ "rumours": 1 }));
     assert_eq!(
         (quiet, later),
         (bytes(0).max(quiet.min(bytes(1))), bytes(1))
     );
-    // From 128 bytes on, the length takes one more.
+    // A length of 128 or more takes an extra byte to encode.
     let all = bytes(19).map(|bytes| bytes + 1);
     assert_eq!(longest(json!({ "piggyback": "all" })), (all, all));
 }
 
-/// Van Renesse et al. §2: a member is believed to have failed so long after its counter was last heard to grow. If this
-/// fails, the time to detect is not what the options say.
+/// Van Renesse et al. §2: a member is considered failed a fixed time after its counter was last seen to rise. If this fails, the detection
+/// time does not match the options.
 #[test]
 fn silence_is_measured_from_the_last_heartbeat_that_was_heard() {
     for seed in 1..=20 {
@@ -175,7 +172,7 @@ fn silence_is_measured_from_the_last_heartbeat_that_was_heard() {
             let (belief, at) = group.beliefs[&(NodeId::node(node), NodeId::node(8))];
             assert_eq!(belief, Belief::Down);
             let after = (at - 10 * SECOND).as_secs_f64();
-            // It beat up to a period before it died, and gossip passes that on for some periods.
+            // Its last heartbeat was up to a period before the crash, and gossip takes a few periods to spread it.
             assert!(
                 (5.0..=10.0).contains(&after),
                 "n{node} noticed after {after} s"
@@ -184,7 +181,7 @@ fn silence_is_measured_from_the_last_heartbeat_that_was_heard() {
     }
 }
 
-/// Hayashibara et al. §4: the detector adapts to how regularly it hears. If this fails, φ is a constant time in disguise.
+/// Hayashibara et al. §4: the detector adapts to the heartbeat intervals. If this fails, φ is a fixed timeout in disguise.
 #[test]
 fn phi_learns_from_the_intervals_what_constant_thresholds_do_not() {
     let noticed = |period: &str, detector: Value| {
@@ -203,8 +200,8 @@ fn phi_learns_from_the_intervals_what_constant_thresholds_do_not() {
     assert!(noticed("100ms", constant()) * 2 > noticed("1s", constant()));
 }
 
-/// Dynamo §4.8.3: who was found unresponsive is asked from time to time whether it has come back; Cassiopeia forgets it.
-/// If this fails, the flaw cannot be shown, or is everywhere.
+/// Dynamo §4.8.3: an unresponsive node is retried periodically. Cassiopeia forgets it instead.
+/// If this fails, that flaw cannot be reproduced, or occurs without the option.
 #[test]
 fn nodes_that_were_cut_off_find_each_other_again_unless_they_forget() {
     for forget_when_isolated in [false, true] {

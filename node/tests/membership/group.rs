@@ -1,4 +1,4 @@
-//! A cluster of which nothing is asked: its gossip, which takes at most a step, and what comes of it.
+//! A cluster without client requests, for observing gossip and beliefs. Messages arrive within one time step.
 
 use crate::harness::{Cluster, Parcel, Shape, config};
 use rand::Rng as _;
@@ -17,17 +17,17 @@ use tidemark_proto::upkeep::{Chore, Upkeep};
 /// A cluster whose nodes watch each other.
 pub(crate) struct Group {
     pub(crate) cluster: Cluster,
-    /// Everything that nodes have noted, in order.
+    /// The nodes' upkeep events, in order.
     pub(crate) notes: Vec<Upkeep>,
     /// The messages that were sent.
     pub(crate) sent: Vec<Parcel>,
-    /// What each believes of each other, and since when: by observer, then by peer.
+    /// Per observer and peer: the current belief, and when it began.
     pub(crate) beliefs: BTreeMap<(NodeId, NodeId), (Belief, Duration)>,
     pub(crate) down: Vec<NodeId>,
 }
 
 impl Group {
-    /// So many nodes with a membership strategy.
+    /// A group of `nodes` nodes with the given membership strategy.
     pub(crate) fn new(nodes: u16, seed: u64, kind: &str, options: &Value) -> Self {
         let shape = Shape {
             nodes,
@@ -51,7 +51,7 @@ impl Group {
         }
     }
 
-    /// Lets time pass; a message arrives unless it is lost.
+    /// Advances time, dropping the messages that `lost` selects.
     pub(crate) fn run(&mut self, time: Duration, mut lost: impl FnMut(&Parcel) -> bool) {
         let end = self.cluster.elapsed + time;
         while self.cluster.elapsed < end {
@@ -77,7 +77,7 @@ impl Group {
         self.run(time, |_| false);
     }
 
-    /// Somebody says something to a node.
+    /// Delivers a message directly to a node.
     pub(crate) fn say(&mut self, from: NodeId, to: NodeId, message: Message) {
         let outputs = self.cluster.handle(to, Input::Message(from, message));
         self.note(&outputs);
@@ -88,14 +88,14 @@ impl Group {
         self.down.push(node);
     }
 
-    /// What it believed is forgotten, until it says what it believes in its new life.
+    /// Restarts a node and discards the beliefs of its previous life.
     pub(crate) fn restart(&mut self, node: NodeId) {
         self.cluster.restart(node);
         self.down.retain(|other| *other != node);
         self.beliefs.retain(|(observer, _), _| *observer != node);
     }
 
-    /// Beliefs of those who are up that are not what is.
+    /// The false beliefs of nodes that are up.
     pub(crate) fn errors(&self) -> Vec<(NodeId, NodeId, Belief)> {
         let ids = self.cluster.ids();
         let up = ids.iter().filter(|node| !self.down.contains(node));
@@ -121,7 +121,7 @@ impl Group {
         believed.filter(wrong).collect()
     }
 
-    /// How often it was noted of a peer.
+    /// How many times `chore` was recorded for `peer`.
     pub(crate) fn count(&self, chore: Chore, peer: NodeId) -> usize {
         let notes = self.notes.iter();
         notes
@@ -149,7 +149,7 @@ impl Group {
     }
 }
 
-/// Loses messages with a probability.
+/// Drops each message with probability `share`.
 pub(crate) fn lossy(seed: u64, share: f64) -> impl FnMut(&Parcel) -> bool {
     let mut chance = chance::stream(seed, "loss", NodeId::node(1));
     move |_| (chance.next_u64() >> 11) as f64 / ((1_u64 << 53) as f64) < share

@@ -16,8 +16,7 @@ use tidemark_proto::wire;
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..tries() })]
 
-    /// If this fails, a node passes for down for ever though it answers, or one that is down passes for up: after lost
-    /// messages, crashes, restarts and cuts, whatever was believed meanwhile.
+    /// If this fails, message loss, crashes, restarts or partitions can leave a node permanently wrong about whether a peer is up.
     #[test]
     fn once_messages_arrive_beliefs_are_true(
         nodes in 2..8_u16, seed: u64, acts in prop::collection::vec(act(), 0..6),
@@ -32,7 +31,7 @@ proptest! {
         }
     }
 
-    /// If this fails, the same seed gives another run, or messages grow with what has happened.
+    /// If this fails, the same seed gives different runs, or messages grow over time.
     #[test]
     fn the_same_seed_says_the_same_and_messages_are_bounded(
         nodes in 2..8_u16, seed: u64, acts in prop::collection::vec(act(), 0..4),
@@ -54,7 +53,7 @@ proptest! {
         }
     }
 
-    /// If this fails, bytes from nowhere stop a node, or make it believe for ever what is not.
+    /// If this fails, corrupt gossip can crash a node or leave it with a permanent false belief.
     #[test]
     fn bytes_that_nobody_sent_do_no_lasting_harm(
         seed: u64, acts in prop::collection::vec(damage(), 1..20),
@@ -77,7 +76,7 @@ proptest! {
     }
 }
 
-/// Every entry that makes the promise, with its defaults, and what else the files of this seam know.
+/// Every entry that detects crashes, with its defaults and with some other options.
 fn strategies() -> Vec<(&'static str, Value)> {
     let promising = membership::ENTRIES
         .iter()
@@ -101,13 +100,13 @@ fn strategies() -> Vec<(&'static str, Value)> {
 /// What happens to a group.
 #[derive(Clone, Debug)]
 enum Act {
-    /// So many messages of a hundred are lost for so many seconds.
+    /// Message loss: the percentage lost, and the duration in seconds.
     Lose(u8, u64),
-    /// One is cut off from all others for so many seconds.
+    /// A node is isolated for the given number of seconds.
     Cut(Index, u64),
-    /// One dies, or comes back.
+    /// A node crashes, or restarts if it is down.
     Toggle(Index),
-    /// So many seconds pass.
+    /// The given number of seconds pass.
     Wait(u64),
 }
 
@@ -146,7 +145,7 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// Bytes from somebody, perhaps a stranger: what was once sent, damaged, or made up.
+/// Corrupt gossip, possibly from an unknown node: a damaged copy of a real message, or random bytes.
 #[derive(Clone, Debug)]
 struct Damage {
     from: NodeId,
@@ -189,5 +188,5 @@ fn damage() -> impl Strategy<Value = Damage> {
         })
 }
 
-/// After so many periods of a second all is known: no probability is left that a test would see.
+/// Long enough, with one-second periods, that beliefs are all but certain to have converged.
 const BOUND: Duration = Duration::from_secs(120);

@@ -1,4 +1,4 @@
-//! Who believes whom to be up: what every strategy promises, and what the papers claim, in virtual time.
+//! Tests failure detection in virtual time: the promises of every strategy, and the claims of the papers.
 
 #[path = "../harness/mod.rs"]
 mod harness;

@@ -1,5 +1,4 @@
-//! Messages and requests that pass every checksum and mean nothing: whatever a peer or a client says, a node goes on, answers
-//! who asks, and holds what it held of other keys.
+//! Nonsensical messages and requests with valid checksums. A node must keep running, answer every request and leave other keys alone.
 
 #[path = "../harness/mod.rs"]
 mod harness;
@@ -22,7 +21,7 @@ use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire::{self, Envelope};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// If this fails, a message that is intact and means nothing ends a node, makes it deaf, or changes keys that it does not name.
+/// If this fails, a well-formed but nonsensical message can crash a node, make it unresponsive, or change unrelated keys.
 #[test]
 fn a_message_that_means_nothing_ends_no_node_and_touches_no_other_key() {
     bolero::check!()
@@ -48,7 +47,7 @@ fn a_message_that_means_nothing_ends_no_node_and_touches_no_other_key() {
         });
 }
 
-/// If this fails, a client can end a node with a request, or waits for ever for its answer.
+/// If this fails, a request can crash a node or go unanswered.
 #[test]
 fn a_request_that_means_nothing_is_answered_and_touches_no_other_key() {
     bolero::check!()
@@ -94,7 +93,7 @@ fn every_class_of_messages_is_among_what_is_said() {
     );
 }
 
-/// If this fails, a roll that no registrar has made ends a node, at once or when it starts again.
+/// If this fails, an invalid roll crashes a node, immediately or at its next start.
 #[test]
 fn a_roll_that_cannot_be_is_refused_and_is_not_what_the_next_life_starts_with() {
     let node = NodeId::node(2);
@@ -124,7 +123,7 @@ fn a_roll_that_cannot_be_is_refused_and_is_not_what_the_next_life_starts_with() 
     }
 }
 
-/// If this fails, a hint that can never be delivered counts as an acknowledgement, or as a version of the keeper's own.
+/// If this fails, an undeliverable hint is acknowledged, or stored as the fallback's own version.
 #[test]
 fn a_hint_for_a_stranger_is_refused() {
     for stranger in [u32::from(NodeId::node(9).bits()), u32::MAX] {
@@ -152,12 +151,12 @@ fn a_hint_for_a_stranger_is_refused() {
     }
 }
 
-/// What is said: which message, to whom, how long after, and what is changed in it.
+/// One input: which message, its receiver, the pause after it, and its mutations.
 type Said = (u16, u8, u8, Vec<Alteration>);
-/// One change of a message's bytes: what kind, where, and with what.
+/// One mutation of a message's bytes: kind, offset and value.
 type Alteration = (u8, u16, u64);
 
-/// A cluster that holds something which nothing that is said names.
+/// A cluster that holds keys which no test input mentions.
 struct Place {
     cluster: Cluster,
     held: Vec<(NodeId, String, Versions)>,
@@ -212,7 +211,7 @@ impl Place {
         self.go_on(outputs, pause);
     }
 
-    /// Takes in what came of something, and lets some time pass.
+    /// Checks the outputs, delivers the resulting messages and advances time.
     fn go_on(&mut self, outputs: Vec<Output>, pause: u8) {
         self.take(&outputs);
         for _ in 0..MOST_DELIVERED {
@@ -223,7 +222,7 @@ impl Place {
             self.take(&outputs);
         }
         self.cluster.bag.clear();
-        // Mostly none, and sometimes enough for alarms to ring.
+        // Usually no pause, but sometimes long enough for timers to fire.
         let pause = Duration::from_millis(u64::from(pause.saturating_sub(200)) * 50);
         for (_, outputs) in self.cluster.wait(pause) {
             self.take(&outputs);
@@ -244,7 +243,7 @@ impl Place {
         }
     }
 
-    /// Everybody answers, and holds what it held.
+    /// Checks that every node answers and, if `is_held_still`, that its data is unchanged.
     fn check(mut self, is_held_still: bool) {
         for (node, key, versions) in self.held.clone() {
             if is_held_still {
@@ -273,7 +272,7 @@ impl Place {
         assert!(self.open.is_empty(), "{:?} have no answer", self.open);
     }
 
-    /// Delivers what waits and what is sent meanwhile, within bounds: nodes may have been told to send without end.
+    /// Delivers a bounded number of messages, because nonsense may make nodes send for ever.
     fn settle(&mut self) -> Vec<Output> {
         let mut outputs = Vec::new();
         for _ in 0..MOST_DELIVERED {
@@ -287,7 +286,7 @@ impl Place {
     }
 }
 
-/// A message with its bytes changed, if it is one still.
+/// Mutates a message's bytes. Returns `None` if they no longer decode.
 fn changed(message: &Message, changes: &[Alteration], other: &Bytes) -> Option<Message> {
     let body = altered(&message.seal().body, changes, other);
     let checksum = xxh3_64(&body);
@@ -309,7 +308,7 @@ fn altered(bytes: &Bytes, changes: &[Alteration], other: &Bytes) -> Bytes {
             3 => bytes.truncate(at),
             4 => drop(bytes.drain(at..end)),
             5 => drop(bytes.splice(at..at, value_bytes)),
-            // The largest number there is, or a length that is not.
+            // The largest varint: an extreme number or an impossible length.
             6 => drop(bytes.splice(at..end, LARGEST)),
             7 => {
                 let from = *value as usize % (other.len() + 1);
@@ -335,7 +334,7 @@ const SHAPE: Shape = Shape {
 };
 const SPARE: NodeId = NodeId::node(4);
 const VALUE: &str = "what was stored before";
-/// What moves keys, and with them what the nodes hold.
+/// Methods that may legitimately move keys between nodes.
 const IS_ABOUT_MEMBERS: [Method; 4] = [
     Method::Members,
     Method::MembersReply,

@@ -1,4 +1,4 @@
-//! What nodes say to each other and are asked in four stores, recorded; and what none of them would ever say.
+//! The fuzzing corpus: messages and requests recorded from four stores, plus messages that no node would send.
 
 use crate::harness::{Cluster, Parcel, choice_of, config, delete, get, put, replies};
 use crate::{SHAPE, SPARE};
@@ -18,11 +18,11 @@ use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire::{self, StoredVersion, sweep::Body};
 
-/// A store, and what its nodes say to each other and are asked.
+/// A store's configuration, with its corpus of messages and requests.
 pub(crate) struct Store {
     pub(crate) config: Config,
     pub(crate) corpus: BTreeMap<Method, Vec<Message>>,
-    /// The classes that its nodes said something of by themselves.
+    /// The methods that its nodes really used.
     pub(crate) heard: BTreeSet<Method>,
     pub(crate) bodies: Vec<Bytes>,
     pub(crate) requests: Vec<Bytes>,
@@ -58,7 +58,7 @@ impl Store {
     }
 }
 
-/// Stores that between them have every strategy which says something of its own.
+/// Stores that together cover every strategy that sends its own messages.
 pub(crate) static STORES: LazyLock<Vec<Store>> = LazyLock::new(|| {
     let replication = |kind: &str, w: u32, more: Value| {
         let mut choice = json!({ "kind": kind, "n": 2, "r": 1, "w": w });
@@ -86,7 +86,7 @@ pub(crate) static STORES: LazyLock<Vec<Store>> = LazyLock::new(|| {
     stores.into_iter().map(Store::new).collect()
 });
 
-/// What nodes say to each other, and are asked, in a short life with losses, a crash and a change of the members.
+/// Records the messages and requests of a short run with message loss, a crash and a membership change.
 fn recorded(config: &Config) -> (Vec<Message>, Vec<Bytes>) {
     let mut story = Story {
         cluster: Cluster::new(config.clone()),
@@ -177,7 +177,7 @@ impl Story {
         }
     }
 
-    /// Delivers what is sent, but for some of it.
+    /// Delivers pending messages, dropping every seventh.
     fn settle(&mut self) {
         for _ in 0..2_000 {
             let Some(Parcel { message, .. }) = self.cluster.bag.first() else {
@@ -203,7 +203,7 @@ impl Story {
     }
 }
 
-/// Messages that no node says, all of whose fields are well formed.
+/// Well-formed messages that no node would send.
 fn made_up() -> Vec<Message> {
     let version = |clock: &'static [u8]| StoredVersion {
         clock: Bytes::from_static(clock),

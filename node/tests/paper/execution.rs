@@ -1,4 +1,4 @@
-//! What a client asks, and how it is carried out: Dynamo §4.1, §4.3 and §4.5.
+//! Client requests and their execution: Dynamo §4.1, §4.3 and §4.5.
 
 use crate::harness::{Cluster, Shape, config, delete, get, put, replies};
 use crate::{ask, cluster, deliver_all_to, got, operation, values};
@@ -109,8 +109,8 @@ fn a_write_goes_to_n_distinct_nodes() {
     }
 }
 
-/// §4.5: "any storage node in Dynamo is eligible to receive client get and put requests for any key". If this fails, a
-/// client has to know who holds what.
+/// §4.5: "any storage node in Dynamo is eligible to receive client get and put requests for any key". If this fails, a client has to know
+/// which nodes hold a key.
 #[test]
 fn any_node_takes_requests_for_any_key() {
     let mut cluster = cluster(Shape {
@@ -137,8 +137,8 @@ fn any_node_takes_requests_for_any_key() {
     }
 }
 
-/// §4.5: the coordinator "generates the vector clock for the new version and writes the new version locally", then "sends
-/// the new version (along with the new vector clock)" to the others. If this fails, replicas stamp a write each for itself.
+/// §4.5: the coordinator "generates the vector clock for the new version and writes the new version locally", then "sends the new version
+/// (along with the new vector clock)" to the others. If this fails, each replica stamps a write separately.
 #[test]
 fn the_coordinator_stamps_a_write_and_has_it_first() {
     let mut cluster = cluster(Shape {
@@ -254,8 +254,8 @@ fn quorums_that_overlap_meet_the_last_write_and_others_may_not() {
     }
 }
 
-/// §4.5: another node "will forward the request to the first among the top N nodes in the preference list". If this
-/// fails, a node coordinates that the plan has not chosen.
+/// §4.5: another node "will forward the request to the first among the top N nodes in the preference list". If this fails, the coordinator
+/// is not the node that the plan chose.
 #[test]
 fn a_node_forwards_to_the_first_of_the_preference_list() {
     let shape = Shape {
@@ -277,7 +277,7 @@ fn a_node_forwards_to_the_first_of_the_preference_list() {
     }
 }
 
-/// A coordinator that has `heard` one replica, itself, or none, answers when `needed` have answered.
+/// Checks that the coordinator replies exactly when `needed` replicas have answered. `heard` is 1 if it is a replica itself, else 0.
 fn check_answered_by(
     cluster: &mut Cluster,
     coordinator: NodeId,

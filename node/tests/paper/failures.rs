@@ -1,4 +1,4 @@
-//! Failures that pass: sloppy quorums and hinted handoff, Dynamo §4.6.
+//! Temporary failures: sloppy quorums and hinted handoff, Dynamo §4.6.
 
 use crate::harness::{Cluster, Parcel, Shape, config, get, put, replies};
 use crate::{ask, operation, values};
@@ -9,8 +9,8 @@ use tidemark_node::request::Reply;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
 
-/// §4.6: "all read and write operations are performed on the first N healthy nodes from the preference list". If this
-/// fails, a node is asked that is down, or one too far down the list, or too few.
+/// §4.6: "all read and write operations are performed on the first N healthy nodes from the preference list". If this fails, a coordinator
+/// asks a node that is down, a node too far down the list, or too few nodes.
 #[test]
 fn the_first_n_healthy_nodes_are_asked() {
     for down in [vec![], vec![2], vec![1, 4], vec![1, 2, 3], vec![1, 2, 4, 5]] {
@@ -36,7 +36,7 @@ fn the_first_n_healthy_nodes_are_asked() {
 }
 
 /// §4.6: "The replica sent to D will have a hint in its metadata that suggests which node was the intended recipient".
-/// If this fails, a write that a fallback keeps does not find its way home, or is taken for the fallback's own.
+/// If this fails, a hint never reaches its replica, or is stored as the fallback's own version.
 #[test]
 fn a_fallback_is_told_for_whom_it_keeps_a_replica() {
     let mut cluster = sloppy(6, 3, 3, &[1, 2]);
@@ -80,9 +80,9 @@ fn a_fallback_is_told_for_whom_it_keeps_a_replica() {
     }
 }
 
-/// §4.6: "Upon detecting that A has recovered, D will attempt to deliver the replica to A. Once the transfer succeeds, D
-/// may delete the object from its local store without decreasing the total number of replicas in the system". If this
-/// fails, a write is on fewer than N disks between the two, or stays on one more for ever.
+/// §4.6: "Upon detecting that A has recovered, D will attempt to deliver the replica to A. Once the transfer succeeds, D may delete the
+/// object from its local store without decreasing the total number of replicas in the system". If this fails, a write is on fewer than N
+/// disks during the transfer, or the extra copy stays for ever.
 #[test]
 fn a_hint_is_kept_until_it_is_known_to_have_arrived() {
     let [absent, fallback] = [1, 4].map(NodeId::node);
@@ -100,7 +100,7 @@ fn a_hint_is_kept_until_it_is_known_to_have_arrived() {
     let key = (0..).map(|number| format!("key {number}"));
     let mut key = key.filter(|key| cluster.replicas(key, 4).ends_with(&[fallback]));
     let key = key.next().expect("the fallback is the last of some list");
-    // What one of the two that it is about is sent is lost, if anybody's is.
+    // Drops the handoff messages addressed to `lost_to`, if it is set.
     let run = |cluster: &mut Cluster, lost_to: Option<NodeId>| {
         let mut handoffs = 0;
         for _ in 0..1_000 {
@@ -131,8 +131,8 @@ fn a_hint_is_kept_until_it_is_known_to_have_arrived() {
     assert_eq!(run(&mut cluster, None), 0, "it is not forgotten");
 }
 
-/// §4.6: with W = 1 "the write request is only rejected if all nodes in the system are unavailable". If this fails, a
-/// store that is to be always writeable refuses a write that somebody could keep.
+/// §4.6: with W = 1 "the write request is only rejected if all nodes in the system are unavailable". If this fails, an "always writeable"
+/// store refuses a write that some node could store.
 #[test]
 fn a_write_is_rejected_only_if_no_node_is_up() {
     for up in 0..=5 {
@@ -151,7 +151,7 @@ fn a_write_is_rejected_only_if_no_node_is_up() {
     }
 }
 
-/// A cluster with a gateway and N = 3, which knows who is down.
+/// A cluster with a gateway and N = 3 that knows which nodes are down.
 fn sloppy(nodes: u16, r: usize, w: usize, down: &[u16]) -> Cluster {
     let shape = Shape {
         nodes,

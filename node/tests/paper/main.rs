@@ -1,4 +1,4 @@
-//! One test per claim of the papers that the first strategy of each seam follows, the section cited; a file a chapter.
+//! One test per claim of the papers behind each seam's first strategy. Each test cites its section, and each file covers one topic.
 //!
 //! Reference: DeCandia et al., Dynamo: Amazon's highly available key-value store, SOSP 2007.
 
@@ -20,7 +20,7 @@ use tidemark_node::request::{Answer, Reply, Request};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
 
-/// Delivers what is on its way to these nodes, not what they answer.
+/// Delivers the messages in flight to these nodes, but not their answers.
 pub(crate) fn deliver_all_to(cluster: &mut Cluster, nodes: &[u16]) {
     for _ in 0..cluster.bag.len() {
         assert!(nodes.contains(&cluster.bag[0].to.number()));

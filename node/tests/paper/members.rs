@@ -34,9 +34,9 @@ fn an_outage_is_no_departure() {
     assert_eq!(rolls(&mut cluster), before);
 }
 
-/// §4.8.1: who serves an administrator's request "writes the membership change and its time of issue to persistent store".
+/// §4.8.1: the node that serves an administrator's request "writes the membership change and its time of issue to persistent store".
 /// If this fails, a change that was accepted is forgotten when its node dies.
-// Departs from it: the change has a number, not a time.
+// Unlike in Dynamo, a change has a number instead of a time.
 #[test]
 fn a_change_that_was_accepted_outlives_its_node() {
     let mut cluster = cluster(3, 1, "fixed");
@@ -51,9 +51,9 @@ fn a_change_that_was_accepted_outlives_its_node() {
     }
 }
 
-/// §4.8.1: changes propagate until all have "an eventually consistent view of membership", through whatever is lost. If
-/// this fails, some node asks replicas of before for ever.
-// Departs from it: the registrar tells everybody, where Dynamo gossips; see `roll.rs`.
+/// §4.8.1: changes propagate until all have "an eventually consistent view of membership", despite lost messages. If this fails, some node
+/// keeps using the old replicas for ever.
+// Dynamo gossips changes; here the registrar tells every node. See `roll.rs`.
 #[test]
 fn every_node_learns_of_a_change_in_the_end() {
     let mut cluster = cluster(3, 1, "fixed");
@@ -76,7 +76,7 @@ fn every_node_learns_of_a_change_in_the_end() {
 
 /// §4.8.2: a node that joins through A and one that joins through B must not "each […] consider itself a member of the
 /// ring, yet neither would be immediately aware of the other". If this fails, the ring is partitioned logically.
-// Departs from it: where Dynamo has seeds that all reconcile with, one registrar keeps the roll, and others name it.
+// Dynamo's nodes reconcile with seeds; here one registrar keeps the roll, and other nodes refer callers to it.
 #[test]
 fn two_that_join_know_of_each_other() {
     let mut cluster = cluster(3, 2, "fixed");
@@ -95,9 +95,8 @@ fn two_that_join_know_of_each_other() {
     }
 }
 
-/// §4.8.3: "decentralized failure detection protocols use a simple gossip-style protocol that enable each node in the
-/// system to learn about the arrival (or departure) of other nodes". If this fails, a crash or a return stays unknown to
-/// somebody.
+/// §4.8.3: "decentralized failure detection protocols use a simple gossip-style protocol that enable each node in the system to learn about
+/// the arrival (or departure) of other nodes". If this fails, some node never learns of a crash or a restart.
 #[test]
 fn every_node_learns_of_crashes_and_returns_by_gossip() {
     for kind in ["heartbeat", "swim"] {
@@ -119,9 +118,9 @@ fn every_node_learns_of_crashes_and_returns_by_gossip() {
     }
 }
 
-/// §4.9: when X joins it "is in charge of storing keys" of some ranges, and "some existing nodes no longer have to [store]
-/// some of their keys and these nodes transfer those keys to X"; removed, "the reallocation of keys happens in a reverse
-/// process". If this fails, keys are where nobody looks for them, or where nobody should keep them, or are lost.
+/// §4.9: when X joins it "is in charge of storing keys" of some ranges, and "some existing nodes no longer have to [store] some of their
+/// keys and these nodes transfer those keys to X"; removed, "the reallocation of keys happens in a reverse process". If this fails, keys
+/// are lost, missing from their replicas, or left on other nodes.
 #[test]
 fn keys_go_to_who_joins_and_back_from_who_leaves() {
     let mut cluster = cluster(5, 1, "fixed");
@@ -145,9 +144,8 @@ fn keys_go_to_who_joins_and_back_from_who_leaves() {
     }
 }
 
-/// §4.9: "by adding a confirmation round between the source and the destination, it is made sure that the destination node
-/// does not receive any duplicate transfers for a given key range". If this fails, who joins is sent everything by every
-/// former holder.
+/// §4.9: "by adding a confirmation round between the source and the destination, it is made sure that the destination node does not receive
+/// any duplicate transfers for a given key range". If this fails, a joining node receives each key from every former replica.
 #[test]
 fn who_joins_is_sent_each_key_once() {
     let mut cluster = cluster(3, 1, "fixed");
@@ -210,7 +208,7 @@ fn begin(cluster: &mut Cluster, change: &str) {
     }
 }
 
-/// Asks a node who is a member, or for a change of that.
+/// Asks a node for the member list, or for a membership change.
 fn enrolled(cluster: &mut Cluster, node: NodeId, change: Option<&str>) -> Result<Enrolled, String> {
     let change = change.map(|change| change.parse::<Change>().expect("it is a change"));
     let outputs = cluster.handle(node, Input::Enrol(Ticket(0), change));
@@ -222,7 +220,7 @@ fn enrolled(cluster: &mut Cluster, node: NodeId, change: Option<&str>) -> Result
     enrolled.map_or_else(|refusal| Err(refusal.message.into_owned()), |it| Ok(*it))
 }
 
-/// Who the members are as each node sees it, when no change is under way.
+/// Each node's view of the members. No change may be in progress.
 fn rolls(cluster: &mut Cluster) -> BTreeMap<NodeId, Roster> {
     let ids = cluster.ids();
     let seen = |node| {
@@ -233,7 +231,7 @@ fn rolls(cluster: &mut Cluster) -> BTreeMap<NodeId, Roster> {
     ids.into_iter().map(seen).collect()
 }
 
-/// Lets so many seconds pass in which every message arrives at once, and tells what was said.
+/// Runs for `seconds` with instant delivery, and returns the messages sent.
 fn run(cluster: &mut Cluster, seconds: u32) -> Vec<Parcel> {
     let mut said = Vec::new();
     for _ in 0..20 * seconds {

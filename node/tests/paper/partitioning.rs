@@ -9,8 +9,8 @@ use tidemark_node::partitioner::{self, Partitioner, Roster};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::find;
 
-/// §4.1: "applies a MD5 hash on the key to generate a 128-bit identifier, which is used to determine the storage
-/// nodes". If this fails, keys lie elsewhere than on the first token clockwise from their hash.
+/// §4.1: "applies a MD5 hash on the key to generate a 128-bit identifier, which is used to determine the storage nodes". If this fails, a
+/// key is not placed on the first token clockwise from its hash.
 #[test]
 fn a_key_belongs_to_the_first_token_clockwise_from_its_md5() {
     let (seed, nodes, tokens) = (7, 5, 16);
@@ -33,7 +33,7 @@ fn a_key_belongs_to_the_first_token_clockwise_from_its_md5() {
     }
 }
 
-/// §4.1 and §4.2, with one position a node on a ring of 360. If this fails, keys lie elsewhere than MD5 mod 360 and clockwise.
+/// §4.1 and §4.2, with one position per node on a ring of 360. If this fails, keys are not placed clockwise from their MD5 mod 360.
 #[test]
 fn on_the_slot_ring_a_key_belongs_to_the_next_slot_clockwise() {
     let ring = partitioner("slot-ring", json!({}), 1, 5);
@@ -45,8 +45,8 @@ fn on_the_slot_ring_a_key_belongs_to_the_next_slot_clockwise() {
     }
 }
 
-/// §4.2: "departure or arrival of a node only affects its immediate neighbors". If this fails, a node that joins or leaves
-/// moves keys between nodes that are there before and after.
+/// §4.2: "departure or arrival of a node only affects its immediate neighbors". If this fails, a join or leave moves keys between
+/// uninvolved nodes.
 #[test]
 fn a_node_that_joins_takes_keys_and_moves_no_others() {
     for kind in ["token-ring", "slot-ring"] {
@@ -83,9 +83,9 @@ fn many_tokens_spread_load_better_than_one() {
     );
 }
 
-/// §4.2: "if a node becomes unavailable […], the load handled by this node is evenly dispersed across the remaining
-/// available nodes", and one that becomes available "accepts a roughly equivalent amount of load from each of the other
-/// available nodes". If this fails, one node has to bear alone what another had, as without virtual nodes.
+/// §4.2: "if a node becomes unavailable […], the load handled by this node is evenly dispersed across the remaining available nodes", and
+/// one that becomes available "accepts a roughly equivalent amount of load from each of the other available nodes". If this fails, one node
+/// takes over all of another's load, as it would without virtual nodes.
 #[test]
 fn what_a_node_had_is_dispersed_over_all_others_and_comes_back_from_all() {
     const NODES: u16 = 8;
@@ -119,9 +119,9 @@ fn what_a_node_had_is_dispersed_over_all_others_and_comes_back_from_all() {
     );
 }
 
-/// §6.2, strategy 3: "divides the hash space into Q equally sized partitions", a key's first N nodes are those met "walking
-/// the ring clockwise from the end of the partition", and "each node is assigned Q/S tokens", which joins and leaves
-/// preserve. If this fails, a node has more to hold than another, or keys lie elsewhere.
+/// §6.2, strategy 3: "divides the hash space into Q equally sized partitions", a key's first N nodes are those met "walking the ring
+/// clockwise from the end of the partition", and "each node is assigned Q/S tokens", which joins and leaves preserve. If this fails, nodes
+/// have unequal shares, or keys are misplaced.
 #[test]
 fn of_fixed_partitions_every_node_has_its_share_whatever_the_history() {
     const PARTITIONS: usize = 37;
@@ -132,7 +132,7 @@ fn of_fixed_partitions_every_node_has_its_share_whatever_the_history() {
         let options = json!({ "partitions": PARTITIONS });
         let ring = laid_out("fixed-partitions", options, 5, &roster);
         let nodes = roster.nodes().len();
-        // No key is hashed to the last places of a partition, but one to each partition.
+        // Use one key from each partition to find the partition's preference list.
         let place = |key: &[u8]| (((md5(key) >> 64) * PARTITIONS as u128) >> 64) as usize;
         let lists: BTreeMap<usize, _> = keys()
             .map(|key| (place(&key), ring.preference(&key, nodes)))
@@ -172,16 +172,16 @@ fn by_rendezvous_every_node_has_the_same_share() {
     check_share(moved(&five, &six), 1.0 / 6.0);
 }
 
-/// Of the course project on SWIM: placing by the sum of the hash's digits moves 83% of the keys, 5 in 6, when a sixth node
-/// joins five. If this fails, the negative control is none.
+/// From the course project on SWIM: placement by the hash's digit sum moves 5 in 6 keys (83%) when a sixth node joins. If this fails, the
+/// negative control no longer shows its flaw.
 #[test]
 fn by_digit_sum_nearly_all_keys_move() {
     let [five, six] = [5, 6].map(|nodes| owners("digit-sum", nodes));
     check_share(moved(&five, &six), 5.0 / 6.0);
 }
 
-/// Of the course project after Cassandra: of five sequential ports only the first and the last are nearest to any key, to
-/// 57 and 43%, and a join moves those 43%. If this fails, the negative control is none.
+/// From the course project modelled on Cassandra: with five sequential ports, the first owns 57% of the keys and the last 43%. A join moves
+/// those 43%. If this fails, the negative control no longer shows its flaw.
 #[test]
 fn by_nearest_address_only_the_ends_own_keys() {
     let [five, six] = [5, 6].map(|nodes| owners("nearest", nodes));
@@ -191,10 +191,10 @@ fn by_nearest_address_only_the_ends_own_keys() {
     check_share(moved(&five, &six), 0.43);
 }
 
-/// The first of every key's list.
+/// The first node of each key's preference list.
 fn owners(kind: &str, nodes: u16) -> Vec<NodeId> {
     let ring = partitioner(kind, json!({}), 1, nodes);
-    // Names so long that weak hashes mix them too.
+    // Long names, so that even weak hashes spread them.
     let many = (0..MANY).map(|number| md5(&number.to_be_bytes()));
     many.map(|name| ring.preference(format!("{name:x}").as_bytes(), 1)[0])
         .collect()
@@ -210,7 +210,7 @@ fn moved(before: &[NodeId], after: &[NodeId]) -> f64 {
     moved.count() as f64 / MANY as f64
 }
 
-/// Within half a percent, which is what the figures are rounded to, and more than four standard errors.
+/// Allows 0.5 percentage points: the rounding error of the expected figures, and more than four standard errors.
 fn check_share(share: f64, expected: f64) {
     assert!((share - expected).abs() < 0.005, "{share}, not {expected}");
 }

@@ -7,9 +7,9 @@ use std::time::Duration;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
 
-/// §5: after the reply the state machine waits for outstanding responses, and "if stale versions were returned in any
-/// of the responses, the coordinator updates those nodes with the latest version". If this fails, the client waits for
-/// repairs, or a replica that was seen to be behind stays so, or one that was not is written to.
+/// §5: after the reply the state machine waits for outstanding responses, and "if stale versions were returned in any of the responses, the
+/// coordinator updates those nodes with the latest version". If this fails, the client waits for repairs, a stale replica stays stale, or
+/// an up-to-date replica is written to.
 #[test]
 fn replicas_that_were_behind_are_repaired_after_the_reply() {
     let mut cluster = cluster(Shape {

@@ -13,8 +13,8 @@ use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
 use tidemark_proto::wire::sweep::Body;
 
-/// §4.7: "if the hash values of the root of two trees are equal, then the values of the leaf nodes in the tree are equal and
-/// the nodes require no synchronization". If this fails, replicas that are equal talk about their keys.
+/// §4.7: "if the hash values of the root of two trees are equal, then the values of the leaf nodes in the tree are equal and the nodes
+/// require no synchronization". If this fails, equal replicas exchange more than their roots.
 #[test]
 fn equal_replicas_say_the_hashes_of_their_roots_and_no_more() {
     let mut cluster = swept(3);
@@ -52,7 +52,7 @@ fn only_branches_that_differ_are_gone_into() {
     let (mut hashes, mut values) = (0, 0);
     for Parcel { message, .. } in &said {
         match message {
-            // What the asking node sends back.
+            // The node that started the sweep sends its values as repairs.
             Message::Repair(_) => values += 1,
             _ => match body(message) {
                 Body::Hashes(asked) if asked.level > 0 => hashes += asked.hashes.len(),
@@ -61,7 +61,7 @@ fn only_branches_that_differ_are_gone_into() {
             },
         }
     }
-    // One path from the root down to a leaf, whose nodes have FANOUT children each; both nodes may have begun.
+    // One path from root to leaf, with FANOUT hashes per level. Both replicas may have started a sweep.
     let levels = LEAVES.ilog(FANOUT);
     let of_a_path = (FANOUT * levels) as usize;
     assert!((1..=2 * of_a_path).contains(&hashes), "{hashes} hashes");
@@ -70,9 +70,8 @@ fn only_branches_that_differ_are_gone_into() {
     assert_eq!(one, two);
 }
 
-/// §4.7: "each node maintains a separate Merkle tree for each key range […] it hosts", and two nodes exchange the roots of
-/// "the key ranges that they host in common". If this fails, a node is sent keys that are not its own, or is not sent
-/// some that are.
+/// §4.7: "each node maintains a separate Merkle tree for each key range […] it hosts", and two nodes exchange the roots of "the key ranges
+/// that they host in common". If this fails, a node receives keys that it does not host, or misses keys that it does.
 #[test]
 fn nodes_compare_what_they_host_in_common() {
     const NODES: u16 = 6;
@@ -85,7 +84,7 @@ fn nodes_compare_what_they_host_in_common() {
             put(operation(number + 1), &key, "value", Bytes::new()),
         );
     }
-    // Whom else they were for, they do not reach.
+    // The writes never reach the other replicas.
     cluster.bag.clear();
     run(&mut cluster);
     for number in 0..60 {
@@ -102,7 +101,7 @@ fn nodes_compare_what_they_host_in_common() {
 }
 
 /// §4.7: "many key ranges change when a node joins or leaves the system thereby requiring the tree(s) to be recalculated".
-/// If this fails, trees go by the ranges of before, and the replicas of after are not made equal.
+/// If this fails, trees keep using the old ranges, and the new replicas do not converge.
 #[test]
 fn trees_are_recalculated_when_key_ranges_change() {
     let mut cluster = swept(4);
@@ -148,7 +147,7 @@ fn swept(nodes: u16) -> Cluster {
     Cluster::new(config)
 }
 
-/// Writes so many keys, each through a node of its own.
+/// Writes `keys` keys, rotating through the nodes.
 fn write(cluster: &mut Cluster, keys: u64) {
     let nodes = cluster.config.nodes.clone();
     for number in 0..keys {
@@ -163,7 +162,7 @@ fn write(cluster: &mut Cluster, keys: u64) {
     }
 }
 
-/// Lets 20 seconds pass in which every message arrives at once, and tells what was said.
+/// Runs for 20 seconds with instant delivery, and returns the messages sent.
 fn run(cluster: &mut Cluster) -> Vec<Parcel> {
     let mut said = Vec::new();
     for _ in 0..400 {

@@ -10,8 +10,8 @@ use tidemark_node::config::Choice;
 use tidemark_node::request::Answer;
 use tidemark_proto::id::NodeId;
 
-/// §4.4, figure 3: D1 … D5, with Sx, Sy, Sz as n1, n2, n3. If this fails, versions evolve otherwise than in the paper:
-/// a descendant does not replace its ancestor, or branches are not both kept, or not reconciled.
+/// §4.4, figure 3: D1 … D5, with Sx, Sy, Sz as n1, n2, n3. If this fails, a descendant does not replace its ancestor, or concurrent
+/// branches are lost or never reconciled.
 #[test]
 fn versions_evolve_as_in_figure_3() {
     let [sx, sy, sz] = [1, 2, 3].map(NodeId::node);
@@ -121,9 +121,9 @@ fn the_oldest_pairs_leave_a_long_clock() {
     }
 }
 
-/// Preguiça et al. 2012, §2 and §6: clients that take turns on one server, each with the context that it read before the
-/// other's put, make a sibling a put with one version vector per server; dotted version vectors keep what is concurrent,
-/// and no more. If this fails, `vector` does not show the explosion, or `dotted` does not cure it.
+/// Preguiça et al. 2012, §2 and §6: two clients take turns writing to one server, each with a context read before the other's put.
+/// Per-server version vectors add a sibling with every put; dotted version vectors keep only concurrent versions. If this fails, `vector`
+/// does not show the explosion, or `dotted` does not cure it.
 #[test]
 fn siblings_explode_with_vectors_and_do_not_with_dots() {
     let most_siblings = |kind| {

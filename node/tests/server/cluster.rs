@@ -1,4 +1,4 @@
-//! A cluster of three whose nodes run only while they are started, and a peer that only listens.
+//! A cluster of three nodes that tests start and stop, and a fake peer that only listens.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -31,11 +31,11 @@ pub(crate) const N2: NodeId = NodeId::node(2);
 pub(crate) const N3: NodeId = NodeId::node(3);
 pub(crate) const KV: &str = "tidemark.v1.Kv";
 
-/// Three nodes that hold every key, R = W = 2; each runs only while it is started.
+/// Three nodes that hold every key, with R = W = 2. Tests start and stop each one.
 pub(crate) struct Cluster {
     config: Config,
     addresses: BTreeMap<NodeId, String>,
-    /// Bound and never listening: nobody else is given the ports while their nodes are down.
+    /// Bound but not listening, to reserve the ports while their nodes are down.
     _reserved: Vec<TcpSocket>,
     pub(crate) nodes: BTreeMap<NodeId, Node>,
     clock: Clock,
@@ -169,7 +169,7 @@ impl Cluster {
         Ok(checked.into_inner().status().as_str_name())
     }
 
-    /// What a node has noted of operations: which writes began with whose context, and what came of which operation.
+    /// The manual operations that a node recorded: started writes with the source of their context, and all outcomes.
     pub(crate) fn by_hand(&self, id: NodeId) -> (Vec<Begun>, Vec<Ended>) {
         let (mut begun, mut ended) = (Vec::new(), Vec::new());
         for event in self.nodes[&id].events().iter() {
@@ -182,12 +182,12 @@ impl Cluster {
         (begun, ended)
     }
 
-    /// Waits until a node has noted such an event.
+    /// Waits until a node has recorded a matching event.
     pub(crate) async fn sees(&self, id: NodeId, wanted: impl Fn(&Event) -> bool) {
         until(|| self.nodes[&id].events().iter().any(&wanted)).await;
     }
 
-    /// The number of each operation's message of one class from one node to another.
+    /// The number `k` of each operation's message on one lane.
     pub(crate) fn numbers(
         &self,
         id: NodeId,
@@ -225,7 +225,7 @@ pub(crate) enum AfterEach {
     GoOn,
 }
 
-/// A peer that keeps the first message of every Store stream, with what the stream opened with, and never answers.
+/// A peer that records the metadata and first message of every Store stream, and never answers.
 #[derive(Clone)]
 pub(crate) struct Fake {
     after: AfterEach,
@@ -241,7 +241,7 @@ impl Fake {
 type Streamed = Request<Streaming<Envelope>>;
 type End = Result<Response<Closed>, Status>;
 
-/// A peer that takes `Store` messages and none of these classes.
+/// Implements a peer that accepts `Store` messages and rejects the listed methods.
 macro_rules! takes_no {
     ($($method:ident),*) => {
         #[tonic::async_trait]

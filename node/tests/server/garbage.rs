@@ -1,4 +1,4 @@
-//! What is no request, no message and no HTTP/2 comes to the door of a node: it answers or hangs up, and goes on.
+//! Sends a node invalid requests, messages and HTTP/2. It must answer or hang up, and keep running.
 
 use crate::cluster::{Cluster, N1, bounded, get, put, values};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -17,7 +17,7 @@ use tonic::body::Body;
 use tonic::codegen::{Service as _, http};
 use tonic::transport::Channel;
 
-/// If this fails, a client that speaks gRPC wrongly is not told so, or ends its connection or the node for others.
+/// If this fails, malformed gRPC gets the wrong error, or brings down the connection or the node.
 #[tokio::test]
 async fn whoever_speaks_wrongly_is_told_what_is_wrong() {
     let mut place = Place::new().await;
@@ -83,7 +83,7 @@ async fn whoever_speaks_wrongly_is_told_what_is_wrong() {
     place.check().await;
 }
 
-/// If this fails, some bytes in the place of a request or of a peer's messages are not answered, or change what is stored.
+/// If this fails, a client or peer call with arbitrary bytes goes unanswered or changes stored data.
 #[test]
 fn whatever_bytes_come_in_a_call_are_answered() {
     let runtime = Runtime::new().unwrap();
@@ -123,7 +123,7 @@ fn whatever_bytes_come_in_a_call_are_answered() {
     runtime.block_on(place.borrow_mut().check());
 }
 
-/// If this fails, whoever connects and says anything at all ends the node, or keeps others out.
+/// If this fails, arbitrary bytes on a connection can crash the node or lock out other clients.
 #[test]
 fn whatever_bytes_come_on_a_connection_the_node_goes_on() {
     let runtime = Runtime::new().unwrap();
@@ -152,7 +152,7 @@ fn whatever_bytes_come_on_a_connection_the_node_goes_on() {
             }
             runtime.block_on(async {
                 let mut stream = bounded(TcpStream::connect(&address)).await.unwrap();
-                // It may hang up before it has heard all.
+                // The node may hang up before it has read everything.
                 let _ = bounded(stream.write_all(&bytes)).await;
                 let _ = stream.shutdown().await;
                 let _ = bounded(stream.read_to_end(&mut Vec::new())).await;
@@ -161,13 +161,13 @@ fn whatever_bytes_come_on_a_connection_the_node_goes_on() {
     runtime.block_on(place.check());
 }
 
-/// A node that holds something, and a client's connection to it.
+/// A node with one stored key, and a client's connection to it.
 struct Place {
     cluster: Cluster,
     channel: Channel,
 }
 
-/// What the node said.
+/// The node's response.
 struct Said {
     http: http::StatusCode,
     status: Option<(Code, String)>,
@@ -214,7 +214,7 @@ impl Place {
         }
     }
 
-    /// What was stored is there, and the node takes more.
+    /// Checks that the stored key is intact and that the node still accepts writes.
     async fn check(&mut self) {
         let only_here = |key| GetRequest {
             read_quorum: Some(1),
@@ -229,7 +229,7 @@ impl Place {
     }
 }
 
-/// Bytes as one gRPC message, its first byte as given.
+/// Frames bytes as one gRPC message, with `flag` as the compression flag.
 pub(crate) fn framed(flag: u8, bytes: &[u8]) -> Bytes {
     let mut frame = BytesMut::new();
     frame.put_u8(flag);

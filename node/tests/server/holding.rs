@@ -135,7 +135,7 @@ async fn a_connection_that_only_cancels_calls_is_closed() {
     cluster.stop_all().await;
 }
 
-/// If this fails, a client can fill a node with work by cancelling its calls: the node works on, and nothing counts.
+/// If this fails, a client can overload a node by cancelling calls, whose work continues without counting towards the limits.
 #[tokio::test]
 async fn a_cancelled_call_counts_until_the_node_has_replied() {
     let mut cluster = holder().await;

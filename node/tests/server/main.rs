@@ -26,7 +26,7 @@ use tonic_health::pb::health_client::HealthClient;
 use tonic_reflection::pb::{v1, v1alpha};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A node that could not coordinate, or a link that does not carry, would show here.
+/// Catches a node that cannot coordinate, or a link that does not deliver.
 #[tokio::test]
 async fn every_node_coordinates_writes_and_reads_of_every_key() {
     for storage in ["memory", "model"] {
@@ -100,7 +100,7 @@ async fn blind_puts_are_siblings_until_a_put_with_their_context() {
     cluster.stop_all().await;
 }
 
-/// A delete that did not reach the store, or reached another call's arm, would leave the key found.
+/// A delete that was lost, or dispatched as another method, would leave the key readable.
 #[tokio::test]
 async fn a_deleted_key_is_not_found_and_still_has_a_context() {
     let mut cluster = Cluster::bind(json!({}));
@@ -164,7 +164,7 @@ async fn every_refusal_has_its_status_and_its_reason() {
     cluster.stop_all().await;
 }
 
-/// A node that kept clients waiting for the dead, or took on more than its limit, would show here.
+/// Catches a node that keeps clients waiting for dead replicas, or exceeds its request limit.
 #[tokio::test]
 async fn too_few_replicas_end_in_a_deadline_and_one_request_too_many_is_refused() {
     let mut cluster = Cluster::bind(json!({ "limits": { "requests": 1 } }));
@@ -186,7 +186,7 @@ async fn too_few_replicas_end_in_a_deadline_and_one_request_too_many_is_refused(
     cluster.stop_all().await;
 }
 
-/// What is asked by hand could not be judged if no history had it; what a client of the run asks would count twice.
+/// Manual operations must be in the history to be checked. The run's clients record their own, which must not appear twice.
 #[tokio::test]
 async fn what_names_no_operation_is_named_and_noted_with_what_came_of_it() {
     let mut cluster = Cluster::bind(json!({}));
@@ -315,7 +315,7 @@ async fn messages_flow_again_whenever_a_node_comes_back() {
     cluster.stop_all().await;
 }
 
-/// A stream that opened with another number than its first message's would join every message with a wrong fate.
+/// If a stream announced the wrong starting number, every message would be matched with the wrong fate.
 #[tokio::test]
 async fn a_stream_opens_with_the_number_of_its_first_message() {
     let mut cluster = Cluster::bind(json!({}));
@@ -340,7 +340,7 @@ async fn a_stream_opens_with_the_number_of_its_first_message() {
     cluster.stop_all().await;
 }
 
-/// A queue without a bound would grow until the node dies of a peer that is down.
+/// An unbounded queue to a dead peer would grow until the node runs out of memory.
 #[tokio::test]
 async fn a_full_queue_to_a_dead_peer_drops_and_says_so() {
     let mut cluster = Cluster::bind(json!({ "limits": { "queue": 1 } }));
@@ -424,7 +424,7 @@ async fn an_operation_that_names_no_participant_is_refused() {
     assert_eq!(events.iter().filter(refused).count(), 12);
     let received = |event: &Event| matches!(event, Event::Received { .. } | Event::Stored(_));
     assert!(!events.iter().any(received), "{events:?}");
-    // A context given out by hand ends with the operation that read it, and a checksum.
+    // The context of a manual operation ends with the operation's id and a checksum.
     let written = kv.put(put("k", "v")).await;
     let given = written.unwrap().into_inner().context;
     let mut forged = given[..given.len() - 16].to_vec();
@@ -565,7 +565,7 @@ async fn shutdown_refuses_new_calls_and_answers_those_in_flight() {
     cluster.stop_all().await;
 }
 
-/// A put that its coordinator's own acknowledgement completes.
+/// A put that needs only its coordinator's acknowledgement.
 fn numbered(sequence: u64) -> PutRequest {
     PutRequest {
         write_quorum: Some(1),
@@ -574,7 +574,7 @@ fn numbered(sequence: u64) -> PutRequest {
     }
 }
 
-/// What a peer of this name opens its stream with.
+/// A stream request that names `sender` as its origin.
 fn from<S>(sender: &str, stream: S) -> Request<S> {
     let mut request = Request::new(stream);
     request

@@ -13,8 +13,8 @@ use tidemark_proto::event::{Event, Gap};
 /// Sources report in batches, so the lines of a file are only nearly sorted. An event waits until every file has been read ten
 /// seconds past it. If it comes even later than that, it is returned at once and counted. `faults.csv` is short and is read
 /// first, because a fault may be written only when it ends, however long it lasted.
-pub struct Events<R> {
-    tables: Vec<Table<R>>,
+pub struct Events<'a> {
+    tables: Vec<Table<'a>>,
     /// Sorted except for the events added since the last sort, so that sorting again is cheap.
     waiting: Vec<Waiting>,
     ready: vec::IntoIter<Waiting>,
@@ -27,13 +27,13 @@ pub struct Events<R> {
     first_unreadable: Option<HistoryError>,
 }
 
-impl<R: Read> Events<R> {
+impl<'a> Events<'a> {
     /// Reads files that [`Tables`](super::Tables) wrote, given in the order of [`FILES`].
-    pub fn new(files: [R; FILES.len()]) -> Result<Self, HistoryError> {
+    pub fn new(files: [impl Read + 'a; FILES.len()]) -> Result<Self, HistoryError> {
         let tables = files.into_iter().enumerate().map(|(index, file)| {
             Ok(Table {
                 index,
-                rows: Rows::new(file, FILES[index], COLUMNS[index])?,
+                rows: Rows::new(Box::new(file), FILES[index], COLUMNS[index])?,
                 reached: Duration::ZERO,
             })
         });
@@ -106,7 +106,7 @@ impl<R: Read> Events<R> {
     }
 }
 
-impl<R: Read> Iterator for Events<R> {
+impl Iterator for Events<'_> {
     type Item = Result<Event, HistoryError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -135,9 +135,9 @@ impl<R: Read> Iterator for Events<R> {
     }
 }
 
-struct Table<R> {
+struct Table<'a> {
     index: usize,
-    rows: Rows<R>,
+    rows: Rows<'a>,
     /// The latest time read from it. Stays 0 for the faults, so that they are read first.
     reached: Duration,
 }

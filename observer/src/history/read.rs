@@ -29,11 +29,11 @@ const FAULTS: &[&str] = COLUMNS[3];
 const UPKEEP: &[&str] = COLUMNS[4];
 
 /// Reads only the operations in `ops.csv`.
-pub(crate) struct Operations<R>(Rows<R>);
+pub(crate) struct Operations<'a>(Rows<'a>);
 
-impl<R: Read> Operations<R> {
-    pub(crate) fn new(input: R) -> Result<Self, HistoryError> {
-        Rows::new(input, FILES[0], COLUMNS[0]).map(Self)
+impl<'a> Operations<'a> {
+    pub(crate) fn new(input: impl Read + 'a) -> Result<Self, HistoryError> {
+        Rows::new(Box::new(input), FILES[0], COLUMNS[0]).map(Self)
     }
 
     /// The next operation; `None` at the end. After an outer error, the table cannot be read any further.
@@ -52,15 +52,15 @@ impl<R: Read> Operations<R> {
 }
 
 /// Reads only the invocations in `events.csv`.
-pub(crate) struct Invocations<R> {
-    rows: Rows<R>,
+pub(crate) struct Invocations<'a> {
+    rows: Rows<'a>,
     lacks_events: bool,
 }
 
-impl<R: Read> Invocations<R> {
-    pub(crate) fn new(input: R) -> Result<Self, HistoryError> {
+impl<'a> Invocations<'a> {
+    pub(crate) fn new(input: impl Read + 'a) -> Result<Self, HistoryError> {
         Ok(Self {
-            rows: Rows::new(input, FILES[1], COLUMNS[1])?,
+            rows: Rows::new(Box::new(input), FILES[1], COLUMNS[1])?,
             lacks_events: false,
         })
     }

@@ -28,10 +28,10 @@ impl HistoryError {
 }
 
 /// The rows of one table, without an incomplete last one.
-pub(super) struct Rows<R> {
+pub(super) struct Rows<'a> {
     file: &'static str,
     columns: &'static [&'static str],
-    reader: Reader<LastByte<R>>,
+    reader: Reader<LastByte<'a>>,
     record: ByteRecord,
     /// The row after it, if any. Only the last row can be incomplete.
     ahead: ByteRecord,
@@ -40,9 +40,9 @@ pub(super) struct Rows<R> {
     keys: Keys,
 }
 
-impl<R: Read> Rows<R> {
+impl<'a> Rows<'a> {
     pub(super) fn new(
-        input: R,
+        input: Box<dyn Read + 'a>,
         file: &'static str,
         columns: &'static [&'static str],
     ) -> Result<Self, HistoryError> {
@@ -315,12 +315,12 @@ impl Keys {
     }
 }
 
-struct LastByte<R> {
-    input: R,
+struct LastByte<'a> {
+    input: Box<dyn Read + 'a>,
     last: u8,
 }
 
-impl<R: Read> Read for LastByte<R> {
+impl Read for LastByte<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.input.read(buffer)?;
         if let Some(last) = buffer[..count].last() {

@@ -2,7 +2,7 @@
 
 use super::cell::{Clock, Key, List, Maybe, Nanoseconds, Word};
 use super::{COLUMNS, FILES};
-use std::fmt::Display;
+use std::fmt::{Display, Write as _};
 use std::io::{self, Write};
 use std::time::Duration;
 use tidemark_proto::event::{Event, FaultSpan, Operation, Passage};
@@ -152,24 +152,19 @@ impl<W: Write> Tables<W> {
 
 struct Table<W: Write> {
     csv: csv::Writer<W>,
-    cell: Vec<u8>,
+    row: Row,
 }
 
 impl<W: Write> Table<W> {
     fn over(file: W) -> Self {
         Self {
             csv: csv::Writer::from_writer(file),
-            cell: Vec::new(),
+            row: Row::default(),
         }
     }
 
     fn row(&mut self, cells: &[&dyn Display]) -> io::Result<()> {
-        for cell in cells {
-            self.cell.clear();
-            write!(self.cell, "{cell}")?;
-            self.csv.write_field(&self.cell)?;
-        }
-        Ok(self.csv.write_record(None::<&[u8]>)?)
+        Ok(self.csv.write_byte_record(self.row.fill(cells)?)?)
     }
 
     fn operation(&mut self, operation: &Operation) -> io::Result<()> {
@@ -253,6 +248,25 @@ impl<W: Write> Table<W> {
             row.intended,
             row.context_from,
         ])
+    }
+}
+
+/// Buffers for formatting a row.
+#[derive(Default)]
+struct Row {
+    record: csv::ByteRecord,
+    cell: String,
+}
+
+impl Row {
+    fn fill(&mut self, cells: &[&dyn Display]) -> io::Result<&csv::ByteRecord> {
+        self.record.clear();
+        for cell in cells {
+            self.cell.clear();
+            write!(self.cell, "{cell}").map_err(io::Error::other)?;
+            self.record.push_field(self.cell.as_bytes());
+        }
+        Ok(&self.record)
     }
 }
 

@@ -25,8 +25,7 @@ pub(super) const DEFINITION: Definition = Definition {
             Unit::Count,
         )
         .means(
-            "how many events the clock of a response lacks, compared with all writes \
-                completed before the read began",
+            "how far a read's vector clock lags behind the completed writes, in events",
         ),
         Figure::plain(
             "clock_distance_l_infinity_mean",

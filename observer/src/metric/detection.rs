@@ -140,7 +140,7 @@ impl Detection {
             }
             (Chore::BelievesDown, Some(crash)) => {
                 if crash.unaware.remove(&observer) {
-                    let after = at - crash.at;
+                    let after = at.saturating_sub(crash.at);
                     self.detected += 1;
                     self.each.add_time(after);
                     if !std::mem::replace(&mut crash.is_noticed, true) {
@@ -164,8 +164,8 @@ impl Detection {
             (Chore::ProbeFailed, None) => self.errors.failed_probes += u64::from(is_measured),
             (Chore::ProbeFailed, Some(crash)) => {
                 if !std::mem::replace(&mut crash.is_probed, true) {
-                    self.first_probe.add_time(at - crash.at);
-                    self.first_probe_whole_s += (at - crash.at).as_secs();
+                    self.first_probe.add_time(at.saturating_sub(crash.at));
+                    self.first_probe_whole_s += at.saturating_sub(crash.at).as_secs();
                 }
             }
             (
@@ -217,7 +217,7 @@ impl Errors {
     /// Ends a wrong belief, because it changed or came true.
     fn end(&mut self, wrong: Option<Wrong>, at: Duration) {
         if let Some(wrong) = wrong.filter(|wrong| wrong.is_measured) {
-            self.lasted.add_time(at - wrong.since);
+            self.lasted.add_time(at.saturating_sub(wrong.since));
         }
     }
 }

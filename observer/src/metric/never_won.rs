@@ -16,8 +16,7 @@ pub(super) const DEFINITION: Definition = Definition {
     section: Section::Oddities,
     figures: &[
         Figure::plain("never_won", "writes that never won", Unit::Share).means(
-            "an acknowledged write changed no replica, because an older one with a later \
-                timestamp was there",
+            "every replica ignored an acknowledged write, because an earlier write had a higher timestamp",
         ),
     ],
     needs: Detail::Arrivals,

@@ -17,17 +17,43 @@ use tidemark_proto::event::Detail;
 pub(super) const DEFINITION: Definition = Definition {
     section: Section::Freshness,
     figures: &[
-        behind("k_regular_1", "reads that missed no write, ignoring missing siblings").means(
-            "a missed write is one that ran entirely between the end of the returned write and the start of the read",
+        behind(
+            "k_regular_1",
+            "reads that missed no write (single-value check)",
+        )
+        .means("a write is missed if it ran entirely between the returned write and the read"),
+        behind(
+            "k_regular_2",
+            "reads that missed at most 1 write (single-value check)",
         ),
-        behind("k_regular_2", "reads that missed at most 1 write, ignoring missing siblings"),
-        behind("k_regular_3", "reads that missed at most 2 writes, ignoring missing siblings"),
-        behind("k_regular_5", "reads that missed at most 4 writes, ignoring missing siblings"),
-        behind("k_regular_10", "reads that missed at most 9 writes, ignoring missing siblings"),
-        behind("delta_regular_1_ms", "reads at most 1 ms behind, ignoring missing siblings"),
-        behind("delta_regular_10_ms", "reads at most 10 ms behind, ignoring missing siblings"),
-        behind("delta_regular_100_ms", "reads at most 100 ms behind, ignoring missing siblings"),
-        behind("delta_regular_1000_ms", "reads at most 1 s behind, ignoring missing siblings"),
+        behind(
+            "k_regular_3",
+            "reads that missed at most 2 writes (single-value check)",
+        ),
+        behind(
+            "k_regular_5",
+            "reads that missed at most 4 writes (single-value check)",
+        ),
+        behind(
+            "k_regular_10",
+            "reads that missed at most 9 writes (single-value check)",
+        ),
+        behind(
+            "delta_regular_1_ms",
+            "reads at most 1 ms behind (single-value check)",
+        ),
+        behind(
+            "delta_regular_10_ms",
+            "reads at most 10 ms behind (single-value check)",
+        ),
+        behind(
+            "delta_regular_100_ms",
+            "reads at most 100 ms behind (single-value check)",
+        ),
+        behind(
+            "delta_regular_1000_ms",
+            "reads at most 1 s behind (single-value check)",
+        ),
     ],
     needs: Detail::None,
     wants: Wants::Reads,

@@ -15,8 +15,7 @@ pub(super) const DEFINITION: Definition = Definition {
         Unit::Share,
     )
     .means(
-        "a read lacked what an earlier read, by any client, had returned, though \
-                nothing had replaced it",
+        "a value that some client had read was missing from a later read, without being overwritten",
     )],
     needs: Detail::None,
     wants: Wants::Reads,

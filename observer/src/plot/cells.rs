@@ -22,7 +22,11 @@ pub(super) fn size(figures: &SweepFigures, width: u32) -> (u32, u32) {
 
 /// The room above the first panel, for the titles and the legend.
 fn top(figures: &SweepFigures) -> f64 {
-    if is_coloured(figures) { 118.0 } else { 82.0 }
+    match (is_coloured(figures), figures.facts.plan.is_empty()) {
+        (true, _) => 118.0,
+        (false, false) => 82.0,
+        (false, true) => 46.0,
+    }
 }
 
 /// How many panels fit beside each other.

@@ -31,10 +31,7 @@ impl Run {
         self.add_all(&mut Operations::new(table)?)
     }
 
-    pub(super) fn add_all(
-        &mut self,
-        rows: &mut Operations<impl Read>,
-    ) -> Result<(), RecordingError> {
+    pub(super) fn add_all(&mut self, rows: &mut Operations<'_>) -> Result<(), RecordingError> {
         while let Some(operation) = rows.next()? {
             let (line, operation) = operation?;
             self.add(line, &operation)?;

@@ -38,12 +38,12 @@ fn known(causes: &Causes) -> Markup {
         (wordy(heads, rows))
         p.note {
             @if causes.is_likely {
-                "Likely cause: a fault that delayed data on its way to the answering replica, or had stopped that replica. It is inferred, \
+                "Likely cause: a fault that kept writes from reaching the replica. It is inferred, \
                  because the store does not report causes."
             } @else {
                 "Cause: why a replica that answered did not have the missed writes. If several causes apply to a write, the first in \
                 this table counts. \
-                 Repaired by: what first brought the newest missed write, or a newer version, to that replica."
+                 Repaired by: how that replica caught up."
             }
         }
     }

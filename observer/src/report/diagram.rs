@@ -211,12 +211,12 @@ impl Rows {
 }
 
 /// A message on its way from one lane to another.
-struct Arrow {
+pub(super) struct Arrow {
     from: (f64, f64),
     to: (f64, f64),
     is_lost: bool,
     class: &'static str,
-    words: &'static str,
+    words: String,
 }
 
 impl Arrow {
@@ -229,10 +229,21 @@ impl Arrow {
     ) -> Self {
         let x = |participant| lanes.of_participant(participant).unwrap_or(LEFT);
         let from = (x(sender), rows.at(sent));
+        let to = (x(receiver), arrived.map(|arrived| rows.at(arrived)));
+        Self::between(from, to, class, words.to_owned())
+    }
+
+    /// An arrow from a point to the lane at `x`, where it arrives at the given height. Without a height, the message is lost.
+    pub(super) fn between(
+        from: (f64, f64),
+        (x, arrived): (f64, Option<f64>),
+        class: &'static str,
+        words: String,
+    ) -> Self {
         let to = match arrived {
-            Some(arrived) => (x(receiver), rows.at(arrived)),
+            Some(y) => (x, y),
             // Just before the receiver, to show which node did not get it.
-            None => (x(receiver) - (x(receiver) - from.0).signum() * 9.0, from.1),
+            None => (x - (x - from.0).signum() * 9.0, from.1),
         };
         Self {
             from,
@@ -243,7 +254,7 @@ impl Arrow {
         }
     }
 
-    fn line(&self) -> Markup {
+    pub(super) fn line(&self) -> Markup {
         let ((x1, y1), (x2, y2)) = (self.from, self.to);
         let (dx, dy) = (x2 - x1, y2 - y1);
         let length = dx.hypot(dy).max(1.0);
@@ -264,7 +275,7 @@ impl Arrow {
         html! { path class=(self.class) d={ "M" (x1) " " (y1) "L" (format!("{x2:.1} {y2:.1}")) (head) } {} }
     }
 
-    fn label(&self) -> Markup {
+    pub(super) fn label(&self) -> Markup {
         let (x, y) = self.from;
         let (x, anchor) = match self.to.0 > x {
             true => (x + 5.0, "start"),
@@ -356,7 +367,7 @@ fn is_late(scene: &Scene, letter: &Letter) -> bool {
     letter.arrived.is_some_and(|at| at > scene.read.returned)
 }
 
-fn words(method: Method) -> &'static str {
+pub(super) fn words(method: Method) -> &'static str {
     match method {
         Method::Get => "read",
         Method::Put => "write",

@@ -28,7 +28,7 @@ pub(super) fn section(figures: &Figures) -> Markup {
                 rows,
             ))
             p.note {
-                "Moved: the share of all copies that ended up on a node that had no copy of the key before. Ideal: the \
+                "Moved: the share of key copies that moved to a different node. Ideal: the \
                  share that has to \
                  move if keys are spread evenly. Sent: what nodes handed over. New holders also receive what clients \
                  write meanwhile, \
@@ -56,7 +56,7 @@ pub(super) fn verdict(figures: &Figures) -> Vec<String> {
     let ideal: f64 = changes.iter().map(|change| change.ideal).sum();
     let moved = moved.map_or_else(String::new, |moved| {
         let over = number(moved / ideal);
-        format!(" and moved {over} times the ideal share of all copies")
+        format!(" and moved {over} times as many copies as ideally needed")
     });
     let missed = figures.rate("false_not_found").map(|missed| {
         let found = match missed.count {

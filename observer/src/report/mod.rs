@@ -6,6 +6,7 @@ mod members;
 mod oracles;
 mod overlay;
 mod plain;
+pub mod promises;
 mod reads;
 #[cfg(test)]
 pub(crate) mod sample;
@@ -24,6 +25,7 @@ use crate::metric::Section;
 use crate::plot::{self, Plot};
 use crate::story::Scene;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use promises::Promises;
 use serde::{Deserialize, Serialize};
 use tidemark_proto::id::OperationId;
 
@@ -63,10 +65,17 @@ impl Manifest {
 /// Renders the report of a run, including its plots. `question` is what the plan asks, and `scenes` shows some of its stale
 /// reads.
 #[must_use]
-pub fn page(figures: &Figures, question: &str, scenes: &[Scene], manifest: &Manifest) -> String {
+pub fn page(
+    figures: &Figures,
+    question: &str,
+    scenes: &[Scene],
+    promises: &Promises,
+    manifest: &Manifest,
+) -> String {
     let plots = plot::render(figures);
     let run = &figures.run;
     let chapters = [
+        ("Promises", promises::section(promises)),
         ("Goals", oracles::goals(&figures.oracles)),
         ("Theory", oracles::oracles(&figures.oracles)),
         ("Stale reads", section::staleness(figures, &plots)),
@@ -95,12 +104,17 @@ pub fn page(figures: &Figures, question: &str, scenes: &[Scene], manifest: &Mani
         ("Reproduce this run", section::again(manifest)),
         ("Plan", section::plan(manifest)),
     ];
+    let sentences: Vec<_> = promises
+        .verdict()
+        .into_iter()
+        .chain(verdict::verdict(figures))
+        .collect();
     let body = html! {
         header {
             h1 { (run.plan) }
             p.muted { (verdict::facts(figures, manifest)) }
         }
-        (section::verdict(question, &verdict::verdict(figures)))
+        (section::verdict(question, &sentences))
         (contents(chapters))
     };
     document(
@@ -191,7 +205,13 @@ mod tests {
     const QUESTION: &str = "How stale do reads get while one replica is cut off?";
 
     fn sample() -> String {
-        page(&sample::figures(), QUESTION, &[], &sample::manifest())
+        page(
+            &sample::figures(),
+            QUESTION,
+            &[],
+            &Promises::default(),
+            &sample::manifest(),
+        )
     }
 
     #[test]
@@ -243,7 +263,13 @@ mod tests {
     #[test]
     fn every_figure_of_the_terminal_stands_in_the_page() {
         let (figures, manifest) = (sample::figures(), sample::manifest());
-        let page = text(&page(&figures, QUESTION, &[], &manifest));
+        let page = text(&page(
+            &figures,
+            QUESTION,
+            &[],
+            &Promises::default(),
+            &manifest,
+        ));
         let summary = summary::text(&figures, "", &manifest, summary::Style::Plain);
         let figures = summary
             .split(|c: char| !c.is_ascii_digit() && c != '.')
@@ -260,8 +286,16 @@ mod tests {
     #[test]
     fn it_says_whose_sessions_operations_by_hand_belong_to() {
         let mut figures = sample::figures();
-        let said = "each node that was asked counts as one session";
-        let page = |figures: &Figures| text(&page(figures, QUESTION, &[], &sample::manifest()));
+        let said = "all those sent to the same node count as one session";
+        let page = |figures: &Figures| {
+            text(&page(
+                figures,
+                QUESTION,
+                &[],
+                &Promises::default(),
+                &sample::manifest(),
+            ))
+        };
         assert!(!page(&figures).contains(said));
         figures.run.by_hand = true;
         assert!(page(&figures).contains(said));
@@ -275,7 +309,13 @@ mod tests {
         figures.convergence = Measured::Missing(reason.to_owned());
         figures.whole.operations_touched = Measured::Missing(reason.to_owned());
         figures.freshness.curve.clear();
-        let text = text(&page(&figures, "", &[], &sample::manifest()));
+        let text = text(&page(
+            &figures,
+            "",
+            &[],
+            &Promises::default(),
+            &sample::manifest(),
+        ));
         assert_eq!(text.matches(reason).count(), 3);
     }
 
@@ -285,6 +325,15 @@ mod tests {
         figures.phases[1].name = "<b>&".to_owned();
         figures.faults[0].name = "<b>&".to_owned();
         let scenes = [crate::story::made::scene()];
-        assert!(!page(&figures, "<b>", &scenes, &sample::manifest()).contains("<b>"));
+        assert!(
+            !page(
+                &figures,
+                "<b>",
+                &scenes,
+                &Promises::default(),
+                &sample::manifest()
+            )
+            .contains("<b>")
+        );
     }
 }

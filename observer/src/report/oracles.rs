@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 /// Lists the oracles and marks those that do not hold. Empty without oracles.
 pub(super) fn oracles(checked: &[Checked]) -> Markup {
-    let note = "A predicted value holds if it lies in the 95% interval, a bound if the whole interval respects it. By chance, one interval in \
+    let note = "A predicted value holds if it lies in the 95% interval. A predicted bound holds if the whole interval satisfies it. By chance, one interval in \
                 twenty misses a correct value.";
     let oracles = checked.iter().filter(|one| !one.oracle.goal);
     section(oracles, note)

@@ -18,7 +18,7 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
             (wordy(["guarantee", "violated", "reads", "staleness p50 / p99", "missed writes p50 / max", "sessions", "worst session", "examples"], rows))
             @if figures.run.by_hand {
                 p {
-                    "Operations by hand have no client, so each node that was asked counts as one session. Writing a value on one node \
+                    "Manual operations have no client ID, so all those sent to the same node count as one session. Writing a value on one node \
                      and then reading an older one on another does not count as a violation here."
                 }
             }
@@ -27,10 +27,9 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
                  client wrote \
                  before. Monotonic reads: a read never returns older data than the client has already read. Monotonic \
                  writes: a read that \
-                 returns a client's write does not miss the client's earlier ones. Writes follow reads: a read that \
-                 returns a client's write does not miss what the client had read before that write. Staleness: how old the \
-                 missed data was, counted from when the client had written or first read it. Ignoring \
-                 missing siblings: the same violations, judged as if each key held a single value."
+                 returns a client's write does not miss the client's earlier ones. Writes follow reads: if a client reads A and then \
+                  writes B, any read that sees B also reflects A. Staleness: time from when the client wrote or first saw a value to \
+                   the read that missed it. Single-value check: a read passes if at least one of its siblings is recent enough."
             }
         }
     }
@@ -40,7 +39,7 @@ fn guarantee(guarantee: &GuaranteeFigures) -> [String; 8] {
     let worst = guarantee.worst.first();
     let words = guarantee
         .name
-        .replace("_single_value", ", ignoring missing siblings");
+        .replace("_single_value", " (single-value check)");
     [
         words.replace('_', " "),
         rate(&guarantee.broken),
@@ -67,7 +66,7 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
     let writes = &figures.lifecycle;
     let latencies = [
         ("stable after", &writes.stable_latency_ms),
-        ("lost after", &writes.lost_latency_ms),
+        ("last seen after", &writes.lost_latency_ms),
         ("inconsistency window", &writes.window_ms),
     ];
     let latencies = latencies.into_iter();
@@ -91,7 +90,8 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
                 (table(TIMES, latencies))
                 p.note {
                     "Stable after: time from a write's completion until the last read that missed it, 0 if none did. Inconsistency \
-                     window: the same, only for writes that some read missed."
+                     window: like “stable after”, but excluding writes that were never missed."
+                    @if writes.lost > 0 { " Last seen after: for writes missing from the last read, how long they stayed visible. Other replicas may still hold them." }
                 }
             }
         }
@@ -113,7 +113,7 @@ pub(super) fn atomicity(figures: &Figures) -> Markup {
             }
             (table(TIMES, atomicity_rows(scores)))
             p.note {
-                "Γ: by how much time the intervals of operations must be extended to make the key's history linearizable. It is above 0 for "
+                "Γ: how much each operation's time span must be widened to make the key's history linearizable. It is above 0 for "
                 (rate(&scores.positive)) @if !scores.positive.is_thin() { " of " (count(scores.positive.of)) } " values"
                 @if let Some(worst) = &scores.worst { ", and highest for the value " (worst) }
                 ". Δ: how long an older value was still returned after a newer one was read. k: every read of the key \

@@ -43,18 +43,18 @@ pub(super) fn staleness(figures: &Figures, plots: &[Plot]) -> Markup {
     };
     html! {
         (marked(
-            ["phase", "stale", "reads", "staleness p50 / p99", "missed writes p50 / max", "siblings", "stale, ignoring missing siblings", "concurrent", "effective reads"],
+            ["phase", "stale", "reads", "staleness p50 / p99", "missed writes p50 / max", "siblings", "stale (single-value check)", "concurrent", "effective reads"],
             figures.phases.iter().chain([&figures.whole]).map(row),
         ))
         (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         p.note {
-            "A read is stale if its answer lacks a write that had completed before the read started. Reads: those that could have \
-             been stale, because a write of their key had completed. Staleness: time from the completion of the first \
-             missed write to the start of the read. Siblings: reads that returned several versions. Ignoring \
-             missing siblings: judged as if each key held a single value. Concurrent: \
+            "A read is stale if its answer lacks a write that had completed before the read started. Reads: includes only reads of keys \
+             that had already been written. Staleness: time from the completion of the first \
+             missed write to the start of the read. Siblings: reads that returned several versions. Single-value check: a read passes \
+              if at least one of its siblings is recent enough. Concurrent: \
              reads that overlapped a write of their key. Brackets: 95% intervals. Stale reads come in \
-             clusters, so " i { "effective reads" } " is the effective sample size: the number of independent reads that would give equally precise results; \
-             for the plot, it is estimated from the differences between neighbouring points."
+             clusters, so " i { "effective reads" } " is the effective sample size: the number of independent reads that would give \
+              equally precise results. The plot estimates it from neighbouring points."
         }
         details {
             summary { "how far reads were behind" }
@@ -111,12 +111,12 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
         (figure(plots, "freshness", "The share of fresh reads by the age of the newest complete write."))
         (wordy(["fresh reads", "from reads", "from arrivals"], [zero].into_iter().chain(rows)))
         p.note {
-            "The first row is the share of reads that return the newest write if they start when it completes, or at most "
-            (milliseconds(ZERO_AGE_MS)) " later. The other rows say how old a write must be until 90%, 99% … of reads return it \
-             (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the times at \
-             which each write reached the replicas that answered the next read."
+            "The first row covers reads that start within "
+            (milliseconds(ZERO_AGE_MS)) " after a write completes. The other rows say how old a write must be until 90%, 99% … of reads return it \
+             (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the time each \
+              write reached the replicas. It considers only the replicas that answered the first read after the write."
             @if let Some(arrivals) = arrivals {
-                " Of " (count(arrivals.pairs)) " such writes, " (count(arrivals.never)) " reached none of these replicas."
+                " Of " (count(arrivals.pairs)) " such writes, " (count(arrivals.never)) " reached none of these replicas directly. Later repairs do not count."
                 @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more could not be matched to a read." }
             }
         }
@@ -245,8 +245,7 @@ pub(super) fn sides(figures: &Figures) -> Markup {
             (table(["side", "available", "expected", "before detection", "after detection", "operations"], rows))
             p.note {
                 "Operations sent to a node on this side while the partition lasted. Expected: the share of requests whose key has \
-                 enough replicas on this side. After detection: the node that was asked already believed all nodes on the other \
-                 sides to be down."
+                 enough replicas on this side. After detection: requests made after the contacted node had marked all nodes across the partition as down."
             }
             @if let Some(after) = figures.convergence.known().and_then(|known| known.after_partition_s) {
                 p { "All keys whose replicas differed when the partition ended had converged " (seconds(after)) " later." }
@@ -278,7 +277,7 @@ pub(super) fn detection(figures: &Figures) -> Markup {
         @if let Some(rows) = rows {
             (table(TIMES, rows.into_iter().flatten()))
             p.note {
-                "Times count from the crash. Nodes that already believed the crashed node to be down are left out. A \
+                "Times are measured from the crash. Nodes that already believed the crashed node to be down are left out. A \
                  running node counts as up even if it is cut off, so believing it to be down is a false positive."
             }
         }
@@ -335,12 +334,12 @@ pub(super) fn limits(figures: &Figures) -> Markup {
                 li { (count(run.unfinished)) " writes never got a reply. Their outcome is unknown, so reads that lack them do not count as stale." }
             }
             @if let Some(reason) = figures.whole.operations_touched.missing() {
-                li { "What the faults hit is not known: " (reason) "." }
+                li { "Cannot tell which messages the faults affected: " (reason) "." }
             }
             @if run.clock_error_ms > 0.0 {
                 li { "The clocks of two clients differ by up to " (milliseconds(run.clock_error_ms)) ", so ages are no more precise than that." }
             }
-            li { "Shares of fewer than " (FEW) " observations are given as counts." }
+            li { "With fewer than " (FEW) " observations, counts are shown instead of percentages." }
         }
         p.muted { "The history has " (count(run.events)) " events and " (count(run.operations)) " operations, including preload." }
     }

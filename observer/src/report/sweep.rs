@@ -167,12 +167,12 @@ fn row(
 }
 
 const RESULTS: &str = "Brackets: 95% intervals over seeds (jackknife with Student's t). Shares are means over seeds. Quantiles are \
-taken from the histograms of all seeds together. Latency counts successful operations, from their intended start. A read is stale \
+taken from the histograms of all seeds together. Latency is measured from the scheduled start, for successful operations only. A read is stale \
 if its answer lacks a write that had completed before the read started; t-staleness is the time between the two. Fresh \
 at 0: the chance that \
-a read returns a write the moment it completes, estimated from when the write reached the replicas.";
-const DIFFERENCES: &str = "Each case is compared with the first of its axis, seed by seed, so that effects of the seed on both cases \
-cancel out. Differences of shares are in percentage points; × is the ratio of two figures. Equivalent: two one-sided tests at \
+a read issued right after a write sees that write. It is estimated from arrival times at the replicas.";
+const DIFFERENCES: &str = "The first case on each axis is the baseline. Runs are paired by seed, which cancels out seed effects. \
+ Differences of shares are in percentage points; × is the ratio of two figures. Equivalent: two one-sided tests at \
 5% show that \
 the shares differ by less than 3 points.";
 /// The width of a page, in letters.

@@ -61,7 +61,8 @@ fn busy(figures: &Figures) -> Option<String> {
     };
     (late.p90 > MOST_LATE_MS).then(|| {
         format!(
-            "The machine was busy: a tenth of all messages arrived at least {} late, and one {} late. This may have caused some of the latency and of the stale reads.",
+            "The machine was busy: a tenth of all messages arrived at least {} late; the worst delay was {}. This may have caused some \
+             of the latency and of the stale reads.",
             milliseconds(late.p90),
             milliseconds(late.max)
         )
@@ -87,7 +88,7 @@ pub fn facts(figures: &Figures, manifest: &Manifest) -> String {
 
 /// Says how the run ended, unless it ended as planned.
 fn ending(figures: &Figures) -> Option<String> {
-    let seen = "the figures hold for what was seen until then.";
+    let seen = "the results cover only the part that ran.";
     match figures.run.ended {
         Some(Milestone::Ended) => None,
         Some(Milestone::Interrupted) => Some(format!("The run was interrupted: {seen}")),
@@ -406,7 +407,7 @@ fn guarantees(guarantees: &[GuaranteeFigures]) -> impl Iterator<Item = String> {
                 "showed a write without its client's earlier ones (monotonic writes)"
             }
             "writes_follow_reads" => {
-                "showed a write without what its client had read before (writes follow reads)"
+                "returned a write but missed data that the writer had read earlier (writes follow reads)"
             }
             _ => return None,
         };

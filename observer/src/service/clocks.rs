@@ -137,8 +137,7 @@ impl Other {
             (self.low, self.high) = (i64::MIN, i64::MAX);
             let (source, sent) = (&batch.source, batch.sent_ns);
             return Err(Status::unavailable(format!(
-                "{source} says that it sent events at {sent} ns, but they came earlier: its clock \
-                 and the observer's run at different rates"
+                "events from {source} arrived before their send time ({sent} ns): its clock and the observer's run at different rates"
             )));
         }
         // Batches of several sources need not be filed in the order in which they arrived.

@@ -102,7 +102,7 @@ fn interval(figures: &SweepFigures) -> &'static str {
             "[ , ]: 95% interval within one run, which was divided into blocks of time"
         }
         Some(_) => {
-            "[ , ]: 95% interval over seeds, paired by seed where two results share at least two seeds"
+            "[ , ]: 95% interval over seeds; results with two or more common seeds are compared seed by seed"
         }
     }
 }

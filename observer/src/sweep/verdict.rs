@@ -145,7 +145,7 @@ fn answer(figures: &SweepFigures, found: &[&Difference]) -> String {
     let seeds = found.iter().map(|found| found.difference.seeds).max();
     let seeds = seeds.unwrap_or_default();
     if seeds == 0 {
-        return ": not compared, since no seed is complete in all of their cells".to_owned();
+        return ": not compared, since their completed runs have no seed in common".to_owned();
     }
     let found = chosen(figures, found);
     let listed = |finding: Finding, say: &dyn Fn(&&Difference) -> String| {
@@ -345,7 +345,7 @@ mod tests {
         for (cases, expected) in [
             (
                 [&[][..], &[0.1]],
-                "not compared, since no seed is complete in all of their cells.",
+                "not compared, since their completed runs have no seed in common.",
             ),
             (
                 [&[0.1], &[0.2]],

@@ -5,7 +5,7 @@ use crate::plan::machine::Blow;
 use tidemark_netfuzz::Corruption;
 use tidemark_node::input::Input;
 use tidemark_node::request::{Reply, Request};
-use tidemark_proto::event::{FaultSpan, Milestone};
+use tidemark_proto::event::{Event, FaultSpan, Milestone};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::{Message, Method};
 
@@ -47,7 +47,8 @@ pub(super) enum Happening {
     Clients,
     /// The administrator's alarm goes off.
     Administrator,
-    Begin(Box<FaultSpan>),
+    /// Something happens that only has to be recorded.
+    Note(Box<Event>),
     /// A machine fault begins.
     Strike {
         node: usize,
@@ -59,4 +60,11 @@ pub(super) enum Happening {
         blow: Blow,
     },
     Milestone(Milestone),
+}
+
+impl Happening {
+    /// A fault begins.
+    pub(super) fn begin(span: FaultSpan) -> Self {
+        Self::Note(Box::new(Event::Fault(Box::new(span))))
+    }
 }

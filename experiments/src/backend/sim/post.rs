@@ -82,12 +82,13 @@ impl World<'_> {
                         let node = self.machines[to].id;
                         let at = self.now + copy.delay;
                         let reason = corrupt.to_string().into();
-                        self.note(Event::Refused {
+                        let refused = Event::Refused {
                             at,
                             node,
                             operation,
                             reason,
-                        });
+                        };
+                        self.queue.push(at, Happening::Note(Box::new(refused)));
                         continue;
                     }
                 }

@@ -86,11 +86,11 @@ impl<'a> World<'a> {
             self.arm(node, self.machines[node].next_timeout());
         }
         for span in self.network.spans() {
-            self.queue.push(span.from, Happening::Begin(Box::new(span)));
+            self.queue.push(span.from, Happening::begin(span));
         }
         for Strike { nodes, blow, span } in strikes(self.plan) {
             let (from, until) = (span.from, span.until);
-            self.queue.push(from, Happening::Begin(Box::new(span)));
+            self.queue.push(from, Happening::begin(span));
             let nodes: Vec<_> = nodes.iter().map(|id| self.lanes.member(*id)).collect();
             for node in nodes {
                 self.queue.push(from, Happening::Strike { node, blow });
@@ -186,7 +186,7 @@ impl<'a> World<'a> {
                 }
                 self.administer();
             }
-            Happening::Begin(span) => self.note(Event::Fault(span)),
+            Happening::Note(event) => self.note(*event),
             Happening::Strike { node, blow } => {
                 self.strike(node, blow);
                 self.set_clock(node);

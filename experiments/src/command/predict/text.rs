@@ -227,8 +227,8 @@ const W: fn(&Known) -> f64 = |known| known.w_ms;
 const ONE_COPY: &str = "With W = 1, a write is acknowledged when one node has it, and lost if that node's disk fails.\n";
 const RETURNING: &str = "Not included: a replica that comes back is stale until it is repaired. `run quorums` shows what that does.\n";
 const MEANINGS: &str = "
-fresh    share of reads that return a write if they start this long after it
+fresh    chance that a read sees a write made this long before
 visible  time after a write until this share of reads returns it
-lag      reads that miss this many of the newest writes; an upper bound, because it assumes that a write reaches only W replicas
+lag      chance that a read misses the last k writes (upper bound: assumes that each write reaches only W replicas)
 older    reads that return an older version than the client's previous read; also an upper bound
 ";

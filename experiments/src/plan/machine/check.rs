@@ -100,7 +100,7 @@ fn names(plan: &Plan, harm: &Harm, path: &Path) -> Vec<PlanError> {
     let nobody = match whom {
         Whom::These(ids) if ids.is_empty() => Some("names nobody".to_owned()),
         Whom::Drawn(Lot::Minority) if plan.cluster.nodes < 3 => Some(format!(
-            "is \"minority\", but {} nodes have none; choose at least 3 nodes, or another value",
+            "is \"minority\", but a cluster of {} nodes is too small to have one; choose at least 3 nodes, or another value",
             plan.cluster.nodes
         )),
         Whom::Drawn(Lot::AnyTwo) if plan.cluster.nodes < 2 => {
@@ -178,8 +178,7 @@ fn amounts(fault: &MachineFault, table: &Path) -> Vec<PlanError> {
 fn too_many(fault: &MachineFault, table: &Path) -> PlanError {
     let Some(every) = fault.every else {
         let reason = format!(
-            "{table} is one too many: together, machine faults would strike {MOST_STRIKES} times \
-             or more"
+            "{table} makes machine faults strike too often; the total must be below {MOST_STRIKES}"
         );
         return PlanError::new(table.clone(), reason);
     };
@@ -194,7 +193,7 @@ fn repetition(fault: &MachineFault, table: &Path) -> Option<PlanError> {
     let Some(every) = fault.every else {
         let until = fault.until.map(|_| table.key("until"))?;
         let reason = format!(
-            "{until} says when the last strike is due, but `every` is missing; write every = \
+            "{until} applies only to repeating faults; write every = \
              \"1s\", or give the fault's duration instead"
         );
         return Some(PlanError::new(until, reason));

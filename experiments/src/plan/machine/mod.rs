@@ -53,7 +53,7 @@ pub enum Harm {
     SlowSync(SlowSync),
     /// The nodes whose disk is full. Writes to it fail.
     DiskFull(Whom),
-    /// The nodes on whose disks bits flip. Each of them cannot read a tenth of its keys until a repair replaces them.
+    /// The nodes whose disks get corrupted. Each of them cannot read a tenth of its keys until a repair replaces them.
     BitRot(Whom),
 }
 

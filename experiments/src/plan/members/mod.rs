@@ -81,7 +81,7 @@ impl MemberChange {
     pub const ABOUT: [&str; 3] = [
         "makes a spare node a member; keys move to it while clients read and write",
         "removes a member for good, once the others have its keys",
-        "replaces a member that is lost for good with a spare node, which gets its keys",
+        "a spare node replaces a permanently lost member and takes over its keys",
     ];
 
     /// Parses a table; `None` if it is not a membership change.

@@ -18,9 +18,8 @@ pub(super) fn contradiction(axes: &[Axis]) -> Option<PlanError> {
                 if let Some((_, by, other)) = others.iter().find(different) {
                     let reason =
                         format!("{place} sets {key} to {value}, but {by} sets it to {other}");
-                    let help = format!(
-                        "every cell has a case of each axis, so only one axis may set {key}"
-                    );
+                    let help =
+                        format!("only one axis may set {key}, because all axes apply together");
                     let error = PlanError::new(place.clone(), reason).help(help);
                     return Some(error.label("another axis sets it too"));
                 }

@@ -248,11 +248,11 @@ impl Instance {
             return Err(Refused::new(StatusCode::CONFLICT, reason));
         };
         if to == from {
-            let reason = format!("to is {to}, like from; choose another participant");
+            let reason = format!("`from` and `to` are both {to}; they must differ");
             return Err(OptionError::of("to", reason).into());
         }
         if is_taken(to) {
-            let reason = format!("there is a link {from} -> {to} already; choose another to");
+            let reason = format!("there is a link {from} -> {to} already; choose a different `to`");
             return Err(Refused::new(StatusCode::CONFLICT, reason));
         }
         Ok((from, to))

@@ -29,7 +29,7 @@ impl Refused {
     pub(super) fn unknown(what: &str, names: impl Iterator<Item = String>) -> Self {
         let names: Vec<_> = names.take(SHOWN).collect();
         let reason = match &names[..] {
-            [] => format!("there is no {what}, nor any other"),
+            [] => format!("there is no {what}; none are defined yet"),
             names => format!("there is no {what}; choose one of: {}", names.join(", ")),
         };
         Self::new(StatusCode::NOT_FOUND, reason)

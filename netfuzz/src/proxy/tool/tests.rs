@@ -247,12 +247,7 @@ async fn what_is_refused_says_why_and_changes_nothing() {
             409,
             "there is a link c1 -> n1 already",
         ),
-        (
-            "POST /links",
-            link("to", json!("c1")),
-            400,
-            "to is c1, like from",
-        ),
+        ("POST /links", link("to", json!("c1")), 400, "are both c1"),
         (
             "POST /rules",
             json!({ "los": 1 }),

@@ -2,8 +2,9 @@
 //!
 //! The requesting side is in `sweep/mod.rs`.
 
-use super::forest::{Forest, ReplicaSet, place_of, replicas};
+use super::page::{page, replicas};
 use crate::context::Context;
+use crate::shelf::forest::{Forest, ReplicaSet, place_of};
 use crate::versioning::{Versions, bytes_of, digest};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -12,82 +13,79 @@ use tidemark_proto::message::{Message, Method};
 use tidemark_proto::upkeep::Chore;
 use tidemark_proto::wire::{self, sweep::Body};
 
-impl Forest {
-    /// Returns the tree nodes whose hashes differ, or `None` if the request is invalid.
-    pub(crate) fn compare_hashes(
-        &self,
-        set: &ReplicaSet,
-        asked: &wire::SweepHashes,
-    ) -> Option<Body> {
-        let (level, shape) = (asked.level, self.shape());
-        let is_ascending = asked.nodes.is_sorted_by(|one, next| one < next);
-        let exist = asked.nodes.iter().all(|node| shape.has(level, *node));
-        if !is_ascending || !exist || asked.nodes.len() != asked.hashes.len() {
-            return None;
-        }
-        let pairs = asked.nodes.iter().zip(&asked.hashes);
-        let differ = pairs.filter(|(node, hash)| self.hash(set, level, **node) != **hash);
-        let nodes = differ.map(|(node, _)| *node).collect();
-        Some(Body::Differing(wire::SweepDiffering { nodes }))
+/// Returns the tree nodes whose hashes differ, or `None` if the request is invalid.
+pub(crate) fn compare_hashes(
+    forest: &Forest,
+    set: &ReplicaSet,
+    asked: &wire::SweepHashes,
+) -> Option<Body> {
+    let (level, shape) = (asked.level, forest.shape());
+    let is_ascending = asked.nodes.is_sorted_by(|one, next| one < next);
+    let exist = asked.nodes.iter().all(|node| shape.has(level, *node));
+    if !is_ascending || !exist || asked.nodes.len() != asked.hashes.len() {
+        return None;
     }
+    let pairs = asked.nodes.iter().zip(&asked.hashes);
+    let differ = pairs.filter(|(node, hash)| forest.hash(set, level, **node) != **hash);
+    let nodes = differ.map(|(node, _)| *node).collect();
+    Some(Body::Differing(wire::SweepDiffering { nodes }))
+}
 
-    /// Compares up to `limit` keys. Sends the peer those that it lacks or that differ, and returns those that are missing here.
-    /// Returns `None` if the request is invalid.
-    pub(crate) fn compare_keys(
-        &self,
-        context: &mut Context<'_>,
-        from: NodeId,
-        set: &ReplicaSet,
-        asked: wire::SweepKeys,
-        limit: usize,
-    ) -> Option<Body> {
-        let shape = self.shape();
-        let is_ascending = asked.leaves.is_sorted_by(|one, next| one < next);
-        let exist = asked
-            .leaves
-            .iter()
-            .all(|leaf| shape.has(shape.leaf_level(), *leaf));
-        if !is_ascending || !exist || asked.leaves.len() > limit {
-            return None;
-        }
-        let leaves = asked.leaves.into_iter();
-        let page = self.page(context, set, leaves, asked.after.as_ref(), limit);
-        let ends = page.through.into_iter().chain(asked.through);
-        let through = ends.min_by(|one, other| place_of(one).cmp(&place_of(other)));
-        let end = through.as_ref().map(place_of);
-        let is_within = |key: &Bytes| end.is_none_or(|end| place_of(key) <= end);
-
-        let theirs = asked
-            .keys
-            .into_iter()
-            .map(|theirs| (theirs.key, theirs.digest));
-        let mut theirs: BTreeMap<Bytes, u64> = theirs.filter(|(key, _)| is_within(key)).collect();
-        let (mut compared, mut sent) = (theirs.len() as u64, Sent::default());
-        for (key, held) in page.held.into_iter().filter(|(key, _)| is_within(key)) {
-            let digest_there = theirs.remove(&key);
-            compared += u64::from(digest_there.is_none());
-            if digest_there != Some(digest(&held)) {
-                sent.add(&key, &held);
-                let value = wire::SweepValue {
-                    key,
-                    versions: held,
-                };
-                let body = Some(Body::Value(value));
-                let value = wire::Sweep {
-                    body,
-                    ..wire::Sweep::default()
-                };
-                context.send(from, Message::Sweep(Box::new(value)));
-            }
-        }
-        sent.note(context, from);
-        let keys = theirs.into_keys().collect();
-        Some(Body::Missing(wire::SweepMissing {
-            keys,
-            compared,
-            through,
-        }))
+/// Compares up to `limit` keys. Sends the peer those that it lacks or that differ, and returns those that are missing here.
+/// Returns `None` if the request is invalid.
+pub(crate) fn compare_keys(
+    context: &mut Context<'_>,
+    from: NodeId,
+    set: &ReplicaSet,
+    asked: wire::SweepKeys,
+    limit: usize,
+) -> Option<Body> {
+    let shape = context.shelf.forest().shape();
+    let is_ascending = asked.leaves.is_sorted_by(|one, next| one < next);
+    let exist = asked
+        .leaves
+        .iter()
+        .all(|leaf| shape.has(shape.leaf_level(), *leaf));
+    if !is_ascending || !exist || asked.leaves.len() > limit {
+        return None;
     }
+    let leaves = asked.leaves.into_iter();
+    let page = page(context, set, leaves, asked.after.as_ref(), limit);
+    let ends = page.through.into_iter().chain(asked.through);
+    let through = ends.min_by(|one, other| place_of(one).cmp(&place_of(other)));
+    let end = through.as_ref().map(place_of);
+    let is_within = |key: &Bytes| end.is_none_or(|end| place_of(key) <= end);
+
+    let theirs = asked
+        .keys
+        .into_iter()
+        .map(|theirs| (theirs.key, theirs.digest));
+    let mut theirs: BTreeMap<Bytes, u64> = theirs.filter(|(key, _)| is_within(key)).collect();
+    let (mut compared, mut sent) = (theirs.len() as u64, Sent::default());
+    for (key, held) in page.held.into_iter().filter(|(key, _)| is_within(key)) {
+        let digest_there = theirs.remove(&key);
+        compared += u64::from(digest_there.is_none());
+        if digest_there != Some(digest(&held)) {
+            sent.add(&key, &held);
+            let value = wire::SweepValue {
+                key,
+                versions: held,
+            };
+            let body = Some(Body::Value(value));
+            let value = wire::Sweep {
+                body,
+                ..wire::Sweep::default()
+            };
+            context.send(from, Message::Sweep(Box::new(value)));
+        }
+    }
+    sent.note(context, from);
+    let keys = theirs.into_keys().collect();
+    Some(Body::Missing(wire::SweepMissing {
+        keys,
+        compared,
+        through,
+    }))
 }
 
 /// Counts the keys and bytes sent to repair a replica.
@@ -123,7 +121,7 @@ pub(crate) fn join(context: &mut Context<'_>, from: NodeId, value: wire::SweepVa
         return;
     }
     let held = context.load(&key, OperationId::NONE).unwrap_or_default();
-    let joined = context.versioning.sync(&held, &versions);
+    let joined = context.shelf.versioning.sync(&held, &versions);
     // `hold` records a full disk, and the next sweep finds the key again.
     let _ = context.hold(&key, &joined, OperationId::NONE, Method::Repair);
     if joined != versions {

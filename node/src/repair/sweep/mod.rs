@@ -13,21 +13,21 @@
 //! maintenance, PODC 1987, §1.3 (push-pull anti-entropy).
 
 mod answers;
-mod forest;
-pub mod merkle;
+mod page;
 mod phase;
 
-use super::{Build, News, Repair};
+use super::{Build, Repair};
 use crate::admission::{PUT_OFF, Turn};
 use crate::backoff::backoff;
-use crate::chance::stream;
 use crate::context::Context;
 use crate::seat::Seat;
+use crate::shelf::Shelf;
+use crate::shelf::forest::{ReplicaSet, place_of};
+use crate::shelf::merkle::{LeafHash, MOST_LEAVES, Shape};
 use crate::versioning::{Versions, digest};
-use answers::{Sent, join, repair, set_of};
+use answers::{Sent, compare_hashes, compare_keys, join, repair, set_of};
 use bytes::Bytes;
-use forest::{Forest, ReplicaSet, place_of, replicas};
-use merkle::{LeafHash, MOST_LEAVES, Shape};
+use page::{page, replicas};
 use phase::Phase;
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -56,7 +56,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct SweepOptions {
-    /// The time between comparing with one node and with the next, ±10%. Too short: constant hash traffic; too long: replicas differ for
+    /// Time between anti-entropy rounds (one peer each), with ±10% jitter. Too short: constant hash traffic; too long: replicas differ for
     /// longer.
     period: Period,
     /// Leaves of a tree, a power of two. Too few: equal keys are compared too; too many: more memory is used.
@@ -90,7 +90,7 @@ impl Default for SweepOptions {
 
 struct Sweep {
     options: SweepOptions,
-    forest: Forest,
+    shape: Shape,
     jitter: Xoshiro256PlusPlus,
     /// How many exchanges this node has started.
     turns: u64,
@@ -120,15 +120,6 @@ struct Exchange {
 }
 
 impl Repair for Sweep {
-    fn hear(&mut self, context: &mut Context<'_>, news: &News) {
-        if let News::Stored(change) = news {
-            self.forest.look_around(context);
-            self.forest.follow(context, change);
-        } else if let News::Damaged(key) = news {
-            self.forest.lose(key);
-        }
-    }
-
     fn message(
         &mut self,
         context: &mut Context<'_>,
@@ -139,17 +130,18 @@ impl Repair for Sweep {
             return Some(message);
         };
         // Incomplete trees would differ everywhere. The peer will retry.
-        if !self.forest.is_complete() {
+        if context.shelf.is_scanning() {
             return None;
         }
         let answer = match sweep.body.take()? {
-            Body::Hashes(hashes) => self
-                .forest
-                .compare_hashes(&set_of(context, from, &sweep)?, &hashes),
+            Body::Hashes(hashes) => {
+                let set = set_of(context, from, &sweep)?;
+                compare_hashes(context.shelf.forest(), &set, &hashes)
+            }
             Body::Keys(keys) => {
                 let set = set_of(context, from, &sweep)?;
                 let limit = self.options.batch as usize;
-                self.forest.compare_keys(context, from, &set, keys, limit)
+                compare_keys(context, from, &set, keys, limit)
             }
             Body::Differing(answer) => {
                 self.differing(context, from, &sweep, answer);
@@ -177,12 +169,10 @@ impl Repair for Sweep {
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        self.forest.look_around(context);
-        if !self.forest.is_complete() {
+        if let Some(damaged) = context.shelf.scan(context.view, SCANNED_AT_ONCE) {
             self.exchange = None;
-            // Keys stored during this input still have news pending, so a scan would count them twice.
-            if context.news.is_empty() {
-                self.forest.scan(context, SCANNED_AT_ONCE);
+            for key in damaged {
+                context.damaged(&key, OperationId::NONE);
             }
             let share = self.jitter.random_range(0.0..1.0);
             self.due = context.now.elapsed + self.options.period.0.mul_f64(share);
@@ -193,8 +183,8 @@ impl Repair for Sweep {
         }
     }
 
-    fn next_timeout(&self) -> Option<Duration> {
-        if !self.forest.is_complete() {
+    fn next_timeout(&self, shelf: &Shelf) -> Option<Duration> {
+        if shelf.is_scanning() {
             return Some(Duration::ZERO);
         }
         if planted!("timer-lost") && self.exchange.is_some() {
@@ -204,8 +194,12 @@ impl Repair for Sweep {
         Some(exchange.map_or(self.due, |exchange| exchange.due))
     }
 
-    fn follows_stores(&self) -> bool {
-        true
+    fn trees(&self) -> Option<(Shape, LeafHash)> {
+        let chosen = self.options.leaf_hash;
+        Some((
+            self.shape,
+            planted!("xor-hash-tree", LeafHash::XorWithoutKey, chosen),
+        ))
     }
 }
 
@@ -224,7 +218,7 @@ impl Sweep {
         self.exchange = Some(Exchange {
             number: u64::from(context.life) << 32 | self.turns,
             peer,
-            sets: self.forest.shared_with(peer).cloned().collect(),
+            sets: context.shelf.forest().shared_with(peer).cloned().collect(),
             set: ReplicaSet::new(),
             phase: Phase::over(),
             step: 0,
@@ -242,7 +236,7 @@ impl Sweep {
         };
         while exchange.phase.is_over() {
             let phase = std::mem::replace(&mut exchange.phase, Phase::over());
-            if let Some(next) = phase.next(self.forest.shape()) {
+            if let Some(next) = phase.next(self.shape) {
                 exchange.phase = next;
             } else if let Some(set) = exchange.sets.pop() {
                 exchange.set = set;
@@ -281,7 +275,7 @@ impl Sweep {
         let body = match &mut exchange.phase {
             Phase::Hashes { level, nodes, .. } => {
                 let nodes: Vec<_> = nodes.iter().take(HASHES_AT_ONCE).copied().collect();
-                let hash = |node: &u32| self.forest.hash(set, *level, *node);
+                let hash = |node: &u32| context.shelf.forest().hash(set, *level, *node);
                 let hashes = nodes.iter().map(hash).collect();
                 let level = *level;
                 Body::Hashes(wire::SweepHashes {
@@ -297,7 +291,7 @@ impl Sweep {
             } => {
                 let limit = self.options.batch as usize;
                 let all = leaves.iter().copied();
-                let page = self.forest.page(context, set, all, after.as_ref(), limit);
+                let page = page(context, set, all, after.as_ref(), limit);
                 // The answer may be to an earlier attempt, which covered different keys.
                 let before = (exchange.tries > 1).then_some(*asked);
                 *asked = page.leaves.len().min(before.unwrap_or(usize::MAX));
@@ -353,7 +347,7 @@ impl Sweep {
         sweep: &wire::Sweep,
         answer: wire::SweepMissing,
     ) {
-        let shape = self.forest.shape();
+        let shape = self.shape;
         let exchange = self.exchange.as_mut();
         let Some(exchange) = exchange.filter(|exchange| exchange.waits_for(from, sweep)) else {
             return;
@@ -425,9 +419,9 @@ fn build(options: &Options, seat: Seat) -> Result<Box<dyn Repair>, OptionError> 
         ));
     }
     Ok(Box::new(Sweep {
-        forest: Forest::new(shape, options.leaf_hash),
+        shape,
         options,
-        jitter: stream(seat.seed, &format!("sweep {}", seat.life), seat.id),
+        jitter: seat.chance("sweep"),
         turns: 0,
         due: Duration::ZERO,
         exchange: None,

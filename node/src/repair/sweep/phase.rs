@@ -1,6 +1,6 @@
 //! The progress of two nodes in comparing the tree of one replica set.
 
-use super::merkle::Shape;
+use crate::shelf::merkle::Shape;
 use bytes::Bytes;
 use std::collections::VecDeque;
 

@@ -56,7 +56,7 @@ pub(super) fn check(
 
 /// Validates and unseals the context that a client sent with a write.
 pub(super) fn opened(context: &Context<'_>, key: &[u8], sent: &Bytes) -> Result<Bytes, Refusal> {
-    context.versioning.open(key, sent).ok_or_else(|| {
+    context.shelf.versioning.open(key, sent).ok_or_else(|| {
         let message = "the context does not come from this store; use one from a response, or none";
         Refusal::new(Code::InvalidArgument, message)
     })

@@ -30,15 +30,15 @@ pub(super) fn answer(
             value: version.value.clone()?,
             operation: OperationId::from_bits(version.operation),
             clock: match has_siblings {
-                true => context.versioning.describe_sibling(&version.clock),
-                false => context.versioning.describe(&version.clock),
+                true => context.shelf.versioning.describe_sibling(&version.clock),
+                false => context.shelf.versioning.describe(&version.clock),
             },
         })
     });
     Answer {
         versions: told.collect(),
-        clock: context.versioning.describe(&covered),
-        context: context.versioning.seal(key, covered),
+        clock: context.shelf.versioning.describe(&covered),
+        context: context.shelf.versioning.seal(key, covered),
         answered,
         coordinator: Some(context.id),
     }
@@ -55,6 +55,6 @@ pub(super) fn known_here(
         return Err(Refusal::new(Code::FailedPrecondition, message));
     }
     let known = context.known(key, operation)?;
-    let covered = context.versioning.resolve(&known);
+    let covered = context.shelf.versioning.resolve(&known);
     Ok(answer(context, key, &known, covered, vec![context.id]))
 }

@@ -65,7 +65,7 @@ impl Header {
         let (can, n) = (self.reach_without(&[]), self.replicas.len());
         let message = if can.all < need.all {
             format!(
-                "only {} of the nodes that may answer are up, and {} are needed",
+                "only {} eligible nodes are up, and {} are needed",
                 can.all, need.all
             )
         } else if can.primary < need.primary {

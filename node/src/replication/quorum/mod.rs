@@ -18,6 +18,7 @@ mod write;
 use crate::context::Context;
 use crate::replication::Replication;
 use crate::request::{Call, Code, ReadNeeds, Refusal, Reply, Request, Siblings, Ticket};
+use crate::seat::Seat;
 use crate::versioning::Versions;
 use crate::view::Belief;
 use counters::Counters;
@@ -42,7 +43,7 @@ pub struct Coordinator {
     flights: Flights<Flight>,
     counters: Counters,
     latencies: Latencies,
-    /// How many operation ids this node has assigned in this life.
+    /// The number of the last operation that this node named.
     named: u64,
 }
 
@@ -57,7 +58,7 @@ enum Flight {
 impl Coordinator {
     /// Creates a coordinator with no requests in flight.
     #[must_use]
-    pub fn new(quorums: Quorums, routing: Routing) -> Self {
+    pub fn new(seat: Seat, quorums: Quorums, routing: Routing) -> Self {
         let share = match quorums.speculate_after {
             SpeculateAfter::Share(share) => share,
             SpeculateAfter::Time(_) => 0.0,
@@ -68,7 +69,7 @@ impl Coordinator {
             flights: Flights::default(),
             counters: Counters::default(),
             latencies: Latencies::new(share),
-            named: 0,
+            named: seat.first_number(),
         }
     }
 
@@ -168,8 +169,7 @@ impl Coordinator {
     fn name(&mut self, context: &Context<'_>, request: &mut Request) {
         if request.operation.is_none() {
             self.named += 1;
-            let sequence = u64::from(context.life) << 32 | self.named;
-            request.operation = OperationId::new(context.id, sequence);
+            request.operation = OperationId::new(context.id, self.named);
         }
     }
 
@@ -282,7 +282,7 @@ impl Coordinator {
         let (operation, requester) = (header.operation, header.requester);
         let tombstone = Written {
             value: None,
-            seen: &context.versioning.resolve(&read),
+            seen: &context.shelf.versioning.resolve(&read),
             read,
         };
         if let Err(refusal) = self.write(context, header, writing, tombstone, Siblings::Omitted)
@@ -304,7 +304,7 @@ impl Coordinator {
         let stamped = write::stamp(context, &mut self.counters, &header, written)?;
         // A run's clients report the placement of their own keys, but only for the initial membership.
         let has_moved = context.view.roll().number > 0;
-        let is_new = || context.storage.load(&header.key) == Ok(Versions::new());
+        let is_new = || context.shelf.storage.load(&header.key) == Ok(Versions::new());
         if operation.issuer().role() != Role::Client || has_moved && is_new() {
             context.place(&header.key, &header.replicas);
         }
@@ -349,7 +349,7 @@ impl Coordinator {
             FailedWrite::Hint => write.keep_hints(context),
             FailedWrite::RollBack => {
                 self.named += 1;
-                let sequence = u64::from(context.life) << 32 | OF_ROLL_BACKS | self.named;
+                let sequence = OF_ROLL_BACKS | self.named;
                 let operation = OperationId::new(context.id, sequence);
                 write.roll_back(context, &mut self.counters, operation);
             }
@@ -358,6 +358,10 @@ impl Coordinator {
 }
 
 impl Replication for Coordinator {
+    fn replicas(&self) -> usize {
+        self.quorums.n
+    }
+
     fn request(&mut self, context: &mut Context<'_>, ticket: Ticket, mut request: Request) {
         self.name(context, &mut request);
         let route = (self.routing)(context.view, &request.key, self.quorums.n);

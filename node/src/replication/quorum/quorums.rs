@@ -36,17 +36,17 @@ pub struct Quorums {
     /// DW: how many of the replicas that acknowledge a write must have it on disk.
     #[serde(default)]
     pub durable_write: usize,
-    /// Whether a replica without the key counts towards R at once, rather than only after all replicas have answered. True: an empty
+    /// Whether a “not found” reply counts towards R immediately. If false, it counts only after all replicas reply. True: an empty
     /// replica can hide a value; false: reads of missing keys are slower.
     #[serde(default = "yes")]
     pub not_found_ok: bool,
     /// If `not_found_ok` is false: whether a read still ends early once most replicas report not found.
     #[serde(default)]
     pub basic_quorum: bool,
-    /// Answers that a read waits for while `preferred_within` lasts; after that, R are enough. Absent: R.
+    /// A read waits up to `preferred_within` for this many answers, then settles for R. Absent: R.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preferred_reads: Option<usize>,
-    /// Acknowledgements that a write waits for while `preferred_within` lasts; after that, W are enough. Absent: W.
+    /// A write waits up to `preferred_within` for this many acknowledgements, then settles for W. Absent: W.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preferred_writes: Option<usize>,
     /// How long to wait for more answers than are needed. Too short: it changes nothing; too long: clients wait.

@@ -426,7 +426,7 @@ impl Read {
             .answers
             .iter()
             .filter_map(|heard| heard.told.versions());
-        context.versioning.merge(&mut answers)
+        context.shelf.versioning.merge(&mut answers)
     }
 
     fn reply(
@@ -436,7 +436,7 @@ impl Read {
     ) -> Option<(Header, Writing, Versions)> {
         match self.then {
             Then::Reply => {
-                let covered = context.versioning.resolve(merged);
+                let covered = context.shelf.versioning.resolve(merged);
                 let requester = self.header.requester.take()?;
                 let answered = self.answers.iter().map(|heard| heard.target.node).collect();
                 let answer = answer(context, &self.header.key, merged, covered, answered);

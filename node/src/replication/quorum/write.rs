@@ -57,19 +57,22 @@ pub(super) fn stamp(
     let is_replica = header.replicas.contains(&context.id);
     let (held, stamp) = if is_replica {
         let held = context.load(&header.key, header.operation)?;
-        let actor = context.versioning.actor(&held, counters.replica(context));
+        let actor = context
+            .shelf
+            .versioning
+            .actor(&held, counters.replica(context));
         let actor = actor.unwrap_or_else(|| counters.new_actor(context));
         (held, Stamp::Replica(actor))
     } else {
         let (actor, counter) = counters.next(context, &header.key);
         (Versions::new(), Stamp::Outside(actor, counter))
     };
-    if !context.versioning.admits(seen, &held) {
+    if !context.shelf.versioning.admits(seen, &held) {
         return Err(stale(context, header, seen, &held));
     }
     // The read of a retried delete may show that other replicas already applied it, even if this node has not.
     let held = match header.may_repeat && !read.is_empty() {
-        true => context.versioning.sync(&held, &read),
+        true => context.shelf.versioning.sync(&held, &read),
         false => held,
     };
     let write = Stamped {
@@ -80,7 +83,7 @@ pub(super) fn stamp(
         stamp,
         now: context.now,
     };
-    let updated = context.versioning.update(&held, write);
+    let updated = context.shelf.versioning.update(&held, write);
     let (siblings, limits) = (updated.held.len(), context.limits);
     if siblings > limits.siblings as usize && siblings > held.len() {
         let most = limits.siblings;
@@ -103,13 +106,16 @@ pub(super) fn stamp(
 /// The refusal for a write whose context does not cover this node's versions.
 fn stale(context: &Context<'_>, header: &Header, seen: &[u8], held: &Versions) -> Refusal {
     let text = |clock: &[u8]| {
-        let pairs = context.versioning.describe(clock).into_iter();
+        let pairs = context.shelf.versioning.describe(clock).into_iter();
         let pairs: Vec<_> = pairs
             .map(|(actor, count)| format!("{actor}:{count}"))
             .collect();
         format!("{{{}}}", pairs.join(" "))
     };
-    let (key, held) = (header.key.escape_ascii(), context.versioning.resolve(held));
+    let (key, held) = (
+        header.key.escape_ascii(),
+        context.shelf.versioning.resolve(held),
+    );
     let message = format!(
         "the context is stale: it covers {}, but \"{key}\" is at {}; read the key again and write \
          with the new context",
@@ -131,7 +137,7 @@ impl Write {
         let (listed, covered) = match siblings {
             Siblings::Omitted => (&Versions::new(), stamped.context.clone()),
             Siblings::Returned => {
-                let covered = context.versioning.resolve(&stamped.held);
+                let covered = context.shelf.versioning.resolve(&stamped.held);
                 (&stamped.held, covered)
             }
         };

@@ -1,15 +1,12 @@
-//! Operations made by hand: a request that names no operation is named at the door, and noted there, since no client of
-//! the run does it.
+//! Manual operations: if a request has no operation id, no client of the run records it, so the server assigns an id and records it.
 //!
-//! The door's times stand in for the client's: an operation begins when its request is in and ends before its answer
-//! leaves, so its interval is narrower than the client's own, and what is called stale was stale at the door. The context
-//! of an answer tells which operation it is of, so that a write that brings it back, to whichever node, can be told from
-//! a blind one.
+//! The server's times replace the client's. An operation begins after its request arrives and ends before its answer leaves, so the
+//! interval is narrower than the client's, and staleness is judged at the server. Each answer's context carries its operation id, so any
+//! node can tell a write that uses the context from a blind write.
 //!
-//! A node may be killed at any moment, and its notes die with it. So a write waits until the note of its beginning is
-//! where it outlives the node, and an answer until the note of the whole operation is: whatever a client or another node
-//! has seen of an operation, the history has it. While the observer is away, operations wait for [`PATIENCE`] and then go
-//! on without.
+//! A node may be killed at any moment, losing its buffered events. A write therefore waits until its start event would survive a crash, and
+//! an answer waits likewise for the return event. The history then includes everything that a client or another node has seen. If the
+//! observer is unavailable, operations wait for [`PATIENCE`] and then continue.
 
 use crate::request::{Call, Reply, Request};
 use crate::server::Reporter;
@@ -22,7 +19,7 @@ use tidemark_proto::id::{Actor, OperationId};
 use tokio::time::timeout;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Names and notes what is asked by hand of one node.
+/// Assigns ids to one node's manual operations and records them.
 pub(super) struct ByHand {
     reporter: Reporter,
     life: Actor,
@@ -38,14 +35,14 @@ impl ByHand {
         }
     }
 
-    /// Whether anybody listens.
+    /// Whether events are being recorded.
     pub(super) fn is_heard(&self) -> bool {
         self.reporter.note.is_some()
     }
 
-    /// Names a request; gives the operation that has begun.
+    /// Assigns an operation id to the request and returns the started operation.
     pub(super) async fn begin(&self, request: &mut Request) -> Operation {
-        // As the core names what comes to it without a name: it never has to here.
+        // Same scheme as the core uses for requests without an id.
         let number = 1 + self.named.fetch_add(1, Ordering::Relaxed);
         request.operation = OperationId::by_hand(self.life, number);
         let context_from = unmark(request);
@@ -90,7 +87,7 @@ impl ByHand {
         operation
     }
 
-    /// Notes what came of an operation.
+    /// Records an operation's outcome.
     pub(super) async fn end(&self, mut operation: Operation, reply: &mut Reply) {
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => {
@@ -118,7 +115,7 @@ impl ByHand {
         self.settle(Event::Returned(Box::new(operation))).await;
     }
 
-    /// Notes an event and waits until it outlives this process.
+    /// Records an event and waits until it would survive a crash of this process.
     async fn settle(&self, event: Event) {
         if let Some(notes) = &self.reporter.note {
             // The store works without an observer: if the node dies meanwhile, the history has a gap.
@@ -127,7 +124,7 @@ impl ByHand {
     }
 }
 
-/// Adds to a context whose answer gave it, and a checksum of both. An empty context stays empty: it covers nothing.
+/// Appends the operation id to a context, followed by a checksum of both. An empty context stays empty: it covers nothing.
 fn mark(context: &mut Bytes, operation: OperationId) {
     if context.is_empty() {
         return;
@@ -138,7 +135,7 @@ fn mark(context: &mut Bytes, operation: OperationId) {
     *context = marked.freeze();
 }
 
-/// Takes out of a request's context what [`mark`] has added, and tells which operation that was.
+/// Strips the suffix added by [`mark`] from a request's context, and returns the operation id in it.
 pub(super) fn unmark(request: &mut Request) -> Option<OperationId> {
     match &mut request.call {
         Call::Get { .. } | Call::Probe => None,
@@ -147,7 +144,7 @@ pub(super) fn unmark(request: &mut Request) -> Option<OperationId> {
     }
 }
 
-/// Takes out of a context what [`mark`] has added. One that was not given out by hand is left as it is.
+/// Strips the suffix added by [`mark`]. An unmarked context is left unchanged.
 fn unmark_context(context: &mut Bytes) -> Option<OperationId> {
     let (marked, checksum) = context.split_last_chunk::<8>()?;
     let (plain, operation) = marked.split_last_chunk::<8>()?;
@@ -167,7 +164,7 @@ fn length(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX)
 }
 
-/// How long an operation waits for its notes: an observer that died is back before.
+/// How long an operation waits for an event to be recorded. Long enough for a crashed observer to restart.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
@@ -175,7 +172,7 @@ mod tests {
     use super::*;
     use tidemark_proto::id::NodeId;
 
-    /// If this fails, a write by hand passes for a blind one, and a fresh read of it for a stale one.
+    /// If this fails, a manual write is mistaken for a blind write, and a fresh read of it for a stale read.
     #[test]
     fn a_context_tells_whose_answer_it_is_of_and_comes_back_as_it_was() {
         let operation = OperationId::new(NodeId::node(3), 7);

@@ -1,4 +1,4 @@
-//! The gRPC door: the client service, the peers' streams, reflection and health, on one listener.
+//! The gRPC server: the client service, peer streams, reflection and health checks, all on one listener.
 
 use super::Reception;
 use super::clients::{Clients, refused};
@@ -96,7 +96,7 @@ pub(in crate::server) async fn open(
     }
 }
 
-/// Tells health checks how the node and its client service are.
+/// Sets the health status of the node and of its client service.
 pub(in crate::server) async fn set_health(health: &HealthReporter, status: ServingStatus) {
     for service in ["", kv_server::SERVICE_NAME] {
         health.set_service_status(service, status).await;
@@ -111,8 +111,7 @@ async fn look_after(connections: &Connections) -> Infallible {
     }
 }
 
-/// What is behind the door. Clients' and peers' calls find it without the general router, which boxes each of them and
-/// its body once more.
+/// Routes calls to services. Client and peer calls bypass tonic's router, which would box each call and its body again.
 #[derive(Clone)]
 struct Services {
     clients: Arc<Clients>,
@@ -168,18 +167,18 @@ impl Service<http::Request<Body>> for Services {
 }
 
 fn answered(mut call: Call, answer: Result<http::Response<Body>, Status>) -> http::Response<Body> {
-    // A status needs no room.
+    // A status needs no memory reservation.
     drop(call.answer(0));
     answer.unwrap_or_else(Status::into_http)
 }
 
-/// Whether a call says that it speaks gRPC, as it has to.
+/// Whether the request has the content type that gRPC requires.
 fn is_grpc(headers: &http::HeaderMap) -> bool {
     let kind = headers.get(http::header::CONTENT_TYPE);
     kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
-/// What gRPC over HTTP/2 wants to be told to whoever speaks something else.
+/// The response to a request that is not gRPC, as the gRPC over HTTP/2 specification recommends.
 fn unsupported() -> http::Response<Body> {
     let mut response = http::Response::new(Body::new(NOT_GRPC.to_owned()));
     *response.status_mut() = http::StatusCode::UNSUPPORTED_MEDIA_TYPE;
@@ -237,16 +236,16 @@ fn node(field: &str, name: &str) -> Result<NodeId, Status> {
         .map_err(|error| status(Code::InvalidArgument, format!("{field}: {error}")))
 }
 
-/// A client's request at its largest, with room to be a little too large: the node's own refusal says by how much.
+/// The size limit for a client request. It has headroom so that the node itself can refuse an oversized request and say by how much.
 fn request_bytes(limits: &Limits) -> usize {
     2 * (limits.value_bytes as usize + limits.key_bytes as usize) + CONTEXT_BYTES
 }
 
-/// Room for a request's context: far more actors than a run has.
+/// Bytes allowed for a request's context: enough for far more actors than a run has.
 const CONTEXT_BYTES: usize = 1 << 20;
 /// The longest request to the other services in bytes: such requests hold only names.
 const SHORT: usize = 16 << 10;
-/// What a sender may have under way before it has to wait: a hundred milliseconds of a busy link, many times over.
+/// Bytes a sender may have in flight: many times what a busy link carries in 100 ms.
 const STREAM_WINDOW: u32 = 8 << 20;
 const CONNECTION_WINDOW: u32 = 64 << 20;
 const NOT_GRPC: &str =

@@ -64,7 +64,7 @@ impl Incoming {
     }
 }
 
-/// Reads a request ahead of a service that may stop reading. What waits counts towards the limits of the connection.
+/// Reads a request ahead of a service that may stop reading. Buffered data counts towards the connection's limits.
 pub(super) fn read_ahead(mut body: Body, connection: Arc<Connection>) -> Body {
     let (sender, waiting) = mpsc::unbounded_channel();
     tokio::spawn(async move {

@@ -1,4 +1,4 @@
-//! How clients and peers come in, and what all doors for clients have in common.
+//! The entry points for clients and peers, and the request handling that all client services share.
 
 mod by_hand;
 mod clients;
@@ -17,12 +17,12 @@ use tidemark_proto::connection::Room;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockWriteGuard, RwLock, oneshot};
 
-/// Lets clients' requests in, until it is closed.
+/// Admits client requests until it is closed.
 #[derive(Clone)]
 pub(super) struct Reception {
     inbox: Inbox,
     by_hand: Arc<ByHand>,
-    /// Read by those inside; whoever wants to write lets nobody else in.
+    /// Requests in flight hold read locks. A pending write lock keeps new requests out.
     gate: Arc<RwLock<()>>,
 }
 
@@ -35,8 +35,8 @@ impl Reception {
         }
     }
 
-    /// Asks the node and waits for its reply. What names no operation is made by hand: it is named and noted here, if
-    /// anybody listens.
+    /// Sends a request to the node and waits for the reply. A request without an operation id is a manual one: if events are being
+    /// recorded, it gets its id and is recorded here.
     async fn ask(&self, mut request: Request, room: Option<Room>) -> Reply {
         if !request.operation.is_none() {
             return self.pass(request, room).await;
@@ -46,7 +46,7 @@ impl Reception {
             return self.pass(request, room).await;
         }
         let reception = self.clone();
-        // On its own: a caller that gives up does not keep what came of it from being noted.
+        // A separate task, so that the outcome is recorded even if the caller cancels.
         let asked = tokio::spawn(async move {
             let operation = reception.by_hand.begin(&mut request).await;
             let mut reply = reception.pass(request, room).await;
@@ -66,7 +66,7 @@ impl Reception {
         }
     }
 
-    /// Asks the node for the members, or for a change of them.
+    /// Asks the node for the member list, or for a membership change.
     async fn enrol(&self, change: Option<Change>) -> Result<Box<Enrolled>, Refusal> {
         let Ok(_inside) = self.gate.try_read() else {
             return Err(Refusal::new(Code::Unavailable, SHUTTING_DOWN));
@@ -75,13 +75,13 @@ impl Reception {
         told.unwrap_or_else(|_| Err(Refusal::new(Code::Unavailable, STOPPED)))
     }
 
-    /// Lets nobody in any more and waits until everybody inside has left. It stays closed while the guard lives.
+    /// Stops admitting requests and waits for those in flight. The reception stays closed while the guard lives.
     pub(super) async fn close(&self) -> OwnedRwLockWriteGuard<()> {
         Arc::clone(&self.gate).write_owned().await
     }
 }
 
-/// A request that the node works on. If the caller cancels, the work goes on, and so its room stays reserved.
+/// A request in progress. If the caller cancels, the work continues, so its memory stays reserved.
 struct Asked {
     reply: oneshot::Receiver<Reply>,
     room: Option<Room>,

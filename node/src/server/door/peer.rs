@@ -1,5 +1,4 @@
-//! The peers' streams: every element is an envelope of its stream's class; one that is not is refused and noted, and the
-//! stream goes on.
+//! Incoming peer streams. Each carries envelopes of one method; an invalid message is refused and recorded, and the stream continues.
 
 use super::messages::{Incoming, answer, exhausted};
 use super::sizes::Sizes;
@@ -20,7 +19,7 @@ use tonic::body::Body;
 use tonic::codegen::http;
 use tonic::{Code, Status};
 
-/// Where the streams of other nodes come in.
+/// Accepts streams from other nodes.
 #[derive(Clone)]
 pub(in crate::server) struct Peers {
     pub(in crate::server) known: BTreeSet<NodeId>,
@@ -63,7 +62,7 @@ impl Peers {
         })
     }
 
-    /// Hands over what comes, until the stream ends or the node stops.
+    /// Passes messages to the driver until the stream ends or the node stops.
     async fn receive(
         mut self,
         from: NodeId,
@@ -72,7 +71,7 @@ impl Peers {
     ) -> Result<(), Status> {
         let mut stop = pin!(self.stopping.wait_for(|stop| *stop));
         loop {
-            // The stream first: it pauses soon enough, and asking for a stop before each message costs more than most.
+            // Poll the stream first: it yields often enough, and checking for a stop costs more than most messages do.
             let frame = tokio::select! {
                 biased;
                 frame = stream.next() => frame?,
@@ -106,7 +105,7 @@ fn open(method: Method, frame: Bytes) -> Result<Message, Refused> {
     }
 }
 
-/// Why a message is not taken.
+/// Why a message was refused.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum Refused {
     #[error(transparent)]
@@ -164,13 +163,13 @@ fn unknown(message: &Message) -> Option<u64> {
         .or(within)
 }
 
-/// A peer's message at its largest: all siblings of a key, each with a clock no larger than its value may be.
+/// The size limit for a peer message: all siblings of a key, each with a clock up to the maximum value size.
 fn envelope_bytes(limits: &Limits) -> usize {
     let version = 2 * limits.value_bytes as usize + ROOM;
     limits.key_bytes as usize + version.saturating_mul(limits.siblings.max(1) as usize)
 }
 
-/// For a small clock and all other fields.
+/// Bytes allowed for a small clock and all other fields.
 const ROOM: usize = 1 << 16;
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, Role};
 use tokio::time::timeout;
@@ -151,9 +152,16 @@ impl Cluster {
     }
 }
 
-/// A port that was free a moment ago.
+/// A port that was free a moment ago. Linux assigns only higher ports by default, so no connection takes it before its server starts.
 fn free_port() -> io::Result<SocketAddr> {
-    TcpListener::bind("127.0.0.1:0")?.local_addr()
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    // Runs that start at the same time try different ports.
+    let first = std::process::id().wrapping_mul(61);
+    let candidates = [(); 8].map(|()| {
+        let offset = first.wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed)) % 19_997;
+        SocketAddr::from(([127, 0, 0, 1], 12_000 + offset as u16))
+    });
+    TcpListener::bind(&candidates[..])?.local_addr()
 }
 
 const READY_WITHIN: Duration = Duration::from_secs(20);

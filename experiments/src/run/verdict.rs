@@ -1,0 +1,46 @@
+//! Turns missed goals, broken promises and back-ends that differ into errors, which decide the exit code.
+
+use crate::command::exit::{Class, Classed as _};
+use anyhow::anyhow;
+use tidemark_observer::oracle::{Checked, Verdict};
+use tidemark_observer::sweep::{SweepFigures, parity};
+
+pub(super) fn judged(oracles: &[Checked]) -> anyhow::Result<()> {
+    let goals = || oracles.iter().filter(|one| one.oracle.goal);
+    let of = |verdict| goals().filter(|one| one.verdict == verdict).count();
+    passed(of, goals().count(), "goals", "missed")
+}
+
+/// Fails unless all goals or promises hold. `of` counts those with a verdict.
+pub(super) fn passed(
+    of: impl Fn(Verdict) -> usize,
+    all: usize,
+    what: &str,
+    failed: &str,
+) -> anyhow::Result<()> {
+    let (missed, untold) = (of(Verdict::Fails), of(Verdict::Unknown));
+    if missed > 0 {
+        return Err(anyhow!("{missed} of {all} {what} {failed}")).class(Class::Missed);
+    }
+    if untold > 0 {
+        let untold = anyhow!("{untold} of {all} {what} could not be judged");
+        return Err(untold).class(Class::Untold);
+    }
+    Ok(())
+}
+
+/// Fails unless the back-ends are shown to be equivalent. Passes if there is only one back-end or one seed.
+pub(super) fn equivalent(figures: &SweepFigures) -> anyhow::Result<()> {
+    match parity(figures) {
+        None | Some((Verdict::Holds, _)) => Ok(()),
+        Some((verdict, said)) => {
+            // The summary lists the shares already.
+            let said = said.split(": ").next().unwrap_or_default();
+            let class = match verdict {
+                Verdict::Fails => Class::Missed,
+                Verdict::Holds | Verdict::Unknown => Class::Untold,
+            };
+            Err(anyhow!(said.to_owned())).class(class)
+        }
+    }
+}
