@@ -106,7 +106,7 @@ fn times_of_a_node_with_another_clock_are_those_of_the_observer() {
         "in the order in which they were asked for"
     );
     let said = tidemark(&["observe", folder]).said;
-    let sentence = "n2~1 reads a different clock than the observer, so times from there were corrected by −86,400 s, to within";
+    let sentence = "n2~1 reads a different clock than the observer. Those timestamps were shifted by −86,400 s (±";
     let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.replace('\u{a0}', " ").contains(sentence), "{said}");
 }
@@ -407,7 +407,7 @@ fn what_cannot_be_deployed_is_refused_with_the_reason() {
                 "--peer",
                 "n2=127.0.0.1:7002",
             ],
-            "no --peer says where n3 is",
+            "--peer is missing for n3",
         ),
         (
             &["node", "--id", "n1", "--plan", "nothing"],

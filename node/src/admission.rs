@@ -34,8 +34,7 @@ pub struct AdmissionOptions {
     /// is detected late.
     pub interval: Span,
     /// Background work (hints, anti-entropy, handovers, refilling restarted nodes) is postponed while the minimum queueing delay exceeds
-    /// this. Too
-    /// short: they hardly progress under load; too long: they slow clients down.
+    /// this. Too short: the work stalls under load; too long: it slows clients down.
     pub yield_above: Span,
     /// The longest time for which a step of this background work is postponed. Too short: background work slows clients; too long: repair
     /// and handover stall under load.

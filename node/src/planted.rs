@@ -52,7 +52,7 @@ fn at_start() -> Option<&'static str> {
     let bug = BUGS.iter().find(|bug| bug.name == name);
     let bug = bug.unwrap_or_else(|| {
         let names = names.join(", ");
-        panic!("{VARIABLE} is {name:?}, which is no planted bug; choose one of: {names}")
+        panic!("{VARIABLE} is {name:?}, which is not a planted bug; choose one of: {names}")
     });
     Some(bug.name)
 }

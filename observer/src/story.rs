@@ -300,7 +300,7 @@ fn reasons(
     }
     text.push('\n');
     if subject.label.cause == Cause::Several {
-        text.push_str("The read misses other writes for other reasons, so the report counts it under “several causes”.\n");
+        text.push_str("This read also missed other writes, with different causes. The report counts it under “several causes”.\n");
     }
     text
 }

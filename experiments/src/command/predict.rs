@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     /// Replicas of each key that are down. They miss writes and answer no reads; hinted handoff and repair are not modelled.
     #[arg(long, default_value_t = 0, value_name = "REPLICAS")]
     down: u16,
-    /// Print the probability that a read misses the k newest writes, for k up to this.
+    /// Print the probability that a read misses the last 1, 2, … K writes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     k: u32,
     /// How many writes to simulate, each followed by a read.

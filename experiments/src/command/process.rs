@@ -356,7 +356,7 @@ fn links(
         .iter()
         .find(|member| **member != id && !links.contains_key(member));
     if let Some(missing) = missing {
-        bail!("no --peer says where {missing} is; the plan has {names}");
+        bail!("--peer is missing for {missing}; the plan has {names}");
     }
     Ok(links)
 }

@@ -71,7 +71,7 @@ pub(super) fn promised(trial: &Trial<'_>) -> BTreeSet<Promise> {
     promised
 }
 
-/// Whether a rule flips bits in the calls of clients. Unlike messages between nodes, these have no checksum over the key and the
+/// Whether a rule flips bits in client calls. Unlike messages between nodes, these have no checksum over the key and the
 /// context, so the store may do what no client asked for.
 pub(super) fn garbles_calls(plan: &Plan) -> bool {
     let spec = plan.spec();
@@ -110,7 +110,7 @@ pub(super) fn comes_to_rest(plan: &Plan) -> bool {
             share.is_some_and(|share| share <= 0.2)
         }
         "regions" => soon >= FARTHEST,
-        // The last two affect only the calls of clients.
+        // The last two affect only client calls.
         "duplicate" | "status" | "reset" => true,
         _ => false,
     })

@@ -96,9 +96,9 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         });
     for (path, rule) in network.chain(faults) {
         let reason = if has_messages {
-            let why = "pairs requests with answers, but";
+            let why = "must match each reply to its request, but";
             (rule.kind == "round-trip").then(|| {
-                format!("{why} nodes of {kind} do not report which belong together; choose latency")
+                format!("{why} nodes of {kind} do not provide that information; choose latency")
             })
         } else {
             let why = if rule.selector.methods.is_some() {

@@ -66,7 +66,7 @@ pub struct Plan {
     /// How long the run continues after the load.
     #[serde(default = "default_settle")]
     pub settle: Span,
-    /// The part of `duration` before the load, for writing the keys.
+    /// Time to write the initial keys before the load starts. It counts towards `duration`.
     #[serde(default = "default_warmup")]
     pub warmup: Span,
     /// Multiplies all times in the plan. At 10, the run takes ten times as long.

@@ -151,7 +151,7 @@ fn read_set(plan: &Plan, model: &Model) -> Option<String> {
     match plan.quorums()?.read_set {
         Asked::All => None,
         Asked::Quorum if model.coordinator == Coordinator::Gateway => None,
-        Asked::Quorum => Some("a replica that coordinates asks itself first".to_owned()),
+        Asked::Quorum => Some("the coordinator reads its own copy first".to_owned()),
         Asked::Digest => Some("`read_set` is digest".to_owned()),
         Asked::Speculative => Some("`read_set` is speculative".to_owned()),
     }

@@ -22,8 +22,7 @@ struct Partition {
     /// Groups of participants to cut off from each other. A participant in no group keeps all its links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     groups: Option<Vec<Vec<NodeId>>>,
-    /// How to split the nodes. Gateways and clients keep all their links. Spares do not count towards the split. Half of them go on the
-    /// first node's side, and half on the last node's.
+    /// How to split the nodes. Gateways and clients keep all their links. Spare nodes are divided evenly between the two sides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     split: Option<Split>,
     /// Links to cut in one direction only: `["n1 -> n2", "n3 -> *"]`.

@@ -39,7 +39,7 @@ const UNAVAILABLE: u32 = 14;
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "refuse",
-    about: "refuses connections, as if the node were down: calls of clients fail at once, and nothing arrives",
+    about: "refuses connections, as if the node were down: client calls fail at once, and nothing arrives",
     promises: &[],
     resolve: resolve::<Chance>,
     schema: schema::<Chance>,

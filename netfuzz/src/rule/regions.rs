@@ -97,7 +97,7 @@ fn build(options: &Options, setting: Setting<'_>) -> Built {
     let find = |site: &String| {
         names.iter().position(|name| name == site).ok_or_else(|| {
             OptionError::new(format!(
-                "sites has {site:?}, which is no region of this matrix; choose among: {}",
+                "sites has {site:?}, which is not a region of this matrix; choose among: {}",
                 names.join(", ")
             ))
         })

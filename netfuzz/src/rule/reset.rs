@@ -32,7 +32,7 @@ impl Rule for Reset {
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "reset",
-    about: "resets calls of clients: before the node gets them, or before the client gets the response",
+    about: "resets client calls: before the node gets them, or before the client gets the response",
     promises: &[],
     resolve: resolve::<Chance>,
     schema: schema::<Chance>,

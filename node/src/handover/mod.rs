@@ -38,8 +38,7 @@ pub struct HandoverOptions {
     /// How long to wait for an answer before resending a message. Shorter: needless messages; longer: a lost message
     /// holds the change up.
     pub retry: Period,
-    /// How long a node keeps keys that it no longer owns after the change. Shorter: late messages find nothing; longer:
-    /// disk space.
+    /// How long a node keeps keys after handing them over. Too short: late reads find nothing; too long: wastes disk space.
     pub keep: Span,
 }
 

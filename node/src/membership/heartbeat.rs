@@ -39,7 +39,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     },
 };
 
-/// How often is told to how many, and what silence means.
+/// The options of heartbeat gossip.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Heartbeat {
@@ -64,7 +64,7 @@ struct Heartbeat {
 enum Detector {
     /// Silence for this long. Too short: slow news looks like a crash; too long: crashes are detected late.
     DeadAfter(Span),
-    /// Silence that is improbable, given the node's past heartbeats. Gossip arrives less regularly than this detector expects, so live
+    /// Marks a node as down when its next heartbeat is unusually late. Gossip arrives less regularly than this detector expects, so live
     /// nodes are sometimes briefly marked down.
     Phi(Phi),
 }

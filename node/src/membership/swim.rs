@@ -55,7 +55,7 @@ struct Swim {
     /// How many periods a member stays suspected before it is declared down; 0: no suspicion. Too few: it has no time to
     /// refute; too many: crashes are detected late.
     suspicion: u32,
-    /// Whether a member that learns that it is suspected refutes it.
+    /// Whether a suspected member can refute the suspicion.
     refutation: bool,
     /// What is piggybacked on every message.
     piggyback: Piggyback,

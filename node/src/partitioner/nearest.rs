@@ -31,8 +31,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct NearestOptions {
     /// The address of all nodes. Its digits affect each node's share of keys.
     host: Ipv4Addr,
-    /// The port of n1; n2 has the next, and so on. With near-identical addresses, all keys go to the lowest or the highest address. To
-    /// avoid that, choose a first port such as 7009, so that the range crosses a multiple of ten.
+    /// The port of n1; n2 has the next, and so on. If the ports differ only in their last digit, two nodes get all the keys. Starting at 7009 avoids that.
     #[schemars(range(min = 1))]
     first_port: u16,
 }

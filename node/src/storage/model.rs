@@ -39,7 +39,7 @@ struct ModelOptions {
     /// How long a write may wait for the disk with sync = "interval". Short: many syncs; long: a power loss loses more.
     #[serde(default = "default_interval")]
     interval: Span,
-    /// How many bytes of keys, versions and records fit; absent: any number. Too few: writes are refused.
+    /// The disk size in bytes; unlimited by default. A full disk refuses writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     capacity: Option<u64>,
 }

@@ -126,8 +126,7 @@ pub struct Updated {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Epochs {
-    /// After each restart. If a key's tombstone is collected and the key is written again, its version counter starts at 1, so the write
-    /// loses to any remaining copy of the tombstone.
+    /// After each restart. Collecting a tombstone resets its key's counter, so a leftover copy of the tombstone can hide a new write.
     #[default]
     Life,
     /// Per key, as in Riak KV 2.1: a replica takes a new actor ID when it first writes the key after a restart, or after losing its own

@@ -76,7 +76,7 @@ enum Prune {
     Off,
     /// Prunes a write's clock at the coordinator, and again at each replica.
     Writes,
-    /// Also clocks received by repair.
+    /// Prunes the clocks of new writes and of repairs.
     Everywhere,
 }
 

@@ -20,10 +20,7 @@ pub(super) const DEFINITION: Definition = Definition {
         "needless repairs per read",
         Unit::Count,
     )
-    .means(
-        "repairs sent for a read, though an earlier read had found all replicas equal; \
-                should be 0",
-    )],
+    .means("needless read repairs: the replicas were already equal; should be 0")],
     needs: Detail::All,
     wants: Wants::Everything,
     start: || Box::new(IdleReads::default()),

@@ -20,9 +20,7 @@ pub(super) const DEFINITION: Definition = Definition {
         "sibling lifetime",
         Unit::Milliseconds,
     )
-    .means(
-        "from the first read that returned siblings of a key until the first that no longer did",
-    )],
+    .means("how long reads of a key kept returning siblings")],
     needs: Detail::None,
     wants: Wants::Reads,
     start: || Box::new(SiblingLifetime::default()),

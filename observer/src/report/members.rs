@@ -30,9 +30,7 @@ pub(super) fn section(figures: &Figures) -> Markup {
             p.note {
                 "Moved: the share of key copies that moved to a different node. Ideal: the \
                  share that has to \
-                 move if keys are spread evenly. Sent: what nodes handed over. New holders also receive what clients \
-                 write meanwhile, \
-                 and a key that changes after it was sent is sent again."
+                 move if keys are spread evenly. Sent: what nodes handed over. This excludes client writes during the change. A key may be sent more than once."
             }
         }
     }

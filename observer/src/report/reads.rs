@@ -89,7 +89,7 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
             @if !latencies.is_empty() {
                 (table(TIMES, latencies))
                 p.note {
-                    "Stable after: time from a write's completion until the last read that missed it, 0 if none did. Inconsistency \
+                    "Stable after: how long reads kept missing a completed write (0 if no read missed it). Inconsistency \
                      window: like “stable after”, but excluding writes that were never missed."
                     @if writes.lost > 0 { " Last seen after: for writes missing from the last read, how long they stayed visible. Other replicas may still hold them." }
                 }

@@ -114,7 +114,7 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
             "The first row covers reads that start within "
             (milliseconds(ZERO_AGE_MS)) " after a write completes. The other rows say how old a write must be until 90%, 99% … of reads return it \
              (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the time each \
-              write reached the replicas. It considers only the replicas that answered the first read after the write."
+              write reached the replicas. The second estimate looks only at the replicas that served the next read."
             @if let Some(arrivals) = arrivals {
                 " Of " (count(arrivals.pairs)) " such writes, " (count(arrivals.never)) " reached none of these replicas directly. Later repairs do not count."
                 @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more could not be matched to a read." }

@@ -141,8 +141,7 @@ fn prices(figures: &SweepFigures) -> Markup {
         @if !figures.prices.is_empty() {
             (table(["", "extra messages per operation, for 1 percentage point fewer stale reads", "extra bytes per operation, for 1 percentage point fewer stale reads"], rows))
             p.note {
-                "Extra messages and bytes per operation, compared with the first case, for each percentage point by \
-                 which stale reads drop. A \
+                "The cost of cutting stale reads by one percentage point, in extra messages and bytes per operation. The first case is the baseline. A \
                  negative number means that the fresher case is also cheaper."
             }
         }

@@ -151,7 +151,7 @@ fn clock(other: &ClockFigures) -> String {
     let offset = milliseconds(other.offset_ms.abs());
     let bound = milliseconds(other.bound_ms);
     format!(
-        "{sources} {reads} a different clock than the observer, so times from there were corrected by {sign}{offset}, to within {bound}."
+        "{sources} {reads} a different clock than the observer. Those timestamps were shifted by {sign}{offset} (± {bound})."
     )
 }
 
@@ -306,7 +306,7 @@ pub(super) fn hints(hints: &Hints) -> String {
     };
     let kept = count(hints.kept);
     format!(
-        "writes kept as hints for unreachable replicas: {kept}; hints: {}{dropped}",
+        "hints stored for unreachable replicas: {kept} ({}){dropped}",
         fates.join(", ")
     )
 }
@@ -481,7 +481,7 @@ mod tests {
         check(
             &figures,
             &[
-                "n2~1, n3~1 read a different clock than the observer, so times from there were corrected by −86,400 s, to within 0.42 ms.",
+                "n2~1, n3~1 read a different clock than the observer. Those timestamps were shifted by −86,400 s (± 0.42 ms).",
             ],
         );
     }

@@ -228,7 +228,7 @@ const ONE_COPY: &str = "With W = 1, a write is acknowledged when one node has it
 const RETURNING: &str = "Not included: a replica that comes back is stale until it is repaired. `run quorums` shows what that does.\n";
 const MEANINGS: &str = "
 fresh    chance that a read sees a write made this long before
-visible  time after a write until this share of reads returns it
+visible  how long a write takes to become visible to this percentage of reads
 lag      chance that a read misses the last k writes (upper bound: assumes that each write reaches only W replicas)
 older    reads that return an older version than the client's previous read; also an upper bound
 ";

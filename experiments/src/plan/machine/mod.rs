@@ -53,7 +53,7 @@ pub enum Harm {
     SlowSync(SlowSync),
     /// The nodes whose disk is full. Writes to it fail.
     DiskFull(Whom),
-    /// The nodes whose disks get corrupted. Each of them cannot read a tenth of its keys until a repair replaces them.
+    /// The nodes whose disks get corrupted. On each, 10% of the keys are unreadable until they are repaired.
     BitRot(Whom),
 }
 
@@ -82,7 +82,7 @@ pub struct ClockFault {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Strobe {
-    /// How far the clock is ahead in every other interval.
+    /// How far the clock jumps ahead.
     pub by: Offset,
     /// The length of an interval.
     pub every: Span,
@@ -188,7 +188,7 @@ impl Harm {
         "skews a wall clock (`offset`, `drift` or `strobe`) or the clock of timers (`steady_drift`)",
         "makes every sync take longer",
         "fills a disk: writes to it fail",
-        "flips bits on a disk: the node cannot read a tenth of its keys until they are repaired",
+        "flips bits on a disk: 10% of the node's keys are unreadable until they are repaired",
     ];
 
     /// The fault's key in a plan, which is also its kind in results.

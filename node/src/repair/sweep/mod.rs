@@ -70,7 +70,7 @@ struct SweepOptions {
     batch: u32,
     /// How long to wait before repeating a step; grows with each retry. Too short: duplicate work; too long: lost time.
     timeout: Period,
-    /// Requests in flight above which this repair pauses. Too few: it never ends under load; too many: it slows clients.
+    /// The repair pauses while more requests than this are in flight. Too low: it never ends under load; too high: it slows clients.
     yield_above: u32,
 }
 

@@ -121,7 +121,7 @@ impl Header {
             (
                 heard.there,
                 need.there,
-                "of the replicas that the key has before or after the membership change",
+                "in the key's second replica set (membership is changing)",
             ),
         ] {
             if heard < need {

@@ -62,7 +62,7 @@ pub struct Quorums {
     /// What happens to a write that too few replicas acknowledged in time.
     #[serde(default)]
     pub failed_write: FailedWrite,
-    /// Whether a request looks for another fallback when a node that it waits for goes down.
+    /// Whether a pending request switches to a fallback when one of its targets goes down.
     #[serde(default)]
     pub retarget: bool,
     /// How long a coordinator waits for replicas. Too short: requests fail needlessly; too long: clients wait for dead nodes.
@@ -202,7 +202,7 @@ impl Quorums {
             }
         }
         if self.basic_quorum && self.not_found_ok {
-            let reason = "basic_quorum is true, but not_found_ok is true, so that nothing waits for it; write not_found_ok = false";
+            let reason = "basic_quorum is true, which has no effect while not_found_ok is true; set not_found_ok = false";
             return Err(OptionError::of("basic_quorum", reason));
         }
         if let SpeculateAfter::Share(share) = self.speculate_after
@@ -329,7 +329,7 @@ mod tests {
         check(
             json!({ "basic_quorum": true }),
             Some(
-                "basic_quorum is true, but not_found_ok is true, so that nothing waits for it; write not_found_ok = false",
+                "basic_quorum is true, which has no effect while not_found_ok is true; set not_found_ok = false",
             ),
         );
         check(json!({ "speculate_after": "10ms" }), None);

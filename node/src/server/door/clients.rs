@@ -14,7 +14,7 @@ use tonic::body::Body;
 use tonic::codegen::http;
 use tonic::{Code, Status};
 
-/// Serves the calls of clients.
+/// Serves client calls.
 pub(super) struct Clients {
     pub(super) reception: Reception,
     pub(super) sizes: Arc<Sizes>,
