@@ -123,10 +123,7 @@ fn with_conditions(promise: Promise, has: impl Fn(&str) -> bool) -> Guarantee {
     add("needs", needs);
     add("with deletes, also needs", with_deletes);
     let broken_by = broken_by.iter().filter(|(option, _)| has(option));
-    conditions.extend(broken_by.map(|(option, value)| match *value {
-        "true" => format!("not with {option}"),
-        _ => format!("not with {option} = \"{value}\""),
-    }));
+    conditions.extend(broken_by.map(|(option, value)| format!("not with {option} = \"{value}\"")));
     (promise.text(), conditions.join("; "))
 }
 

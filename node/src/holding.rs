@@ -47,6 +47,8 @@ pub(crate) fn message(
                 let held = context.hold(&repair.key, &repair.versions, operation, Method::Repair);
                 let held = held.map(|()| false);
                 acknowledge(context, from, repair.request, operation, held);
+                // A repair carries no roll, so it may be as old as the first.
+                handover.came(context, &repair.key, 0);
             }
         }
         // The sender uses an old roll. With the new one, it can find the nodes that hold the key.

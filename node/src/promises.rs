@@ -39,11 +39,6 @@ fn of<'a, B>(entries: &'a [Entry<B>], choice: &'a Choice) -> impl Iterator<Item 
     let promises = entry.map_or(&[][..], |entry| entry.promises);
     promises.iter().copied().filter(|promise| {
         let mut broken_by = promise.conditions().broken_by.iter();
-        !broken_by.any(|(option, value)| {
-            choice
-                .options
-                .get(*option)
-                .is_some_and(|is| is == value || value.parse().is_ok_and(|flag: bool| *is == flag))
-        })
+        !broken_by.any(|(option, value)| choice.options.get(*option).is_some_and(|is| is == value))
     })
 }

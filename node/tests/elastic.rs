@@ -19,7 +19,7 @@ use tidemark_node::partitioner::Change;
 use tidemark_node::request::{Enrolled, Reply, Ticket};
 use tidemark_node::versioning::Versions;
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_proto::message::Message;
+use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire;
 
 /// If this fails, a read misses a write during a membership change, or a change loses a write or never ends.
@@ -134,12 +134,18 @@ fn what_comes_late_is_given_up_again() {
     story.pass(Duration::from_secs(10));
     assert_eq!(story.held_for_others(n1), 0);
     let before = story.roll(n1).unwrap().roll.number - 1;
-    for is_write in [false, true] {
+    for method in [Method::Move, Method::Store, Method::Repair] {
         for key in 0..KEYS {
             let name = format!("key{key}");
             let versions = story.cluster.held(n4, &name);
             let key = Bytes::from(name);
-            let message = if is_write {
+            let message = if method == Method::Repair {
+                Message::Repair(wire::Repair {
+                    key,
+                    versions,
+                    ..wire::Repair::default()
+                })
+            } else if method == Method::Store {
                 Message::Store(wire::Store {
                     key,
                     versions,
@@ -161,7 +167,7 @@ fn what_comes_late_is_given_up_again() {
         }
         assert!(story.held_for_others(n1) > 0, "nothing came late");
         story.pass(Duration::from_secs(10));
-        assert_eq!(story.held_for_others(n1), 0, "is_write: {is_write}");
+        assert_eq!(story.held_for_others(n1), 0, "{method}");
     }
 }
 
@@ -244,6 +250,62 @@ fn a_restarted_node_does_not_reuse_the_numbers_of_its_offers() {
         }
     }
     panic!("n2 made only these offers: {offers:?}");
+}
+
+/// If this fails, a hint that arrives behind the cursor of a hand-over never reaches the new holder if the old one restarts.
+#[test]
+fn a_restarted_node_hands_over_hints_that_arrived_late() {
+    let mut story = Story::on_disk(1);
+    let [n1, n2, n3, n4] = [1, 2, 3, 4].map(NodeId::node);
+    story.fill(200);
+    story.enrol(n1, Some("+n4".parse().unwrap())).unwrap();
+    // The change stays open, because n3's offers are lost.
+    for _ in 0..5_000 {
+        let bag = &mut story.cluster.bag;
+        bag.retain(|parcel| parcel.from != n3 || parcel.message.method() != Method::Move);
+        if bag.is_empty() {
+            story.wait(Duration::from_millis(1));
+        } else {
+            story.cluster.deliver(0);
+        }
+    }
+    assert_eq!(story.roll(n2).unwrap().moved_percent, Some(100));
+    let keys: Vec<_> = (0..20).map(|key| format!("late{key}")).collect();
+    for key in &keys {
+        let hint = wire::Handoff {
+            key: key.clone().into(),
+            versions: story.cluster.held(n1, "key0"),
+            ..wire::Handoff::default()
+        };
+        let _ = (story.cluster).handle(n2, Input::Message(n1, Message::Handoff(hint)));
+    }
+    story.cluster.crash(n2);
+    story.cluster.restart(n2);
+    for _ in 0..500 {
+        story.pass(Duration::from_millis(10));
+    }
+    let roster = story.roll(n4).unwrap().roll.roster;
+    assert!(roster.nodes().contains(&n4), "the change is not over");
+    let partitioner = partitioner_of(&story.cluster.config, &roster).unwrap();
+    for key in &keys {
+        let is_its_own = partitioner.preference(key.as_bytes(), 3).contains(&n4);
+        assert_eq!(!story.cluster.held(n4, key).is_empty(), is_its_own, "{key}");
+    }
+}
+
+/// If this fails, a spare or a replaced node believes that all members are down, and refuses requests under sloppy quorums.
+#[test]
+fn a_node_that_is_not_a_member_knows_that_the_members_are_up() {
+    for kind in ["heartbeat", "swim"] {
+        let (mut story, _) = Story::with_hints(json!({ "kind": kind }));
+        story.complete("n3>n4");
+        for _ in 0..600 {
+            story.pass(Duration::from_millis(50));
+        }
+        for node in [3, 5].map(NodeId::node) {
+            assert_eq!(story.roll(node).unwrap().down, [], "{kind}: {node}");
+        }
+    }
 }
 
 /// If this fails, nodes keep sending the registrar redundant replies.

@@ -120,7 +120,7 @@ impl Promise {
                 needs: &[Self::KeepsConcurrent],
                 // A tombstone does not hide a version beside it, even one that the delete had read.
                 with_deletes: &[Self::SupersedesWhatWasRead, Self::DeletesForGood],
-                broken_by: &[("failed_write", "roll-back"), ("basic_quorum", "true")],
+                broken_by: &[("failed_write", "roll-back")],
             },
             Self::KeepsAcknowledged => Conditions {
                 needs: &[Self::KeepsConcurrent],

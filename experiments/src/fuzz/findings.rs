@@ -33,6 +33,8 @@ pub(super) type Records = BTreeMap<&'static str, Record>;
 pub(super) struct Record {
     pub(super) chances: u64,
     pub(super) broken: Option<String>,
+    /// Why the promise could not be checked.
+    pub(super) skipped: Option<&'static str>,
 }
 
 impl Record {
@@ -47,6 +49,7 @@ impl Record {
         Self {
             chances: 1,
             broken: Some(told),
+            skipped: None,
         }
     }
 }
@@ -143,11 +146,11 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
     let mut records = placing::records(trial);
     records.append(&mut replicas.records);
     let mut findings = Records::new();
-    let mut promised = promised(trial);
-    if replicas.has_forgotten {
-        promised.retain(|promise| !NEED_MEMORY.contains(promise));
-    }
-    for promise in promised {
+    for promise in promised(trial) {
+        if replicas.has_forgotten && NEED_MEMORY.contains(&promise) {
+            findings.entry(promise.text()).or_default().skipped = Some(FORGOTTEN);
+            continue;
+        }
         let record = match promise {
             Promise::PlacesEveryKey
             | Promise::EveryNodeOwns
@@ -235,6 +238,8 @@ const NEED_MEMORY: [Promise; 4] = [
     Promise::KeepsAcknowledged,
 ];
 
+const FORGOTTEN: &str = "a retry arrived after the store had forgotten the original write; raise the limits in `versioning.retries`";
+
 pub(super) const ENDS: &str = "every run ends";
 const NO_PANIC: &str = "no node panics";
 const RETURNS: &str = "every operation returns once";
@@ -271,7 +276,11 @@ mod tests {
             let broken = findings.values().find_map(|record| record.broken.as_ref());
             assert_eq!(broken, None, "most: {most}");
             let text = Promise::DeletesForGood.text();
-            assert_eq!(findings.contains_key(text), is_promised, "most: {most}");
+            assert_eq!(
+                findings[text].skipped.is_none(),
+                is_promised,
+                "most: {most}"
+            );
         }
     }
 }

@@ -72,7 +72,15 @@ fn of_real_run(trial: &Trial<'_>) -> Vec<Check> {
 }
 
 /// `None` if the run could not have broken the promise.
-fn judged(promise: &str, Record { chances, broken }: Record) -> Option<Check> {
+fn judged(promise: &str, record: Record) -> Option<Check> {
+    let Record {
+        chances,
+        broken,
+        skipped,
+    } = record;
+    if let Some(reason) = skipped {
+        return Some(unknown(promise, reason.to_owned()));
+    }
     let verdict = match broken {
         Some(_) => Verdict::Fails,
         None if chances > 0 => Verdict::Holds,

@@ -25,6 +25,8 @@ pub(super) struct Moving {
     on_their_way: BTreeMap<NodeId, Page>,
     /// Keys to offer again, because their new holders missed an update.
     again: BTreeSet<Bytes>,
+    /// Whether the next life must scan from the start, since `again` is not stored.
+    starts_over: bool,
     /// Whether the last page has been read.
     at_end: bool,
     reported: bool,
@@ -50,6 +52,7 @@ impl Moving {
             page_end: None,
             on_their_way: BTreeMap::new(),
             again: BTreeSet::new(),
+            starts_over: false,
             at_end: false,
             reported: false,
             // A late reply to an earlier life must not acknowledge a page of this one.
@@ -94,10 +97,11 @@ impl Moving {
     }
 
     /// Queues a key that changed, in case it was already handed over.
-    pub(super) fn again(&mut self, context: &Context<'_>, key: &Bytes) {
+    pub(super) fn again(&mut self, context: &mut Context<'_>, key: &Bytes) {
         if !targets(context, key).is_empty() {
             self.again.insert(key.clone());
-            self.reported = false;
+            (self.reported, self.starts_over) = (false, true);
+            remember(context, None);
         }
     }
 
@@ -149,7 +153,7 @@ impl Moving {
         self.on_their_way.remove(&from);
         if self.on_their_way.is_empty() {
             self.behind = self.page_end.take().or(self.behind.take());
-            remember(context, self.behind.as_ref());
+            remember(context, self.behind.as_ref().filter(|_| !self.starts_over));
         }
     }
 

@@ -8,7 +8,7 @@
 //! Counts of forgotten nodes are kept but not gossiped, so an old count cannot revive a node. Nodes believed to be down are still contacted
 //! occasionally.
 
-use super::{Build, Membership, Seat, is_member, newcomers, sought, stagger};
+use super::{Build, Membership, Seat, is_member, is_peer, newcomers, sought, stagger};
 use crate::chance;
 use crate::context::Context;
 use crate::membership::phi::{Intervals, LEAST_WINDOW, Phi};
@@ -17,7 +17,7 @@ use bytes::{Buf, BufMut, Bytes};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Message;
@@ -90,6 +90,8 @@ struct Table {
     deviations: f64,
     count: u64,
     peers: BTreeMap<NodeId, Peer>,
+    /// Spares and former members that have gossiped since the last heartbeat. They can coordinate requests, so they get an answer.
+    outsiders: BTreeSet<NodeId>,
     /// When the next heartbeat is due. `None` until the first timeout of this life.
     beat: Option<Duration>,
     due: Duration,
@@ -113,13 +115,16 @@ enum State {
 }
 
 impl Membership for Table {
-    fn message(&mut self, context: &mut Context<'_>, _: NodeId, gossip: Bytes) {
+    fn message(&mut self, context: &mut Context<'_>, from: NodeId, gossip: Bytes) {
         let Some(counts) = decode(gossip) else {
             return context.refuse(
                 OperationId::NONE,
                 "a peer's gossip is not a table of heartbeats",
             );
         };
+        if !is_member(context, from) && is_peer(context, from) {
+            self.outsiders.insert(from);
+        }
         for (node, count) in counts {
             if node == self.seat.id {
                 // Catch up: a peer that knows a higher count for this node would ignore its next heartbeats.
@@ -167,6 +172,7 @@ impl Table {
             deviations,
             count: seat.first_number(),
             peers: BTreeMap::new(),
+            outsiders: BTreeSet::new(),
             beat: None,
             due: Duration::ZERO,
         }
@@ -238,7 +244,8 @@ impl Table {
         };
         let sought = sought(&mut self.chance, up.len(), &down);
         let told = chance::draw(&mut self.chance, up, self.options.fanout as usize);
-        for node in told.into_iter().chain(sought) {
+        let outsiders = std::mem::take(&mut self.outsiders);
+        for node in told.into_iter().chain(sought).chain(outsiders) {
             let body = encode(self.counts(node));
             context.send(node, Message::Gossip(wire::Gossip { body }));
         }

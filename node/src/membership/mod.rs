@@ -53,6 +53,12 @@ fn is_member(context: &Context<'_>, node: NodeId) -> bool {
     context.view.nodes().contains(&node) || context.view.gateways().contains(&node)
 }
 
+/// Whether a node is another node or gateway of the plan, member or not.
+fn is_peer(context: &Context<'_>, node: NodeId) -> bool {
+    let view = &context.view;
+    node != context.id && (view.known().contains(&node) || view.gateways().contains(&node))
+}
+
 /// A random fraction of a period, so that nodes that start together do not act together.
 fn stagger(chance: &mut Xoshiro256PlusPlus, period: Duration) -> Duration {
     const STEPS: u32 = 1 << 16;

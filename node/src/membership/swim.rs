@@ -7,7 +7,7 @@
 //! learns it was declared down starts a new incarnation instead of rejoining under a new name. Members believed to be down are still pinged
 //! occasionally.
 
-use super::{Build, Membership, Seat, is_member, newcomers, sought, stagger};
+use super::{Build, Membership, Seat, is_member, is_peer, newcomers, sought, stagger};
 use crate::chance;
 use crate::context::Context;
 use crate::membership::rumour::{Kind, Packet, Rumour};
@@ -141,7 +141,7 @@ struct Probe {
 
 impl Membership for Group {
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, gossip: Bytes) {
-        let packet = Packet::decode(gossip).filter(|_| self.members.contains_key(&from));
+        let packet = Packet::decode(gossip).filter(|_| is_peer(context, from));
         let Some(packet) = packet else {
             return context.refuse(
                 OperationId::NONE,
@@ -154,7 +154,10 @@ impl Membership for Group {
             belief: Belief::Up,
         };
         for rumour in packet.rumours.iter().chain([&lives]) {
-            self.hear(context, *rumour);
+            // Spares and former members get answers, since they can coordinate requests, but they cannot accuse others.
+            if self.members.contains_key(&from) || rumour.node == self.id {
+                self.hear(context, *rumour);
+            }
         }
         self.answer(context, from, &packet);
         self.due = self.next_due();
@@ -285,7 +288,7 @@ impl Group {
                     self.probe.indirect = None;
                 }
             }
-            Kind::Acknowledgement if target == from && self.members.contains_key(&origin) => {
+            Kind::Acknowledgement if target == from && is_peer(context, origin) => {
                 self.send(context, origin, kind, (origin, target, probe));
             }
             Kind::Ping | Kind::PingRequest | Kind::Acknowledgement => {
@@ -427,6 +430,7 @@ impl Group {
         let is_due = |node: NodeId, member: &Member| {
             all || member.told < most || node == to && member.belief != Belief::Up
         };
+        let is_to_member = self.members.contains_key(&to);
         let members = self.members.iter_mut();
         let mut due: Vec<_> = members.filter(|(node, one)| is_due(**node, one)).collect();
         if !all {
@@ -436,7 +440,7 @@ impl Group {
             due.truncate(self.options.rumours as usize);
         }
         let told = due.into_iter().map(|(node, member)| {
-            member.told = member.told.saturating_add(1);
+            member.told = member.told.saturating_add(is_to_member.into());
             Rumour {
                 node: *node,
                 incarnation: member.incarnation,

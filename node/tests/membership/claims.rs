@@ -149,10 +149,8 @@ fn a_message_carries_what_is_new_or_everything() {
     // 18 bytes per packet, 11 per rumour, and 2 for the envelope.
     let bytes = |rumours: usize| Some(20 + 11 * rumours);
     let (quiet, later) = longest(json!({ "rumours": 1 }));
-    assert_eq!(
-        (quiet, later),
-        (bytes(0).max(quiet.min(bytes(1))), bytes(1))
-    );
+    assert!((bytes(0)..=bytes(1)).contains(&quiet), "{quiet:?}");
+    assert_eq!(later, bytes(1));
     // A length of 128 or more takes an extra byte to encode.
     let all = bytes(19).map(|bytes| bytes + 1);
     assert_eq!(longest(json!({ "piggyback": "all" })), (all, all));

@@ -155,7 +155,43 @@ impl Header {
     pub(super) fn replace(&mut self, down: NodeId, route: &Route) -> Option<usize> {
         let place = self.place_of(down)?;
         let is_new = |target: &&Target| self.place_of(target.node).is_none();
-        self.targets[place] = *route.targets.iter().find(is_new)?;
+        let mut new = *route.targets.iter().find(is_new)?;
+        // A route covers only the side of a membership change that serves reads.
+        if self.targets[place].side == Side::There {
+            return None;
+        }
+        if self.targets.iter().any(|target| target.side != Side::Both) {
+            new.side = Side::Here;
+        }
+        self.targets[place] = new;
         Some(place)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a write during a membership change is acknowledged before enough of the key's new replicas hold it.
+    #[test]
+    fn a_replacement_does_not_count_for_the_other_side_of_a_change() {
+        let [n1, n2, n3, n4] = [1, 2, 3, 4].map(NodeId::node);
+        let route = |nodes: [NodeId; 2]| Route::to_all(nodes.into_iter().collect());
+        let Route { replicas, targets } = route([n1, n2]);
+        let mut header = Header {
+            operation: OperationId::NONE,
+            may_repeat: false,
+            key: Bytes::new(),
+            replicas,
+            targets,
+            roll: 1,
+            deadline: Duration::ZERO,
+            requester: None,
+        };
+        header.join(&[n1, n3]);
+        assert_eq!(header.replace(n3, &route([n1, n4])), None);
+        assert_eq!(header.replace(n2, &route([n1, n4])), Some(1));
+        let votes = header.reach_without(&[n3]);
+        assert_eq!((votes.all, votes.there), (2, 1));
     }
 }

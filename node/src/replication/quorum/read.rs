@@ -287,7 +287,9 @@ impl Read {
         let goal = if now < self.patient_until { want } else { need };
         let found = self.votes(not_found_ok);
         let not_found = self.answers.len() - found.all;
-        found.reach(&goal) || basic_quorum && not_found > self.header.replicas.len() / 2
+        let most_lack_it = basic_quorum && not_found > self.header.replicas.len() / 2;
+        // Departs from Riak, whose basic quorum may be smaller than R.
+        found.reach(&goal) || most_lack_it && self.votes(true).reach(&need)
     }
 
     /// Counts the answers. Not-found answers count only if `not_found_counts` is set.
@@ -346,15 +348,12 @@ impl Read {
         }
     }
 
-    /// Requests full data from the replicas that sent a digest.
+    /// Requests full data from the replicas that were asked for a digest.
     fn ask_again(&mut self, context: &mut Context<'_>, number: u64) {
         self.by_digest = false;
-        let hashes: Vec<_> = self
-            .answers
-            .extract_if(.., |heard| heard.told.is_digest())
-            .collect();
-        for heard in hashes {
-            if let Some(place) = self.header.place_of(heard.target.node) {
+        self.answers.retain(|heard| !heard.told.is_digest());
+        for place in 1..self.asked {
+            if !self.has_heard(self.header.targets[place].node) {
                 self.fetch(context, number, place);
             }
         }

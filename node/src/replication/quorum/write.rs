@@ -31,6 +31,8 @@ pub(super) struct Write {
     acknowledged: SmallVec<[NodeId; 5]>,
     /// Targets that refused the write.
     unable: SmallVec<[NodeId; 5]>,
+    /// The latest of their refusals.
+    refusal: Option<Refusal>,
     votes: Votes,
     /// When the write stops waiting for more acknowledgements than are required.
     patient_until: Duration,
@@ -159,6 +161,7 @@ impl Write {
             reply,
             acknowledged: SmallVec::new(),
             unable: SmallVec::new(),
+            refusal: None,
             votes: Votes::default(),
             patient_until: Duration::ZERO,
             method,
@@ -221,15 +224,21 @@ impl Write {
                     self.votes.add(&self.header.targets[place], durable);
                     self.conclude(context);
                 }
-                Err(refusal) => self.do_without(context, from, refusal),
+                Err(refusal) => {
+                    self.unable.push(from);
+                    self.refusal = Some(refusal);
+                }
             }
+            self.give_up(context);
         }
         self.have_all_answered()
     }
 
-    /// Handles a target's refusal. Refuses the request once the quorum is out of reach and it is known whether any target stored the write.
-    fn do_without(&mut self, context: &mut Context<'_>, from: NodeId, refusal: Refusal) {
-        self.unable.push(from);
+    /// Refuses the request once the quorum is out of reach and it is known whether any target stored the write.
+    fn give_up(&mut self, context: &mut Context<'_>) {
+        let Some(refusal) = &self.refusal else {
+            return;
+        };
         let need = self.writing.need;
         let is_nowhere = self.unable.len() == self.header.targets.len();
         let code = match self.acknowledged.len() {
@@ -238,7 +247,7 @@ impl Write {
             0 => refusal.code,
             _ => Code::Unavailable,
         };
-        let refusal = Refusal { code, ..refusal };
+        let refusal = Refusal::new(code, refusal.message.clone());
         self.header
             .refuse_unable(context, refusal, self.votes, need, "acknowledged");
     }
