@@ -14,6 +14,10 @@ use tidemark::backend::sim::{Pace, simulate};
 use tidemark::backend::{Progress, Run};
 use tidemark::plan::load;
 
+/// The program's allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> anyhow::Result<()> {
     println!(
         "simulator: 5 nodes, 1000 operations/s, quickstart's network, {ROUNDS} rounds, medians"

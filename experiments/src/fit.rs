@@ -222,7 +222,7 @@ fn distribution(text: &str) -> anyhow::Result<Given> {
     } else if text.parse::<Span>().is_ok() {
         Some(json!({ "constant": text }))
     } else {
-        toml::from_str::<Value>(text).ok()
+        toml::from_str(text).ok().map(Value::Object)
     };
     let read = |mut written: Value| {
         let mut errors = Vec::new();

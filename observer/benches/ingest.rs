@@ -92,8 +92,10 @@ fn serve(sink: Direct) -> Result<SocketAddr, Box<dyn Error>> {
         runtime.block_on(async {
             let listener = tokio::net::TcpListener::from_std(listener)?;
             tonic::transport::Server::builder()
-                .add_service(server(sink, BTreeMap::new()))
-                .serve_with_incoming(TcpListenerStream::new(listener))
+                .serve_with_incoming(
+                    server(sink, BTreeMap::new()),
+                    TcpListenerStream::new(listener),
+                )
                 .await?;
             Ok::<_, Box<dyn Error + Send + Sync>>(())
         })

@@ -656,11 +656,7 @@ mod tests {
             tokio::net::TcpListener::from_std(listener).unwrap()
         };
         let incoming = TcpListenerStream::new(listener);
-        runtime.spawn(
-            Server::builder()
-                .add_service(service)
-                .serve_with_incoming(incoming),
-        );
+        runtime.spawn(Server::builder().serve_with_incoming(service, incoming));
         runtime
     }
 

@@ -10,6 +10,8 @@ pub mod frames;
 pub mod id;
 pub mod message;
 pub mod registry;
+#[cfg(feature = "rpc")]
+pub mod routes;
 pub mod seen;
 pub mod skew;
 #[cfg(feature = "rpc")]

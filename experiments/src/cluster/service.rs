@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
+use tidemark_proto::routes::Routes;
 use tidemark_proto::wire::cluster_server::{Cluster, ClusterServer, SERVICE_NAME};
 use tidemark_proto::wire::{
     self, ClusterChangeReply, ClusterChangeRequest, ClusterDownReply, ClusterDownRequest,
@@ -18,8 +19,6 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tonic::transport::Server;
-use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
 pub(super) enum Order {
@@ -55,18 +54,13 @@ impl Desk {
                 .register_encoded_file_descriptor_set(wire::DESCRIPTORS)
                 .with_service_name(SERVICE_NAME)
         };
-        let router = Server::builder()
-            .add_service(ClusterServer::new(Door(sender)))
-            .add_service(reflection().build_v1()?)
-            .add_service(reflection().build_v1alpha()?);
+        let router = Routes::default()
+            .with(ClusterServer::new(Door(sender)))
+            .with(reflection().build_v1()?)
+            .with(reflection().build_v1alpha()?);
         let stop = Arc::new(Notify::new());
-        let stopped = Arc::clone(&stop);
-        let server = runtime.spawn(async move {
-            let incoming = TcpIncoming::from(listener);
-            router
-                .serve_with_incoming_shutdown(incoming, stopped.notified())
-                .await
-        });
+        let stopped = Box::pin(Arc::clone(&stop).notified_owned());
+        let server = runtime.spawn(router.serve(listener, stopped));
         Ok(Self {
             address,
             orders,

@@ -30,7 +30,7 @@ impl Recorder {
 
     /// Adds an event.
     pub fn write(&mut self, event: &Event) {
-        let written = self.tables.write(event);
+        let written = self.tables.append(event);
         self.note(written);
         self.unflushed += 1;
         if self.unflushed == FLUSH_EVERY {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tidemark_netfuzz::proxy;
 use tidemark_proto::event::Detail;
+use tidemark_proto::routes::Routes;
 use tidemark_proto::wire::kv_server::{Kv, KvServer};
 use tidemark_proto::wire::peer_server::{Peer, PeerServer};
 use tidemark_proto::wire::{
@@ -73,9 +74,12 @@ pub(crate) async fn server(listen: SocketAddr) {
         .initial_stream_window_size(2 << 20)
         .initial_connection_window_size(8 << 20)
         .max_concurrent_streams(4096)
-        .add_service(KvServer::new(Echo))
-        .add_service(PeerServer::new(Echo))
-        .serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true)));
+        .serve_with_incoming(
+            Routes::default()
+                .with(KvServer::new(Echo))
+                .with(PeerServer::new(Echo)),
+            TcpIncoming::from(listener).with_nodelay(Some(true)),
+        );
     tokio::select! {
         served = tokio::spawn(served) => served.unwrap().unwrap(),
         () = abandoned() => {}

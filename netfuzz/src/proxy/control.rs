@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tidemark_proto::id::{NameError, NodeId};
+use tidemark_proto::routes::Routes;
 use tidemark_proto::status::status;
 use tidemark_proto::wire;
 use tidemark_proto::wire::netfuzz_server::{self, Netfuzz, NetfuzzServer};
@@ -23,14 +24,13 @@ use tidemark_proto::wire::{
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
-use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Code, Request, Response, Status};
 
 /// Serves the control service on `control`, and every link that it opens, until `shutdown` completes.
 pub async fn serve(
     control: TcpListener,
     journal: Journal,
-    shutdown: impl Future<Output = ()>,
+    shutdown: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     serve_within(Limits::default(), control, journal, shutdown).await
 }
@@ -40,7 +40,7 @@ pub async fn serve_within(
     limits: Limits,
     control: TcpListener,
     journal: Journal,
-    shutdown: impl Future<Output = ()>,
+    shutdown: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let judge = Arc::new(Judge::new(journal, limits)?);
     let proxy = Proxy {
@@ -52,11 +52,11 @@ pub async fn serve_within(
             .register_encoded_file_descriptor_set(wire::DESCRIPTORS)
             .with_service_name(netfuzz_server::SERVICE_NAME)
     };
-    let serving = tonic::transport::Server::builder()
-        .add_service(reflection().build_v1()?)
-        .add_service(reflection().build_v1alpha()?)
-        .add_service(NetfuzzServer::new(proxy).max_decoding_message_size(limits.message_bytes))
-        .serve_with_incoming_shutdown(TcpListenerStream::new(control), shutdown);
+    let serving = Routes::default()
+        .with(reflection().build_v1()?)
+        .with(reflection().build_v1alpha()?)
+        .with(NetfuzzServer::new(proxy).max_decoding_message_size(limits.message_bytes))
+        .serve(control, Box::pin(shutdown));
     tokio::select! {
         served = serving => Ok(served?),
         () = judge.look_after_connections() => Ok(()),

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use tidemark_netfuzz::proxy::{Journal, Limits, serve_within};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Detail, Event, Passage};
+use tidemark_proto::routes::Routes;
 use tidemark_proto::wire::kv_server::{Kv, KvServer};
 use tidemark_proto::wire::netfuzz_client::NetfuzzClient;
 use tidemark_proto::wire::peer_server::{Peer, PeerServer};
@@ -143,9 +144,12 @@ pub(crate) fn echo(listener: TcpListener) -> (Killable, mpsc::UnboundedReceiver<
     runtime.spawn(async move {
         let listener = TcpListener::from_std(listener).unwrap();
         Server::builder()
-            .add_service(KvServer::new(echo.clone()))
-            .add_service(PeerServer::new(echo))
-            .serve_with_incoming(TcpListenerStream::new(listener))
+            .serve_with_incoming(
+                Routes::default()
+                    .with(KvServer::new(echo.clone()))
+                    .with(PeerServer::new(echo)),
+                TcpListenerStream::new(listener),
+            )
             .await
             .unwrap();
     });

@@ -136,8 +136,8 @@ impl Cluster {
             seen: Arc::default(),
         };
         let listener = TcpListener::bind(&self.addresses[&id]).await.unwrap();
-        let server = Server::builder().add_service(PeerServer::new(fake.clone()));
-        tokio::spawn(server.serve_with_incoming(TcpIncoming::from(listener)));
+        let service = PeerServer::new(fake.clone());
+        tokio::spawn(Server::builder().serve_with_incoming(service, TcpIncoming::from(listener)));
         fake
     }
 

@@ -3,6 +3,7 @@
 use super::cell::{Clock, Key, List, Maybe, Nanoseconds, Word};
 use super::{COLUMNS, FILES};
 use std::fmt::{Display, Write as _};
+use std::fs::File;
 use std::io::{self, Write};
 use std::time::Duration;
 use tidemark_proto::event::{Event, FaultSpan, Operation, Passage};
@@ -11,6 +12,14 @@ use tidemark_proto::upkeep::Upkeep;
 /// Writes every event to its table.
 pub struct Tables<W: Write> {
     tables: [Table<W>; FILES.len()],
+}
+
+impl Tables<File> {
+    /// Like [`Tables::write`], but compiled in this crate, which release builds optimize more than its callers.
+    #[inline(never)]
+    pub fn append(&mut self, event: &Event) -> io::Result<()> {
+        self.write(event)
+    }
 }
 
 impl<W: Write> Tables<W> {

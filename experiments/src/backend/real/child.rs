@@ -21,10 +21,10 @@ use tidemark_observer::service::{self, Reporter};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Detail, Event};
 use tidemark_proto::id::NodeId;
+use tidemark_proto::routes::Routes;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Stdin};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
-use tonic::transport::server::TcpIncoming;
 
 /// The role that a process gets from its parent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -172,7 +172,7 @@ pub async fn node(
     start: NodeStart,
     conditions: Shared,
     ready: impl FnOnce() -> anyhow::Result<()>,
-    shutdown: impl Future<Output = ()>,
+    shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
     let line = start.reporting.as_ref().map(Line::to);
     let notes = line.clone().map(|line| Arc::new(line) as Arc<dyn Notes>);
@@ -196,7 +196,7 @@ pub async fn netfuzz(
     listener: TcpListener,
     reporting: Option<Reporting>,
     ready: impl FnOnce() -> anyhow::Result<()>,
-    shutdown: impl Future<Output = ()>,
+    shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
     let keep = reporting.as_ref().map_or(Detail::None, |to| to.detail);
     let line = reporting.as_ref().map(Line::to);
@@ -218,16 +218,13 @@ pub async fn observer(
     folder: &Folder,
     (ledger, begun): (Ledger, Begun),
     ready: impl FnOnce() -> anyhow::Result<()>,
-    shutdown: impl Future<Output = ()>,
+    shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
     let mut stuck = ledger.stuck();
     ready()?;
-    // A receipt that waits to be sent with others widens the error bound of a clock's correction.
-    let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-    let served = tonic::transport::Server::builder()
-        .http2_keepalive_interval(None)
-        .add_service(service::server(ledger, begun.settled))
-        .serve_with_incoming_shutdown(incoming, shutdown);
+    let served = Routes::default()
+        .with(service::server(ledger, begun.settled))
+        .serve(listener, Box::pin(shutdown));
     tokio::select! {
         served = served => served?,
         Ok(reason) = stuck.wait_for(Option::is_some) => {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use tidemark_proto::connection::{Call, Connection, Connections, LOOK};
 use tidemark_proto::id::NodeId;
+use tidemark_proto::routes::Routes;
 use tidemark_proto::socket::Socket;
 use tidemark_proto::status::status;
 use tidemark_proto::wire;
@@ -22,7 +23,6 @@ use tokio::time::sleep;
 use tokio_stream::StreamExt as _;
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
-use tonic::service::Routes;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Error, Server};
 use tonic::{Code, Request, Response, Status};
@@ -50,17 +50,16 @@ pub(in crate::server) async fn open(
             .with_service_name(health_server::SERVICE_NAME)
     };
     // tonic reserves memory for the announced length of a message.
-    let rest = Routes::new(HealthServer::new(health).max_decoding_message_size(SHORT))
-        .add_service(
-            MembershipServer::new(Members(reception.clone())).max_decoding_message_size(SHORT),
-        )
-        .add_service(
+    let rest = Routes::default()
+        .with(HealthServer::new(health).max_decoding_message_size(SHORT))
+        .with(MembershipServer::new(Members(reception.clone())).max_decoding_message_size(SHORT))
+        .with(
             reflection()
                 .build_v1()
                 .expect(COMPILED)
                 .max_decoding_message_size(SHORT),
         )
-        .add_service(
+        .with(
             reflection()
                 .build_v1alpha()
                 .expect(COMPILED)
@@ -81,7 +80,7 @@ pub(in crate::server) async fn open(
             most: request_bytes(&peers.limits),
         }),
         peers: Arc::new(peers),
-        rest: rest.prepare(),
+        rest,
     };
     let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
     let opened = Arc::clone(&connections);
@@ -111,7 +110,7 @@ async fn look_after(connections: &Connections) -> Infallible {
     }
 }
 
-/// Routes calls to services. Client and peer calls bypass tonic's router, which would box each call and its body again.
+/// Routes calls to services. Client and peer calls bypass the generated services, which would box each call and its body again.
 #[derive(Clone)]
 struct Services {
     clients: Arc<Clients>,
