@@ -302,7 +302,7 @@ impl Folder {
 
     fn read_json<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<T> {
         let text = self.read(name)?;
-        serde_json::from_str(&text).with_context(|| self.path.join(name).display().to_string())
+        from_json(&text).with_context(|| self.path.join(name).display().to_string())
     }
 
     fn read(&self, name: &str) -> anyhow::Result<String> {
@@ -350,8 +350,7 @@ impl ClusterRecord {
             bail!(none());
         };
         ensure!(!text.is_empty(), "{}, or wait until it has started", none());
-        let record: Self =
-            serde_json::from_str(&text).with_context(|| path.display().to_string())?;
+        let record: Self = from_json(&text).with_context(|| path.display().to_string())?;
         let lives = i32::try_from(record.pid).ok().and_then(Pid::from_raw);
         ensure!(
             lives.is_some_and(|pid| test_kill_process(pid).is_ok()),
@@ -413,6 +412,11 @@ fn every<T>(open: impl FnMut(&&str) -> anyhow::Result<T>) -> anyhow::Result<[T; 
     let files = FILES.iter().map(open).collect::<anyhow::Result<Vec<_>>>()?;
     let files = files.try_into().ok();
     Ok(files.expect("as many files as there are names"))
+}
+
+/// Parses JSON by way of a tree, because a parser for each type takes long to compile.
+pub(crate) fn from_json<T: DeserializeOwned>(text: &str) -> serde_json::Result<T> {
+    serde_json::from_value(serde_json::from_str(text)?)
 }
 
 fn manifest(path: &Path, started_utc: String, plan_toml: String, replay: String) -> Manifest {

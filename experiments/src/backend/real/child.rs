@@ -1,6 +1,6 @@
 //! A supervised process: it binds a port, takes orders from its parent, and ends when its standard input closes or the parent dies.
 
-use crate::record::{Begun, Folder, Ledger, Unwritable};
+use crate::record::{Begun, Folder, Ledger, Unwritable, from_json};
 use anyhow::Context as _;
 use rustix::process::{Signal, nice, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
@@ -122,7 +122,7 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
     if orders.read_line(&mut line).await? == 0 {
         return Ok(());
     }
-    let start: Start = serde_json::from_str(&line).context("cannot read the command")?;
+    let start: Start = from_json(&line).context("cannot read the command")?;
     if !matches!(start, Start::Netfuzz(_)) {
         nice(NICENESS)?;
     }
@@ -280,7 +280,7 @@ async fn closed(mut orders: BufReader<Stdin>, conditions: Shared) {
         .await
         .is_ok_and(|length| length > 0)
     {
-        let Ok(order) = serde_json::from_str(&line) else {
+        let Ok(order) = from_json(&line) else {
             return;
         };
         conditions.set(order);
