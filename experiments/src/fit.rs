@@ -196,8 +196,8 @@ fn chosen(
             if let Some(unknown) = names.iter().find(|name| !is_part(name)) {
                 let last = &names[names.len() - 1];
                 bail!(
-                    "{path}:1: unknown column {unknown:?}; choose columns with --latency write:file:{path}:COLUMN --latency \
-                     read:file:{path}:COLUMN, or one for both with file:{path}:{last}, or rename them: {}",
+                    "{path}:1: unknown column {unknown:?}; to read one column, use file:{path}:{last}. For separate write and \
+                     read columns, use --latency write:file:{path}:COLUMN --latency read:file:{path}:COLUMN. Or rename them: {}",
                     parts_explained()
                 );
             }

@@ -132,7 +132,7 @@ fn promises_are_checked_against_the_history_of_a_real_run() {
     fs::write(&plan, ONE_WRITE).expect("the folder takes files");
     let (code, text) = tidemark(&["run", &plan.to_string_lossy(), "--out"], out.path());
     assert!(
-        code == Some(0) && text.contains("✓ no acknowledged write"),
+        code == Some(0) && text.contains("✓ acknowledged writes survive"),
         "{text}"
     );
 
@@ -144,7 +144,7 @@ fn promises_are_checked_against_the_history_of_a_real_run() {
     fs::write(run.join("events.csv"), rest.collect::<String>()).expect("the folder takes files");
     let (code, text) = tidemark(&["observe"], &run);
     assert!(
-        code == Some(9) && text.contains("✗ no acknowledged write"),
+        code == Some(9) && text.contains("✗ acknowledged writes survive"),
         "{text}"
     );
     let report = fs::read_to_string(run.join("report.html")).expect("it has a report");

@@ -54,7 +54,7 @@ pub enum Law {
         /// The standard deviation of the natural logarithm, above 0.
         sigma: f64,
     },
-    /// Normal, truncated at 0: values below 0 are drawn again, so the actual mean is higher unless `deviation` is small.
+    /// Normal, truncated at 0: negative values are resampled, so the actual mean is higher unless `deviation` is small.
     Normal {
         /// The mean before truncation.
         mean: Span,

@@ -45,7 +45,7 @@ pub struct AdmissionOptions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Policy {
-    /// It refuses those that have waited for too long.
+    /// The node refuses requests that have waited too long.
     #[default]
     ControlledDelay,
     /// It takes on whatever its queues have room for.

@@ -104,7 +104,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "sibling-lost-in-join",
-        about: "when two replicas join their versions, a sibling that only one of them holds is lost",
+        about: "merging two replicas drops any sibling that is not on both",
         breaks: Promise::KeepsConcurrent,
         follows: AFTER_LOST_VERSIONS,
     },
@@ -122,7 +122,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "epoch-not-durable",
-        about: "a coordinator without a replica numbers its writes from 1 again after a restart",
+        about: "after a restart, a coordinator that does not store the key resets its write counter",
         breaks: Promise::KeepsAcknowledged,
         follows: AFTER_REUSED_DOTS,
     },

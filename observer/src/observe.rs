@@ -323,7 +323,7 @@ impl Observation {
                     self.judge.forgotten(),
                 ),
                 (
-                    "missed or unexplained writes that were not tracked, because the limit of a million was reached",
+                    "writes left out of the analysis: it tracks at most a million missed or unknown writes",
                     self.lifecycle.left_out() + self.plain.left_out(),
                 ),
             ]),

@@ -29,7 +29,8 @@ pub struct ConnectionLimits {
     /// How long a connection can have unread answers or unfinished messages without any traffic before it is closed. Too
     /// short: a paused client loses its connection. Too long: dead connections use memory.
     pub stalled: Span,
-    /// The limit on cancelled calls per second, minus completed calls. A connection above the limit is closed. Too low:
+    /// How many calls per second a client may cancel before its connection is closed. Each completed call earns the client one extra
+    /// cancellation. Too low:
     /// clients lose their connections when many calls time out together. Too high: a client that only opens and cancels calls
     /// slows down the others.
     #[schemars(range(min = 1))]

@@ -74,7 +74,7 @@ impl Promise {
             Self::PlacesEveryKey => "every key has N distinct replicas, the same on every node",
             Self::EveryNodeOwns => "every node is the first replica of some keys",
             Self::MovesFewOwners => {
-                "a key's first replica moves only to a joining node or away from a leaving node"
+                "a key keeps its first replica unless that node leaves or a joining node takes its place"
             }
             Self::MovesFewReplicas => {
                 "a join moves replicas only to the new node; a leave moves only those of the leaving node"
@@ -90,10 +90,10 @@ impl Promise {
             Self::NoSiblings => "a key never has siblings",
             Self::DeletesForGood => "a version that a replica has dropped never comes back to it",
             Self::FreshWhenQuorumsOverlap => {
-                "no stale read if R + W > N while no replica loses its storage"
+                "with R + W > N, reads are never stale unless a replica loses its storage"
             }
             Self::KeepsAcknowledged => {
-                "no acknowledged write is lost while no replica loses its storage"
+                "acknowledged writes survive unless a replica loses its storage"
             }
             Self::RepairsWhatIsRead => {
                 "after a read that all replicas answer, they hold the same versions of the key"
@@ -262,13 +262,20 @@ pub fn find<'a, B>(
 
 /// Parses a strategy's options. The error names the option that is unknown, missing or of the wrong type.
 pub fn parse<T: DeserializeOwned>(options: &Options) -> Result<T, OptionError> {
-    serde_path_to_error::deserialize(Value::Object(options.clone()))
-        .map_err(|error| OptionError::of_text(&error.path().to_string(), error.inner().to_string()))
+    serde_path_to_error::deserialize(Value::Object(options.clone())).map_err(located)
+}
+
+fn located(error: serde_path_to_error::Error<serde_json::Error>) -> OptionError {
+    OptionError::of_text(&error.path().to_string(), error.inner().to_string())
 }
 
 /// Fills in the defaults of a strategy's options, for [`Entry::resolve`].
 pub fn resolve<T: DeserializeOwned + Serialize>(options: &Options) -> Result<Options, OptionError> {
-    match serde_json::to_value(parse::<T>(options)?) {
+    table(serde_json::to_value(parse::<T>(options)?))
+}
+
+fn table(value: serde_json::Result<Value>) -> Result<Options, OptionError> {
+    match value {
         Ok(Value::Object(resolved)) => Ok(resolved),
         Ok(other) => Err(OptionError::new(format!(
             "options must be a table, not {other}"
@@ -280,9 +287,13 @@ pub fn resolve<T: DeserializeOwned + Serialize>(options: &Options) -> Result<Opt
 /// Returns the JSON Schema of a strategy's options, for [`Entry::schema`]. Only recursive types are not inlined.
 #[must_use]
 pub fn schema<T: JsonSchema>() -> Schema {
+    generator().into_root_schema_for::<T>()
+}
+
+fn generator() -> schemars::SchemaGenerator {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.inline_subschemas = true;
         settings.meta_schema = None;
     });
-    settings.into_generator().into_root_schema_for::<T>()
+    settings.into_generator()
 }

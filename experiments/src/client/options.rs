@@ -24,8 +24,8 @@ pub struct ClientOptions {
     #[serde(default)]
     pub route: Route,
     /// When a `sticky` client moves to another node: after a number of requests, like `10`, or a mean time, like `"2s"`; by
-    /// default never. Times are exponentially distributed. A client that moves may miss what it wrote or read before, even
-    /// if no replica ever goes back in time. This breaks the session guarantees of Terry et al. (PDIS 1994).
+    /// default never. Times are exponentially distributed. After switching nodes, a client may see older data than before, because the new
+    /// node may be behind. This breaks the session guarantees of Terry et al. (PDIS 1994).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_after: Option<MoveAfter>,
     /// How long a client waits for a reply. Too short: slow operations count as failed or unknown; too long: failures show
@@ -88,7 +88,7 @@ pub enum Update {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reconcile {
-    /// Its next write supersedes them.
+    /// The client's next write supersedes the siblings.
     #[default]
     OnUpdate,
     /// It immediately writes one version in their place.

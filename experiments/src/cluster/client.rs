@@ -14,6 +14,7 @@ use tidemark_proto::wire::{
     ClusterFaultReply, ClusterFaultRequest, ClusterHealReply, ClusterHealRequest,
     ClusterNoteRequest, ClusterStatusReply, ClusterStatusRequest,
 };
+use tokio::runtime::{Builder, Runtime};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Response, Status};
 
@@ -67,24 +68,25 @@ fn call<T>(
     out: &Path,
     ask: impl AsyncFnOnce(ClusterClient<Channel>) -> Result<Response<T>, Status>,
 ) -> anyhow::Result<T> {
-    let up = ClusterRecord::read(out).class(Class::Cluster)?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let reply: anyhow::Result<_> = runtime.block_on(async {
-        let endpoint = Endpoint::from_shared(format!("http://{}", up.control))?;
-        let channel = endpoint.connect_timeout(CONNECTED_WITHIN).connect().await;
-        let channel = channel.with_context(|| {
-            format!(
-                "the cluster run by process {} does not answer at {}",
-                up.pid, up.control
-            )
-        })?;
-        let reply = ask(ClusterClient::new(channel)).await;
-        let reply = reply.map_err(|status| anyhow!("{}", status.message()))?;
-        Ok(reply.into_inner())
-    });
-    reply.class(Class::Cluster)
+    let (runtime, cluster) = connect(out).class(Class::Cluster)?;
+    let reply = runtime.block_on(ask(cluster)).map(Response::into_inner);
+    reply
+        .map_err(|status| anyhow!("{}", status.message()))
+        .class(Class::Cluster)
+}
+
+fn connect(out: &Path) -> anyhow::Result<(Runtime, ClusterClient<Channel>)> {
+    let up = ClusterRecord::read(out)?;
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let endpoint = Endpoint::from_shared(format!("http://{}", up.control))?;
+    let channel = runtime.block_on(endpoint.connect_timeout(CONNECTED_WITHIN).connect());
+    let channel = channel.with_context(|| {
+        format!(
+            "the cluster run by process {} does not answer at {}",
+            up.pid, up.control
+        )
+    })?;
+    Ok((runtime, ClusterClient::new(channel)))
 }
 
 const CONNECTED_WITHIN: Duration = Duration::from_secs(2);

@@ -10,7 +10,7 @@ use tidemark_observer::checker::{Verdict, model};
 use tidemark_observer::recording::format;
 
 const AFTER: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
-Keys whose reads returned siblings cannot be judged. A history with such keys is either invalid or unknown.";
+Keys whose reads returned siblings cannot be judged. The verdict is then “unknown”, or “invalid” if another key fails.";
 
 #[derive(clap::Args)]
 #[command(after_help = AFTER)]

@@ -134,8 +134,8 @@ pub(super) struct Observer {
     /// Folder for results.
     #[arg(long, default_value = "results")]
     out: PathBuf,
-    /// Continue the history of an observer that died. Give its address with --listen, so that nodes and the proxy resend what it had
-    /// not written.
+    /// Continue the history of an observer that died. Set --listen to the old observer's address, so nodes and the proxy can resend unsaved
+    /// events.
     #[arg(long, value_name = "FOLDER", conflicts_with = "out")]
     resume: Option<PathBuf>,
 }

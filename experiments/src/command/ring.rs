@@ -64,7 +64,7 @@ struct Asked {
     /// How many nodes join.
     #[arg(long, value_name = "NODES", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1_000))]
     join: u16,
-    /// Number of keys to distribute. The load is estimated from the same number of requests.
+    /// Number of keys to distribute. Also sets how many requests are sampled to estimate each node's load.
     #[arg(long, value_name = "KEYS", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     keys: u32,
     /// Print the figures as JSON.

@@ -6,6 +6,7 @@ use crate::plan::error::PlanError;
 use crate::plan::path::{Path, Step};
 use serde_json::Value;
 use std::cmp::Reverse;
+use tidemark_proto::arrange::Arrange as _;
 
 /// The table of a plan, as a file has it.
 #[derive(Clone, Debug, PartialEq)]
@@ -43,7 +44,7 @@ impl Candidate {
                 }
             }
             // Last first, so that the indexes of the others stay valid.
-            elements.sort_by_key(|(index, _)| *index);
+            elements.arrange_by_key(|(index, _)| *index);
             for (_, path) in elements {
                 self.take_out(&path);
             }

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Event, Kind, Operation, Purpose};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::span::Span;
@@ -210,7 +211,7 @@ fn operations<'a>(trial: &'a Trial<'_>) -> BTreeMap<&'a Bytes, Vec<&'a Operation
         }
     }
     for operations in keys.values_mut() {
-        operations.sort_by_key(|operation| (operation.invoked, operation.id));
+        operations.arrange_by_key(|operation| (operation.invoked, operation.id));
     }
     keys
 }

@@ -46,7 +46,7 @@ pub(super) fn text(figures: &Figures) -> String {
     });
     gauge(
         "visible_seconds",
-        "The age at which a given share of reads returns a write.",
+        "How long a write takes to become visible to a given percentage of reads.",
         visible.collect(),
     );
     let latency = figures.latency.iter();

@@ -179,7 +179,8 @@ fn hints_of_nobody(plan: &Plan) -> Option<PlanError> {
     let keeps_hints = || Some(plan.quorums()?.failed_write == FailedWrite::Hint);
     let help = match replication.kind.as_str() {
         "strict" if keeps_hints() != Some(true) => {
-            "to keep hints for replicas that are down, choose sloppy replication and a failure detector (membership.kind = \"swim\"); to keep them only for failed writes, set replication.failed_write = \"hint\""
+            "hinted handoff needs sloppy replication and a failure detector (membership.kind = \"swim\"); if you want hints \
+             only for failed writes, set replication.failed_write = \"hint\""
         }
         "fire-and-forget" => "choose sloppy replication, or another repair",
         "sloppy" if plan.replicas() >= usize::from(plan.cluster.nodes) => {

@@ -188,7 +188,8 @@ fn overruled(below: &Table, above: &Table) -> Option<PlanError> {
             Step::Key(key) => place.get(key),
             Step::Index(index) => place.get(*index),
         })?;
-        let reason = format!("{path} is {value}, but the base plan varies this setting: {cases}");
+        let reason =
+            format!("{path} is {value}, but the plan it extends already varies it: {cases}");
         let help = format!("to choose its values, write {name:?} = [{value}] under [vary]");
         Some(PlanError::new(path, reason).help(help))
     })

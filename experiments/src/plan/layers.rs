@@ -7,6 +7,7 @@ use super::shape::meanings;
 use super::source::{Side, Source, SourceKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tidemark_proto::arrange::Arrange as _;
 use toml::{Table, Value as Toml};
 
 #[derive(Clone, Debug, Default)]
@@ -103,7 +104,7 @@ impl Layers {
         let meanings = meanings(schema::whole(), &value);
         let errors = errors.into_iter();
         let mut errors: Vec<_> = errors.map(|error| self.place(error, &meanings)).collect();
-        errors.sort_by(|one, other| one.place().cmp(&other.place()));
+        errors.arrange_by(|one, other| one.place().cmp(&other.place()));
         PlanErrors(errors)
     }
 

@@ -79,7 +79,7 @@ pub struct Plan {
     /// Whether to check the run against the promises of its strategies, as `tidemark fuzz` does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub check_promises: bool,
-    /// The store that runs.
+    /// The store under test.
     #[serde(default = "own")]
     #[schemars(schema_with = "schema::system")]
     pub system: Choice,

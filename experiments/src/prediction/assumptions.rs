@@ -165,7 +165,9 @@ fn coordinators(plan: &Plan, model: &Model) -> Option<String> {
     let (nodes, n) = (usize::from(plan.cluster.nodes), plan.replicas());
     let is_mixed = model.coordinator == Coordinator::Replica && nodes > n;
     is_mixed.then(|| {
-        format!("any of the {nodes} nodes can coordinate, but only {n} of them hold a key")
+        format!(
+            "any of the {nodes} nodes can coordinate, but each key is stored on only {n} of them"
+        )
     })
 }
 

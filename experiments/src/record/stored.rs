@@ -7,6 +7,7 @@ use std::io::ErrorKind;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use tidemark_observer::history::FILES;
+use tidemark_proto::arrange::Arrange as _;
 
 /// What one command left behind: a run, a sweep or an overlay.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +34,7 @@ impl Stored {
             }
         }
         // The name begins with the time.
-        all.sort_by(|one, other| other.path.file_name().cmp(&one.path.file_name()));
+        all.arrange_by(|one, other| other.path.file_name().cmp(&one.path.file_name()));
         Ok(all)
     }
 

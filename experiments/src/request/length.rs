@@ -32,7 +32,7 @@ enum Law {
     Constant(u64),
     /// Every length between two bounds is equally likely.
     Uniform(Bounds),
-    /// Between two bounds, the shortest length is the most frequent, as in YCSB (constant 0.99).
+    /// Zipfian between two bounds: shorter lengths are more common (exponent 0.99, as in YCSB).
     Zipfian(Bounds),
     /// The sum of several lengths, each drawn separately, like the fields of YCSB's records.
     Fields {

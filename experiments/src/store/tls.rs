@@ -18,7 +18,7 @@ pub struct Encryption {
     /// Trust the certificates of this authority, in place of the system's (PEM). This and the next options imply --tls.
     #[arg(long, value_name = "FILE")]
     pub ca: Option<PathBuf>,
-    /// Show this certificate to the servers (PEM).
+    /// Present this client certificate to the servers (PEM).
     #[arg(long, value_name = "FILE", requires = "key")]
     pub cert: Option<PathBuf>,
     /// The private key of --cert (PEM).

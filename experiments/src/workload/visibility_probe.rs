@@ -34,9 +34,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct ProbeOptions {
     /// The share of probes, 0 to 1, that read as soon as their write is acknowledged.
     immediate: f64,
-    /// The longest wait of the other probes; each wait is drawn uniformly between 0 and this.
+    /// The longest delay between a probe's write and its read. Delays are uniform from 0 to this value, except for `immediate` probes.
     range: Span,
-    /// Each key gets its initial value this long before the probe writes it. Too short: that first write is still under way.
+    /// Each key gets its initial value this long before the probe writes it. Too short: the initial value is still replicating when the
+    /// probe starts.
     #[serde(default = "default_lead")]
     lead: Span,
     /// Length of a value in bytes.

@@ -8,6 +8,7 @@ use crate::selector::{End, LinkPattern, check_participant, has_client, joined};
 use crate::spec::Spec;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -22,7 +23,8 @@ struct Partition {
     /// Groups of participants to cut off from each other. A participant in no group keeps all its links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     groups: Option<Vec<Vec<NodeId>>>,
-    /// How to split the nodes. Gateways and clients keep all their links. Spare nodes are divided evenly between the two sides.
+    /// How to split the nodes. Gateways and clients keep all their links. Half of the spare nodes side with the first node, and half with
+    /// the last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     split: Option<Split>,
     /// Links to cut in one direction only: `["n1 -> n2", "n3 -> *"]`.
@@ -297,8 +299,7 @@ fn build(options: &Options, setting: Setting<'_>) -> Built {
     partition.check(setting.spec)?;
     let mut nodes: Vec<_> = nodes(setting.spec).collect();
     if partition.split == Some(Split::RandomHalves) {
-        nodes
-            .sort_by_cached_key(|node| xxh3_64_with_seed(&node.bits().to_le_bytes(), setting.seed));
+        nodes.arrange_by_key(|node| xxh3_64_with_seed(&node.bits().to_le_bytes(), setting.seed));
     }
     let spares = setting.spec.spares.clone();
     Ok(Box::new(Placed {

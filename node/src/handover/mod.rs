@@ -38,7 +38,8 @@ pub struct HandoverOptions {
     /// How long to wait for an answer before resending a message. Shorter: needless messages; longer: a lost message
     /// holds the change up.
     pub retry: Period,
-    /// How long a node keeps keys after handing them over. Too short: late reads find nothing; too long: wastes disk space.
+    /// How long a node keeps its old keys once a membership change is over. Too short: late reads find nothing; too long: wastes disk
+    /// space.
     pub keep: Span,
 }
 

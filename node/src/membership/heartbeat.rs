@@ -54,7 +54,7 @@ struct Heartbeat {
     /// A node is forgotten after this much silence: it is no longer gossiped about. Too short: nodes that come back are
     /// unknown; too long: dead entries keep circulating.
     kill_after: Span,
-    /// Whether nodes stop trying to reach a forgotten node. Nodes cut off for longer than `kill_after` then stay isolated.
+    /// Whether nodes stop trying to reach a forgotten node. If true, a node that is cut off for longer than `kill_after` never rejoins.
     forget_when_isolated: bool,
 }
 
@@ -122,7 +122,7 @@ impl Membership for Table {
                 "a peer's gossip is not a table of heartbeats",
             );
         };
-        if !is_member(context, from) && is_peer(context, from) {
+        if is_member(context, context.id) && !is_member(context, from) && is_peer(context, from) {
             self.outsiders.insert(from);
         }
         for (node, count) in counts {

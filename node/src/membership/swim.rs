@@ -28,7 +28,7 @@ use tidemark_proto::wire;
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "swim",
-    about: "every member probes one other per period; one that does not answer is suspected, then declared down",
+    about: "each period, every member probes one peer; a peer that does not answer is suspected, then declared down",
     promises: &[Promise::DetectsCrashes],
     resolve: resolve::<Swim>,
     schema: schema::<Swim>,

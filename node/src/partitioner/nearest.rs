@@ -29,9 +29,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct NearestOptions {
-    /// The address of all nodes. Its digits affect each node's share of keys.
+    /// The address of all nodes. Keys are placed by address, so changing the host changes their distribution.
     host: Ipv4Addr,
-    /// The port of n1; n2 has the next, and so on. If the ports differ only in their last digit, two nodes get all the keys. Starting at 7009 avoids that.
+    /// The port of n1; n2 has the next, and so on. Keys go to the nearest address, so similar ports spread them badly. Choose a range that
+    /// crosses a multiple of ten, such as from 7009.
     #[schemars(range(min = 1))]
     first_port: u16,
 }

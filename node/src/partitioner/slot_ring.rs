@@ -7,6 +7,7 @@
 use super::{Build, Change, Partitioner, PreferenceList, Roster, position};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
 
@@ -72,7 +73,7 @@ fn build(
             }
         }
     }
-    taken.sort_unstable();
+    taken.arrange_by(Ord::cmp);
     Ok(Box::new(SlotRing { nodes: taken }))
 }
 

@@ -46,12 +46,11 @@ struct HintOptions {
     max_hints: u32,
     /// Bytes of keys, values and clocks in hints. Too few or too many: as for `max_hints`.
     max_bytes: u64,
-    /// How long a hint is kept. Too short: it is gone before the node is back, and only anti-entropy repairs that; too
-    /// long: it brings back keys deleted long ago.
+    /// How long a hint is kept. Too short: hints expire before the node returns. Too long: old hints resurrect deleted keys.
     max_age: Span,
     /// What happens to a hint when there is no room for it.
     overflow: Overflow,
-    /// Hints delivered per second, to all nodes together. Too few: replicas differ for long; too many: a node that has
+    /// Hints delivered per second, to all nodes together. Too few: replicas stay out of sync longer; too many: a node that has
     /// just come back is flooded.
     #[schemars(range(min = 1))]
     rate: u32,

@@ -48,8 +48,8 @@ impl Request {
             return Ok(request);
         }
         Err(Refusal::invalid(format!(
-            "operation is {:#x}, but its upper 16 bits name no node or client; leave it out, or use a 16-bit node or client ID followed \
-             by a 48-bit sequence number: c3.17 is 0x8003000000000011",
+            "operation is {:#x}, but its upper 16 bits name no node or client; omit it, or use an ID like 0x8003000000000011 \
+             (client 3, operation 17)",
             request.operation.bits()
         )))
     }

@@ -11,10 +11,11 @@ use xxhash_rust::xxh3::Xxh3;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ContextCheck {
-    /// Only malformed ones: a context that was issued for another key is accepted.
+    /// Refuses only malformed contexts: a context that was issued for another key is accepted.
     #[default]
     Off,
-    /// Contexts that the store did not issue for the key. Each context carries a checksum that ties it to its key, with the seed as the
+    /// Refuses contexts that the store did not issue for this key. Each context carries a checksum that ties it to its key, with the seed
+    /// as the
     /// secret.
     RejectUnknown,
     /// Also refuses outdated contexts, so a put acts as a compare-and-set on the coordinator's copy. A coordinator

@@ -62,7 +62,7 @@ enum Stamper {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Clock {
-    /// The wall clock as it is; what the client has seen does not count.
+    /// The node's wall clock, not adjusted for timestamps that the client has seen.
     Wall,
     /// A hybrid logical clock: never behind the wall clock, nor behind any timestamp that the node or its client has seen.
     Hybrid,

@@ -126,11 +126,11 @@ pub struct Updated {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Epochs {
-    /// After each restart. Collecting a tombstone resets its key's counter, so a leftover copy of the tombstone can hide a new write.
+    /// A replica gets a new actor ID only on restart, so it reuses version numbers once a tombstone is collected. A replica that still has
+    /// the tombstone may then discard a new write as older.
     #[default]
     Life,
-    /// Per key, as in Riak KV 2.1: a replica takes a new actor ID when it first writes the key after a restart, or after losing its own
-    /// earlier write.
+    /// Per key, as in Riak KV 2.1. After restarting or losing a key, a replica uses a new actor ID for its next write to that key.
     // Riak persists its epoch counter. Here every start is a new life, and therefore a new actor.
     Key,
 }

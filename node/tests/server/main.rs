@@ -396,7 +396,9 @@ async fn an_operation_that_names_no_participant_is_refused() {
         ] {
             assert_eq!(status.code(), Code::InvalidArgument, "{status}");
             assert!(
-                status.message().contains("c3.17 is 0x8003000000000011"),
+                status
+                    .message()
+                    .contains("0x8003000000000011 (client 3, operation 17)"),
                 "{status}"
             );
         }

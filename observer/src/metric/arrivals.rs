@@ -128,7 +128,9 @@ impl Metric for Arrivals {
         let all: Vec<u64> = pairs.iter().map(|(t, _)| *t).collect();
         let bound = &all[..all.partition_point(|t| *t < NEVER)];
         let Some(t_star_ms) = spread(bound, MS) else {
-            return missing("no read followed a write with known arrival times".to_owned());
+            return missing(
+                "none of the writes with known arrival times was followed by a read".to_owned(),
+            );
         };
         let fresh_at = |age: Span| {
             let mut fresh = Tally::default();

@@ -24,9 +24,7 @@ pub(super) const DEFINITION: Definition = Definition {
             "clock distance, all actors",
             Unit::Count,
         )
-        .means(
-            "how far a read's vector clock lags behind the completed writes, in events",
-        ),
+        .means("how far a read's vector clock lags behind the completed writes, in events"),
         Figure::plain(
             "clock_distance_l_infinity_mean",
             "clock distance, one actor",
@@ -38,7 +36,7 @@ pub(super) const DEFINITION: Definition = Definition {
             "writes that the clock misses",
             Unit::Count,
         )
-        .means("how many of the writes that had completed before the read began are missing from the clock"),
+        .means("how many already completed writes are missing from the read's vector clock"),
     ],
     needs: Detail::None,
     wants: Wants::Everything,

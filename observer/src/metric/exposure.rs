@@ -9,6 +9,7 @@ use crate::lookup::Recent;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Detail, Direction, Event, FaultSpan, MachineChange, Passage};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
@@ -185,7 +186,7 @@ impl Exposure {
         let rules = format!("+{}+", passage.rules);
         let named = |span: &&FaultSpan| rules.contains(&format!("+{}+", span.name));
         let mut spans: Vec<&FaultSpan> = seen.phases.spans().iter().filter(named).collect();
-        spans.sort_by_key(|span| &span.name);
+        spans.arrange_by_key(|span| &span.name);
         for same in spans.chunk_by(|a, b| a.name == b.name) {
             let begun = same.partition_point(|span| span.from <= passage.at);
             let span = same[begun.saturating_sub(1)];

@@ -14,7 +14,7 @@ pub(super) const DEFINITION: Definition = Definition {
     section: Section::Oddities,
     figures: &[
         Figure::plain("false_concurrency", "false concurrency", Unit::Share)
-            .means("a read with siblings returned a version together with one that replaces it"),
+            .means("a read returned two versions as siblings, although one supersedes the other"),
     ],
     needs: Detail::None,
     wants: Wants::Reads,

@@ -21,7 +21,7 @@ pub(super) const DEFINITION: Definition = Definition {
             "k_regular_1",
             "reads that missed no write (single-value check)",
         )
-        .means("counts only newer writes that overlap neither the read nor the write it returned"),
+        .means("concurrent writes do not count as missed"),
         behind(
             "k_regular_2",
             "reads that missed at most 1 write (single-value check)",

@@ -26,6 +26,7 @@ use crate::phases::Place;
 use crate::spread::{Distribution, MS, ONE};
 use crate::tally::{Tally, shares};
 use std::collections::BTreeMap;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::Operation;
 use tidemark_proto::id::{NodeId, OperationId};
 
@@ -85,7 +86,7 @@ impl Kept {
         let sessions = self.sessions.iter();
         let mut worst: Vec<_> = sessions.filter(|(_, (broken, _))| *broken > 0).collect();
         let sessions_broken = worst.len() as u64;
-        worst.sort_by_key(|(session, (broken, _))| (std::cmp::Reverse(*broken), **session));
+        worst.arrange_by_key(|(session, (broken, _))| (std::cmp::Reverse(*broken), **session));
         let share = |(session, (broken, of)): (&NodeId, &(u64, u64))| SessionShare {
             session: session.to_string(),
             broken: *broken,

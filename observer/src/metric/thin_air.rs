@@ -14,6 +14,7 @@ use crate::tally::{Tally, shares};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Detail, Event, Kind};
 use tidemark_proto::id::OperationId;
 
@@ -116,7 +117,7 @@ impl ThinAir {
     }
 
     fn share(&self, name: &str, mut reads: Vec<(Reader, OperationId)>, run: &Run<'_>) -> Value {
-        reads.sort_by_key(|(reader, version)| (reader.returned, reader.id, *version));
+        reads.arrange_by_key(|(reader, version)| (reader.returned, reader.id, *version));
         let examples = reads.iter().take(EXAMPLES);
         let examples =
             examples.map(|(reader, version)| format!("{} returned {version}", reader.id));

@@ -4,6 +4,7 @@ use super::axis::logarithmic;
 use super::sheet::{Anchor, Axis, SERIES, Sheet, Type};
 use crate::figures::{FEW, Figures, LatencyRow};
 use crate::report::words::kind;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::Outcome;
 
 pub(super) fn applies(figures: &Figures) -> bool {
@@ -49,7 +50,7 @@ pub(super) fn draw(sheet: &mut Sheet, figures: &Figures) {
         sheet.line(&line, colour, 2.0);
         ends.extend(line.last().map(|end| (*end, row, colour)));
     }
-    ends.sort_by(|((_, a), ..), ((_, b), ..)| a.total_cmp(b));
+    ends.arrange_by(|((_, a), ..), ((_, b), ..)| a.total_cmp(b));
     let mut free = f64::NEG_INFINITY;
     for ((right, end), row, colour) in ends {
         let at = end.max(free);

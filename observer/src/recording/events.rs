@@ -9,6 +9,7 @@ use bytes::Bytes;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Event, Invocation, Kind, Milestone, Operation, Outcome, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 
@@ -23,7 +24,7 @@ impl Recording {
         for (index, operation) in self.operations.iter().enumerate() {
             replay.add(index, operation);
         }
-        replay.events.sort_by_key(Event::at);
+        replay.events.arrange_by_key(Event::at);
         Ok(replay.events)
     }
 }

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Invocation, Kind, Operation, Outcome};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::time::nanoseconds;
@@ -92,7 +93,7 @@ impl Run {
             self.add_missing_writes();
         }
         let mut operations = self.operations;
-        operations.sort_by_key(|(id, operation)| (operation.start, *id));
+        operations.arrange_by_key(|(id, operation)| (operation.start, *id));
         let mut processes = Processes::default();
         let operations = operations.into_iter().map(|(id, mut operation)| {
             operation.process = processes.process(id.issuer(), &operation);

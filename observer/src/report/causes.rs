@@ -18,7 +18,7 @@ pub(super) fn section(figures: &Figures, scenes: &[Scene], manifest: &Manifest) 
                 Measured::Missing(reason) => p.muted { "Not known: " (reason) "." },
             }
             @if !scenes.is_empty() {
-                p { "The first stale read for each of the most frequent causes, with the newest write that it missed:" }
+                p { "One example per common cause. Each shows a stale read and the newest write it missed:" }
                 div.scenes { @for scene in scenes { (story(scene, manifest)) } }
                 p.note {
                     "Time runs downwards, in ms since the write began; the axis is not to scale. A thick blue lane means that \
@@ -41,7 +41,7 @@ fn known(causes: &Causes) -> Markup {
                 "Likely cause: a fault that kept writes from reaching the replica. It is inferred, \
                  because the store does not report causes."
             } @else {
-                "Cause: why a replica that answered did not have the missed writes. If several causes apply to a write, the first in \
+                "Cause: why the replicas serving the read were out of date. If several causes apply to a write, the first in \
                 this table counts. \
                  Repaired by: how that replica caught up."
             }

@@ -65,7 +65,7 @@ pub(super) fn diagram(scene: &Scene) -> Markup {
         scene.write.id, scene.read.id
     );
     html! {
-        svg viewBox={ "0 0 " (width) " " (height) } style={ "min-width:" (0.9 * width) "px" } role="img" aria-label=(label) {
+        svg viewBox={ "0 0 " (width) " " (height) } style={ "min-width:" (0.8 * width) "px" } role="img" aria-label=(label) {
             @for (lane, participant) in lanes.0.iter().enumerate() {
                 @let x = lanes.at(lane);
                 text.name x=(x) y="12" { (participant.name()) }

@@ -9,6 +9,7 @@ use crate::story::named;
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{
     Direction, Event, Kind, MachineChange, Operation, Outcome, Verdict as Fate,
 };
@@ -325,7 +326,7 @@ fn lanes(rows: &[&Step]) -> Vec<NodeId> {
             What::Answer(node, _) => lanes.extend([*node, step.operation.issuer()]),
         }
     }
-    lanes.sort_by_key(|id| (id.role() != Role::Client, *id));
+    lanes.arrange_by_key(|id| (id.role() != Role::Client, *id));
     lanes.dedup();
     lanes
 }

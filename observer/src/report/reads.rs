@@ -26,8 +26,8 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
                 "Each client is a session, and each key is checked by itself. Read your writes: a read returns what the \
                  client wrote \
                  before. Monotonic reads: a read never returns older data than the client has already read. Monotonic \
-                 writes: a read that \
-                 returns a client's write does not miss the client's earlier ones. Writes follow reads: if a client reads A and then \
+                 writes: anyone who sees a client's write also sees that client's earlier writes. Writes follow reads: if a \
+                 client reads A and then \
                   writes B, any read that sees B also reflects A. Staleness: time from when the client wrote or first saw a value to \
                    the read that missed it. Single-value check: a read passes if at least one of its siblings is recent enough."
             }
@@ -90,8 +90,9 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
                 (table(TIMES, latencies))
                 p.note {
                     "Stable after: how long reads kept missing a completed write (0 if no read missed it). Inconsistency \
-                     window: like “stable after”, but excluding writes that were never missed."
-                    @if writes.lost > 0 { " Last seen after: for writes missing from the last read, how long they stayed visible. Other replicas may still hold them." }
+                     window: the same duration, counting only writes that some read missed."
+                    @if writes.lost > 0 { " Last seen after: how long a write was visible before it disappeared from reads. \
+                    Other replicas may still hold it." }
                 }
             }
         }

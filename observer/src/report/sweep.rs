@@ -141,7 +141,8 @@ fn prices(figures: &SweepFigures) -> Markup {
         @if !figures.prices.is_empty() {
             (table(["", "extra messages per operation, for 1 percentage point fewer stale reads", "extra bytes per operation, for 1 percentage point fewer stale reads"], rows))
             p.note {
-                "The cost of cutting stale reads by one percentage point, in extra messages and bytes per operation. The first case is the baseline. A \
+                "The cost of cutting stale reads by one percentage point, in extra messages and bytes per operation. The first \
+                 case is the baseline. A \
                  negative number means that the fresher case is also cheaper."
             }
         }
@@ -166,8 +167,8 @@ fn row(
 }
 
 const RESULTS: &str = "Brackets: 95% intervals over seeds (jackknife with Student's t). Shares are means over seeds. Quantiles are \
-taken from the histograms of all seeds together. Latency is measured from the scheduled start, for successful operations only. A read is stale \
-if its answer lacks a write that had completed before the read started; t-staleness is the time between the two. Fresh \
+taken from the histograms of all seeds together. Latency is measured from the scheduled start, for successful operations only. \
+A read is stale if it misses an already completed write. t-staleness is the age of that write when the read starts. Fresh \
 at 0: the chance that \
 a read issued right after a write sees that write. It is estimated from arrival times at the replicas.";
 const DIFFERENCES: &str = "The first case on each axis is the baseline. Runs are paired by seed, which cancels out seed effects. \

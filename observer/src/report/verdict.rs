@@ -12,6 +12,7 @@ use crate::figures::{
 };
 use crate::metric::lateness::LATENESS;
 use std::cmp::Reverse;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Gap, Milestone};
 
 /// What the run has shown, one sentence per finding, most important first.
@@ -61,8 +62,8 @@ fn busy(figures: &Figures) -> Option<String> {
     };
     (late.p90 > MOST_LATE_MS).then(|| {
         format!(
-            "The machine was busy: a tenth of all messages arrived at least {} late; the worst delay was {}. This may have caused some \
-             of the latency and of the stale reads.",
+            "The machine was busy: a tenth of all messages arrived at least {} late; the worst delay was {}. This may have \
+             caused some of the latency and stale reads.",
             milliseconds(late.p90),
             milliseconds(late.max)
         )
@@ -203,7 +204,7 @@ fn overall(whole: &PhaseFigures) -> Vec<String> {
 
 fn causes(causes: &Causes) -> Option<String> {
     let mut rows: Vec<&CauseRow> = causes.rows.iter().collect();
-    rows.sort_by_key(|row| Reverse(row.reads));
+    rows.arrange_by_key(|row| Reverse(row.reads));
     let share = |reads: u64| match causes.reads {
         0..FEW => count(reads),
         all => percent(reads as f64 / all as f64),
@@ -306,7 +307,7 @@ pub(super) fn hints(hints: &Hints) -> String {
     };
     let kept = count(hints.kept);
     format!(
-        "hints stored for unreachable replicas: {kept} ({}){dropped}",
+        "writes stored as hints: {kept} (one hint can hold several). Hints: {}{dropped}",
         fates.join(", ")
     )
 }
@@ -404,7 +405,7 @@ fn guarantees(guarantees: &[GuaranteeFigures]) -> impl Iterator<Item = String> {
             "read_your_writes" => "missed the client's own earlier write (read-your-writes)",
             "monotonic_reads" => "missed what the client had read before (monotonic reads)",
             "monotonic_writes" => {
-                "showed a write without its client's earlier ones (monotonic writes)"
+                "returned a write but missed earlier writes by the same client (monotonic writes)"
             }
             "writes_follow_reads" => {
                 "returned a write but missed data that the writer had read earlier (writes follow reads)"

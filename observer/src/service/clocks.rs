@@ -56,7 +56,7 @@ impl Clocks {
         }
         if !self.others.contains_key(clock) && self.others.len() >= SOURCES {
             return Err(Status::resource_exhausted(format!(
-                "the observer supports at most {SOURCES} clocks, so there is no room for the clock of {:?}",
+                "cannot add {:?}: the observer supports at most {SOURCES} clocks",
                 batch.source
             )));
         }
@@ -156,7 +156,7 @@ impl Other {
     fn choose(&mut self, oldest: u64) -> Result<(), Status> {
         if self.low == i64::MIN {
             return Err(Status::failed_precondition(
-                "a source with its own clock must get an acknowledgement on this connection before it sends events",
+                "clocks are not synchronized yet; wait for the observer's first acknowledgement before sending events",
             ));
         }
         let past = drift(

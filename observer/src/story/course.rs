@@ -6,6 +6,7 @@ use crate::history::{Key, Word};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{
     Direction, Event, FaultSpan, Invocation, Kind, MachineChange, Operation, Outcome, Passage,
     Stored, Verdict as Fate,
@@ -106,7 +107,7 @@ impl<'a> Course<'a> {
             }
         }
         let order = |line: &Line| (line.at, line.is_own, line.step);
-        self.lines.sort_by_key(order);
+        self.lines.arrange_by_key(order);
         let Operation { id, returned, .. } = self.subject.operation;
         // Nodes report about once a second, so an answer may not be known yet.
         let is_known = self.until > returned + REPORTED_WITHIN;

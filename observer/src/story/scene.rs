@@ -6,6 +6,7 @@ use bytes::Bytes;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Direction, Event, MachineChange, Operation, Passage, Stored, Verdict};
 use tidemark_proto::id::{NodeId, OperationId, Role};
 use tidemark_proto::message::Method;
@@ -71,7 +72,7 @@ where
     I: Iterator<Item = Result<Event, E>>,
 {
     let mut rows: Vec<_> = causes.rows.iter().collect();
-    rows.sort_by_key(|row| Reverse(row.reads));
+    rows.arrange_by_key(|row| Reverse(row.reads));
     let drafts = rows.into_iter().filter_map(|row| {
         let blame = Blame {
             cause: row.cause,
@@ -264,7 +265,7 @@ impl Draft {
             let to = letter.to;
             letter.arrived = letter.arrived.filter(|at| !is_down(&self.changes, to, *at));
         }
-        messages.sort_by_key(|letter| letter.sent);
+        messages.arrange_by_key(|letter| letter.sent);
         Some(Scene {
             blame: self.blame,
             write,

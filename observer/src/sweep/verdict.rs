@@ -10,6 +10,7 @@ use crate::oracle::Verdict;
 use crate::overlay::PREDICT;
 use crate::report::prediction_errors;
 use crate::report::words::{count, counted, number};
+use tidemark_proto::arrange::Arrange as _;
 
 /// Says how each case differs from the first of its axis. If the back-end varies, only back-ends are compared.
 #[must_use]
@@ -213,7 +214,7 @@ fn chosen<'a>(figures: &SweepFigures, found: &[&'a Difference]) -> Vec<&'a Diffe
         let ratio = found.ratio.as_ref().and_then(|ratio| ratio.value);
         ratio.map_or(0.0, |ratio| ratio.ln().abs())
     };
-    found.sort_by(|one, other| weight(other).total_cmp(&weight(one)));
+    found.arrange_by(|one, other| weight(other).total_cmp(&weight(one)));
     found
 }
 

@@ -28,6 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tidemark_netfuzz::Network;
 use tidemark_observer::service::Reporter;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{Event, FaultSpan, Milestone};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, Options, resolve, schema};
@@ -192,7 +193,7 @@ fn steps(run: &Run) -> anyhow::Result<Vec<(Duration, Step)>> {
         (healed, Step::Milestone(Milestone::Healed)),
         (healed + plan.settle.0, Step::Milestone(Milestone::Ended)),
     ]);
-    steps.sort_by_key(|(at, _)| *at);
+    steps.arrange_by_key(|(at, _)| *at);
     Ok(steps)
 }
 

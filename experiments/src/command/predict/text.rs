@@ -144,8 +144,7 @@ impl Told<'_> {
         });
         let heads = std::iter::once("  R  W".to_owned()).chain(goals.iter().map(said));
         text += &table(heads, rows).text();
-        text +=
-            "\ncheapest: the lowest R + W; then the lowest p99.9 of reads and writes together\n";
+        text += "\ncheapest: the lowest R + W; ties go to the lowest sum of read and write p99.9\n";
         self.explained(text)
     }
 
@@ -229,6 +228,6 @@ const RETURNING: &str = "Not included: a replica that comes back is stale until 
 const MEANINGS: &str = "
 fresh    chance that a read sees a write made this long before
 visible  how long a write takes to become visible to this percentage of reads
-lag      chance that a read misses the last k writes (upper bound: assumes that each write reaches only W replicas)
+lag      chance that a read sees none of the last k writes (worst case: each write reaches only W replicas)
 older    reads that return an older version than the client's previous read; also an upper bound
 ";

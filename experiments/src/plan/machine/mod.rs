@@ -25,7 +25,7 @@ pub struct MachineFault {
     pub at: Span,
     /// How long each strike lasts; if `None`, until everything heals.
     pub length: Option<Span>,
-    /// The time between two strikes; if `None`, there is only one.
+    /// The time between occurrences; if `None`, there is only one.
     pub every: Option<Span>,
     /// When it stops striking; if `None`, when everything heals.
     pub until: Option<Span>,
@@ -72,7 +72,7 @@ pub struct ClockFault {
     /// How the clock jumps ahead and back again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strobe: Option<Strobe>,
-    /// How fast the clock of the node's timers gains time, in seconds per second; below 0, it loses time. Timestamps stay right.
+    /// Drift of the node's monotonic clock, in seconds per second. Negative values make it run slow. Timestamps stay right.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("exclusiveMinimum" = -1, "maximum" = 10))]
     pub steady_drift: Option<f64>,
@@ -301,7 +301,7 @@ struct Table {
     /// How long a killed node stays down; by default until the end of `duration`, when all faults end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     restart_after: Option<Span>,
-    /// The time between two strikes, for a fault that repeats. Random nodes are drawn again each time, from those that are no longer
+    /// The time between occurrences, for a fault that repeats. Each repeat picks its random nodes afresh, skipping any that are still
     /// affected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     every: Option<Span>,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_node::chance;
 use tidemark_node::conditions::Conditions;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::{FaultSpan, MachineChange};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::skew::{Offset, Skew};
@@ -80,7 +81,7 @@ pub fn strikes(plan: &Plan) -> Vec<Strike> {
         let before_all_heals = drawn.filter(|at| *at < healed);
         moments.extend(before_all_heals.map(|at| (at, place)));
     }
-    moments.sort_unstable();
+    moments.arrange_by(Ord::cmp);
     let mut struck: BTreeMap<(Part, NodeId), Duration> = BTreeMap::new();
     let mut strikes = Vec::new();
     for (at, place) in moments {

@@ -5,6 +5,7 @@ use crate::request::below;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::id::NodeId;
 
 /// The machines that a fault strikes.
@@ -89,7 +90,7 @@ impl Whom {
             free.swap(place, place + below(left, chance) as usize);
         }
         free.truncate(count);
-        free.sort_unstable();
+        free.arrange_by(Ord::cmp);
         free
     }
 

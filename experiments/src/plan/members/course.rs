@@ -11,6 +11,7 @@ use std::time::Duration;
 use tidemark_node::chance;
 use tidemark_node::config::partitioner_of;
 use tidemark_node::partitioner::{Change, Roster};
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::span::Span;
 
@@ -57,7 +58,7 @@ fn course(plan: &Plan) -> (Vec<Step>, Vec<PlanError>) {
             Fault::Machine(_) | Fault::Rule(_) => None,
         })
         .collect();
-    changes.sort_by_key(|(_, change)| change.at);
+    changes.arrange_by_key(|(_, change)| change.at);
     let mut course = Course {
         plan,
         roster: Roster::of(plan.nodes()),

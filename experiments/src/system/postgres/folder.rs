@@ -5,6 +5,7 @@ use anyhow::Context as _;
 use rustix::process::geteuid;
 use std::fs;
 use std::path::{Path, PathBuf};
+use tidemark_proto::arrange::Arrange as _;
 
 /// The folders in which Debian has the programs of each version, the newest first.
 pub(super) fn of_programs() -> Vec<PathBuf> {
@@ -14,7 +15,7 @@ pub(super) fn of_programs() -> Vec<PathBuf> {
         let name = folder.file_name().and_then(|name| name.to_str());
         name.and_then(|name| name.parse::<u32>().ok())
     };
-    versions.sort_by_key(number);
+    versions.arrange_by_key(number);
     let folders = versions.into_iter().rev();
     folders.map(|folder| folder.join("bin")).collect()
 }

@@ -69,7 +69,7 @@ struct YcsbOptions {
     /// How popular each record is.
     #[serde(default)]
     request_distribution: RequestDistribution,
-    /// The number of records that a scan reads; it ends at the last record.
+    /// Records per scan. A scan stops early if it runs out of records.
     #[serde(default = "scan_length")]
     scan_length: Length,
     /// Length of a value in bytes: all fields of a record together.

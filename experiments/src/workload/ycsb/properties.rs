@@ -5,6 +5,7 @@ use crate::plan::source;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::registry::{OptionError, Options};
 
 /// The options in a property file. Only the shares of operations get defaults.
@@ -150,7 +151,7 @@ impl<'a> Properties<'a> {
             }
         }
         let mut left: Vec<_> = self.values.into_iter().collect();
-        left.sort_by_key(|(_, (line, _))| *line);
+        left.arrange_by_key(|(_, (line, _))| *line);
         let why = |property: &str| {
             let known = INSTEAD
                 .iter()

@@ -34,7 +34,7 @@ enum Order {
         /// The keys of the rule or the link, on one line.
         keys: String,
     },
-    /// Change some keys of a rule, like 'loss = 0.2', or where a link forwards to, like 'upstream = "127.0.0.1:6380"'.
+    /// Change a rule's settings, like 'loss = 0.2', or a link's destination, like 'upstream = "127.0.0.1:6380"'.
     Change {
         /// The rule's name, or a link like 'c1 -> n1'.
         name: String,

@@ -56,10 +56,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct SweepOptions {
-    /// Time between anti-entropy rounds (one peer each), with ±10% jitter. Too short: constant hash traffic; too long: replicas differ for
-    /// longer.
+    /// Time between anti-entropy rounds (one peer each), with ±10% jitter. Too short: constant hash traffic; too long: replicas stay out of
+    /// sync longerer.
     period: Period,
-    /// Leaves of a tree, a power of two. Too few: equal keys are compared too; too many: more memory is used.
+    /// Leaves of a tree, a power of two. Too few: keys already in sync are compared needlessly; too many: more memory is used.
     leaves: u32,
     /// Children per tree node, a power of two. Few: many small steps; many: a few large steps.
     fanout: u32,

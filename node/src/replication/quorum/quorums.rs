@@ -30,7 +30,7 @@ pub struct Quorums {
     /// PW: the same for replicas that acknowledge a write.
     #[serde(default)]
     pub primary_write: usize,
-    /// How many distinct nodes must answer. Preference lists never repeat a node, so this only sets a lower limit for R and W.
+    /// How many distinct nodes must answer. Replicas are always on distinct nodes, so this just raises R and W to at least this value.
     #[serde(default)]
     pub node_confirms: usize,
     /// DW: how many of the replicas that acknowledge a write must have it on disk.
@@ -40,7 +40,7 @@ pub struct Quorums {
     /// replica can hide a value; false: reads of missing keys are slower.
     #[serde(default = "yes")]
     pub not_found_ok: bool,
-    /// If `not_found_ok` is false: whether a read still ends early once most replicas report not found.
+    /// If `not_found_ok` is false: whether a read still ends early once most replicas report not found. It always needs R answers.
     #[serde(default)]
     pub basic_quorum: bool,
     /// A read waits up to `preferred_within` for this many answers, then settles for R. Absent: R.
@@ -120,7 +120,7 @@ pub enum SpeculateAfter {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum FailedWrite {
-    /// It stays where it is.
+    /// The write stays on the replicas that received it.
     #[default]
     Leave,
     /// The coordinator keeps a hint for each replica that did not acknowledge.

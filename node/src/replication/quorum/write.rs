@@ -222,13 +222,13 @@ impl Write {
                 Ok(durable) => {
                     self.acknowledged.push(from);
                     self.votes.add(&self.header.targets[place], durable);
-                    self.conclude(context);
                 }
                 Err(refusal) => {
                     self.unable.push(from);
                     self.refusal = Some(refusal);
                 }
             }
+            self.conclude(context);
             self.give_up(context);
         }
         self.have_all_answered()

@@ -31,6 +31,7 @@ use pending::Unknowns;
 use seen::{Bits, Configuration, Seen, share};
 use smallvec::SmallVec;
 use std::collections::HashMap;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::Outcome;
 
 /// Searches for a linearization of one key's operations, given as indices in the recording. The model must support all of them.
@@ -453,14 +454,14 @@ impl Search {
         };
         let place = |number: &u32| self.events.place_of_return(*number);
         let mut placed = path.clone();
-        placed.sort_unstable();
+        placed.arrange_by(Ord::cmp);
         let numbers = 0..self.definite.len() as u32;
         let is_missing = |number: &u32| {
             let index = self.definite[*number as usize].index;
             place(number) < place(&failing) && placed.binary_search(&index).is_err()
         };
         let mut missing: Vec<u32> = numbers.filter(is_missing).collect();
-        missing.sort_unstable_by_key(place);
+        missing.arrange_by_key(place);
         path.extend(
             missing
                 .into_iter()

@@ -4,6 +4,7 @@ use super::RecordingError;
 use crate::recording::{Call, Recorded, Recording, Times, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::Outcome;
 
 /// One entry of a file: the invocation or the return of an operation.
@@ -179,7 +180,7 @@ impl Pairs {
                 return Err(too_early(operation));
             }
         }
-        self.operations.sort_by_key(|operation| operation.start);
+        self.operations.arrange_by_key(|operation| operation.start);
         Ok(Recording {
             operations: self.operations,
             times: Times::Nanoseconds,

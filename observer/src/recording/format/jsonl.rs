@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::io::BufRead;
+use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::event::Outcome;
 
 pub(super) const FORMAT: Format = Format {
@@ -78,7 +79,7 @@ fn read(input: &mut dyn BufRead) -> Result<Recording, RecordingError> {
         }
         operations.push(recorded(number, row)?);
     }
-    operations.sort_by_key(|operation: &Recorded| operation.start);
+    operations.arrange_by_key(|operation: &Recorded| operation.start);
     Ok(Recording {
         operations,
         times: Times::Nanoseconds,
