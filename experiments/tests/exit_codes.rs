@@ -33,6 +33,24 @@ fn every_class_of_error_has_a_code_of_its_own() {
         (&run("availability >= 90%")[..], 0, ""),
         (&run("availability <= 50%"), 9, "1 of 1 goals missed"),
         (
+            &[
+                &run("latency_put_ok_p50_ms <= 3ms")[..],
+                &[
+                    "--set",
+                    "network=[{ links = 'peers', latency = { constant = '5ms' } }]",
+                    "--set",
+                    "cluster.nodes=3",
+                    "--vary",
+                    "replication.w=1,3",
+                    "--seeds",
+                    "2",
+                ],
+            ]
+            .concat(),
+            9,
+            "all goals are met by “w = 1”",
+        ),
+        (
             &run("time_to_detect_p50_ms <= 1s"),
             10,
             "1 of 1 goals could not be judged",

@@ -8,7 +8,18 @@ use tidemark_observer::sweep::{SweepFigures, parity};
 pub(super) fn judged(oracles: &[Checked]) -> anyhow::Result<()> {
     let goals = || oracles.iter().filter(|one| one.oracle.goal);
     let of = |verdict| goals().filter(|one| one.verdict == verdict).count();
-    passed(of, goals().count(), "goals", "missed")
+    let mut met = Vec::new();
+    for cell in goals().filter_map(|one| one.oracle.cell.as_deref()) {
+        let mut own = goals().filter(|one| one.oracle.cell.as_deref() == Some(cell));
+        if !met.contains(&cell) && own.all(|one| one.verdict == Verdict::Holds) {
+            met.push(cell);
+        }
+    }
+    let missed = match met.is_empty() {
+        true => "missed".to_owned(),
+        false => format!("missed; all goals are met by “{}”", met.join("”, “")),
+    };
+    passed(of, goals().count(), "goals", &missed)
 }
 
 /// Fails unless all goals or promises hold. `of` counts those with a verdict.
