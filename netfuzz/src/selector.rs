@@ -16,7 +16,7 @@ use tidemark_proto::registry::OptionError;
 /// Selects the messages that a rule applies to. Each option narrows the selection.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Selector {
-    /// The links that the rule applies to; all by default. `peers` are links without a client. A list names links, like
+    /// The links that the rule applies to; all by default. `peers` selects links between nodes or gateways. A list names links, like
     /// `["n1 -> n2", "n3 -> *", "c* -> n1"]`. A link goes from the caller to the callee, and carries requests and responses.
     #[serde(default)]
     pub links: Links,

@@ -77,7 +77,7 @@ impl Promise {
                 "a key keeps its first replica unless that node leaves or a joining node takes its place"
             }
             Self::MovesFewReplicas => {
-                "a join moves replicas only to the new node; a leave moves only those of the leaving node"
+                "when a node joins, data moves only to it; when a node leaves, only its data moves"
             }
             Self::ReplacesInPlace => "a replacement gets exactly the keys of the node it replaces",
             Self::KeepsConcurrent => "no concurrent write is ever lost",
@@ -96,7 +96,7 @@ impl Promise {
                 "acknowledged writes survive unless a replica loses its storage"
             }
             Self::RepairsWhatIsRead => {
-                "after a read that all replicas answer, they hold the same versions of the key"
+                "if all replicas answer a read, they hold the same versions of that key afterwards"
             }
             Self::DeliversHints => "a hint is delivered once both nodes have been up for a while",
             Self::Converges => {

@@ -28,8 +28,7 @@ pub(super) struct Arguments {
     /// The folder of a run that kept all events (`--set events=all`); by default the running cluster's, or else the newest
     /// run's.
     run: Option<PathBuf>,
-    /// The operation's name, as in an answer, the report or the history, like c3.17 or n2.7; by default the last one that you
-    /// made by hand, or else the last stale read.
+    /// The operation's name, like c3.17 or n2.7. Default: your last manual operation, or else the last stale read.
     #[arg(value_parser = read)]
     operation: Option<OperationId>,
     #[command(flatten)]

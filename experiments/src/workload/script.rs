@@ -62,8 +62,7 @@ pub struct Step {
     /// The node to ask; by default, the one that `client.route` chooses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
-    /// The context of a put or a delete: `"own"` is the one from this client's last answer, `"c2"` the one from c2's last answer, and
-    /// `"none"` is none.
+    /// Which context a put or delete sends: `"own"` (the last that this client received), `"c2"` (the last that c2 received) or `"none"`.
     #[serde(default)]
     pub context: Source,
     /// How many replicas must answer or acknowledge; by default R or W.

@@ -39,7 +39,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct UniformOptions {
-    /// Number of keys. Few: every read meets a recent write; many: hardly any does.
+    /// Number of keys. With few keys, most reads hit a recently written key.
     keys: u64,
     /// The share of operations that read, 0 to 1; the others write or delete.
     reads: f64,

@@ -149,7 +149,7 @@ impl Proxy {
         let to = end(&asked.to)?;
         if !asked.tcp {
             let message = format!(
-                "the link {ANY} -> {to} accepts any sender, which needs tcp; for gRPC, open one link for each sender"
+                "the link {ANY} -> {to} has a wildcard sender, which works only with TCP; for gRPC, open one link for each sender"
             );
             return Err(status(Code::InvalidArgument, message));
         }

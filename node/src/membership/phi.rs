@@ -22,7 +22,8 @@ pub(super) struct Phi {
     /// suspicions; too high: slow detection.
     #[schemars(range(min = 0.1, max = 300))]
     pub threshold: f64,
-    /// Intervals from which mean and deviation are computed. Too few: false suspicions by chance; too many: it adapts slowly.
+    /// How many recent heartbeat intervals are used to compute the mean and deviation. Too few: false suspicions by chance; too many: it
+    /// adapts slowly.
     #[schemars(range(min = LEAST_WINDOW))]
     pub window: u32,
     /// The minimum deviation. Too short: one late heartbeat makes a punctual peer a suspect; too long: slow detection.

@@ -33,7 +33,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct ReadOptions {
     /// Whether the client waits for the repair.
     mode: Mode,
-    /// The share of reads that trigger read repair. Small: replicas stay out of sync longerer; large: more messages.
+    /// The share of reads that trigger read repair. Small: replicas stay out of sync longer; large: more messages.
     #[schemars(range(min = 0, max = 1))]
     chance: f64,
 }

@@ -48,7 +48,7 @@ impl Request {
             return Ok(request);
         }
         Err(Refusal::invalid(format!(
-            "operation is {:#x}, but its upper 16 bits name no node or client; omit it, or use an ID like 0x8003000000000011 \
+            "operation is {:#x}, but its upper 16 bits must identify a node or client; omit it, or use an ID like 0x8003000000000011 \
              (client 3, operation 17)",
             request.operation.bits()
         )))

@@ -126,8 +126,8 @@ pub struct Updated {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Epochs {
-    /// A replica gets a new actor ID only on restart, so it reuses version numbers once a tombstone is collected. A replica that still has
-    /// the tombstone may then discard a new write as older.
+    /// A replica keeps its actor ID until it restarts. After a tombstone is collected, new writes reuse old version numbers. A replica that
+    /// still has the tombstone may then discard a new write as older.
     #[default]
     Life,
     /// Per key, as in Riak KV 2.1. After restarting or losing a key, a replica uses a new actor ID for its next write to that key.

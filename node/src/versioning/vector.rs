@@ -62,7 +62,7 @@ struct VectorOptions {
     big_vclock: u32,
     /// An actor that wrote within this time is never pruned.
     young_vclock: Span,
-    /// An actor that has not written for this long is pruned from all but small clocks.
+    /// Prune actors that have been idle this long, if the clock has more than `small_vclock` actors.
     old_vclock: Span,
     /// What is remembered to recognize retries.
     retries: Memory,

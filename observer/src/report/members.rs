@@ -28,10 +28,8 @@ pub(super) fn section(figures: &Figures) -> Markup {
                 rows,
             ))
             p.note {
-                "Moved: the share of key copies that moved to a different node. Ideal: the \
-                 share that has to \
-                 move if keys are spread evenly. Sent: what nodes handed over. This excludes client writes during the change. A \
-                 key may be sent more than once."
+                "Moved: the share of key copies that moved to a different node. Ideal: the share that has to move if keys are spread \
+                 evenly. Sent: what nodes handed over. This excludes client writes during the change. A key may be sent more than once."
             }
         }
     }

@@ -15,8 +15,8 @@ pub(super) fn oracles(checked: &[Checked]) -> Markup {
 
 /// Lists the goals and marks those that are not met. Empty without goals.
 pub(super) fn goals(checked: &[Checked]) -> Markup {
-    let note = "A goal is met if the whole 95% interval respects it, and missed if no part of it does. A longer run or more seeds make the \
-                interval narrower.";
+    let note = "A goal is met if the whole 95% interval is within the target range, and missed if it is entirely outside. A longer run \
+                or more seeds make the interval narrower.";
     section(checked.iter().filter(|one| one.oracle.goal), note)
 }
 

@@ -23,13 +23,11 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
                 }
             }
             p.note {
-                "Each client is a session, and each key is checked by itself. Read your writes: a read returns what the \
-                 client wrote \
-                 before. Monotonic reads: a read never returns older data than the client has already read. Monotonic \
-                 writes: anyone who sees a client's write also sees that client's earlier writes. Writes follow reads: if a \
-                 client reads A and then \
-                  writes B, any read that sees B also reflects A. Staleness: time from when the client wrote or first saw a value to \
-                   the read that missed it. Single-value check: a read passes if at least one of its siblings is recent enough."
+                "Each client is a session, and each key is checked by itself. Read your writes: a read returns what the client wrote \
+                 before. Monotonic reads: a read never returns older data than the client has already read. Monotonic writes: anyone who \
+                 sees a client's write also sees that client's earlier writes. Writes follow reads: if a client reads A and then writes \
+                 B, any read that sees B also reflects A. Staleness: time from when the client wrote or first saw a value to the read \
+                 that missed it. Single-value check: a read passes if at least one of its siblings is recent enough."
             }
         }
     }
@@ -89,10 +87,10 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
             @if !latencies.is_empty() {
                 (table(TIMES, latencies))
                 p.note {
-                    "Stable after: how long reads kept missing a completed write (0 if no read missed it). Inconsistency \
+                    "“Stable after” is the time until reads stopped missing a completed write (0 if none missed it). Inconsistency \
                      window: the same duration, counting only writes that some read missed."
-                    @if writes.lost > 0 { " Last seen after: how long a write was visible before it disappeared from reads. \
-                    Other replicas may still hold it." }
+                    @if writes.lost > 0 { " Last seen after: how long a write was visible before it disappeared from reads. Other \
+                    replicas may still hold it." }
                 }
             }
         }

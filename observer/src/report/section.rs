@@ -49,12 +49,11 @@ pub(super) fn staleness(figures: &Figures, plots: &[Plot]) -> Markup {
         (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         p.note {
             "A read is stale if its answer lacks a write that had completed before the read started. Reads: includes only reads of keys \
-             that had already been written. Staleness: time from the completion of the first \
-             missed write to the start of the read. Siblings: reads that returned several versions. Single-value check: a read passes \
-              if at least one of its siblings is recent enough. Concurrent: \
-             reads that overlapped a write of their key. Brackets: 95% intervals. Stale reads come in \
-             clusters, so " i { "effective reads" } " is the effective sample size: the number of independent reads that would give \
-              equally precise results. The intervals in the plot also allow for this clustering."
+             that had already been written. Staleness: time from the completion of the first missed write to the start of the read. \
+             Siblings: reads that returned several versions. Single-value check: a read passes if at least one of its siblings is recent \
+             enough. Concurrent: reads that overlapped a write of their key. Brackets: 95% intervals. Stale reads come in clusters, so "
+            i { "effective reads" } " is the effective sample size: the number of independent reads that would give equally precise \
+             results. The intervals in the plot also allow for this clustering."
         }
         details {
             summary { "how far reads were behind" }
@@ -112,10 +111,9 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
         (wordy(["fresh reads", "from reads", "from arrivals"], [zero].into_iter().chain(rows)))
         p.note {
             "The first row covers reads that start within "
-            (milliseconds(ZERO_AGE_MS)) " after a write completes. The other rows show how long it takes until 90%, 99% … of \
-            reads see a write \
-             (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the time each \
-              write reached the replicas. For each write, “from arrivals” finds the next read and checks the replicas that served it."
+            (milliseconds(ZERO_AGE_MS)) " after a write completes. The other rows show how long it takes until 90%, 99% … of reads see a \
+            write (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the time each \
+            write reached the replicas. For each write, “from arrivals” finds the next read and checks the replicas that served it."
             @if let Some(arrivals) = arrivals {
                 " Of " (count(arrivals.pairs)) " such writes, " (count(arrivals.never)) " reached none of these replicas directly. Later repairs do not count."
                 @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more could not be matched to a read." }

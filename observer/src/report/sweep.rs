@@ -141,9 +141,8 @@ fn prices(figures: &SweepFigures) -> Markup {
         @if !figures.prices.is_empty() {
             (table(["", "extra messages per operation, for 1 percentage point fewer stale reads", "extra bytes per operation, for 1 percentage point fewer stale reads"], rows))
             p.note {
-                "The cost of cutting stale reads by one percentage point, in extra messages and bytes per operation. The first \
-                 case is the baseline. A \
-                 negative number means that the fresher case is also cheaper."
+                "The cost of cutting stale reads by one percentage point, in extra messages and bytes per operation. The first case is \
+                 the baseline. A negative number means that the fresher case is also cheaper."
             }
         }
     }
@@ -166,11 +165,10 @@ fn row(
     std::iter::once(name).chain(cells.map(|(_, cell)| cell))
 }
 
-const RESULTS: &str = "Brackets: 95% intervals over seeds (jackknife with Student's t). Shares are means over seeds. Quantiles are \
-taken from the histograms of all seeds together. Latency is measured from the scheduled start, for successful operations only. \
-A read is stale if it misses an already completed write. t-staleness is the age of that write when the read starts. Fresh \
-at 0: the chance that \
-a read issued right after a write sees that write. It is estimated from arrival times at the replicas.";
+const RESULTS: &str = "Brackets: 95% intervals over seeds (jackknife with Student's t). Shares are means over seeds. Quantiles are taken \
+from the histograms of all seeds together. Latency is measured from the scheduled start, for successful operations only. A read is stale \
+if it misses an already completed write. t-staleness is the age of that write when the read starts. Fresh at 0: the chance that a read \
+issued right after a write sees that write. It is estimated from arrival times at the replicas.";
 const DIFFERENCES: &str = "The first case on each axis is the baseline. Runs are paired by seed, which cancels out seed effects. \
  Differences of shares are in percentage points; × is the ratio of two figures. Equivalent: two one-sided tests at \
 5% show that \

@@ -62,8 +62,8 @@ fn busy(figures: &Figures) -> Option<String> {
     };
     (late.p90 > MOST_LATE_MS).then(|| {
         format!(
-            "The machine was busy: a tenth of all messages arrived at least {} late; the worst delay was {}. This may have \
-             caused some of the latency and stale reads.",
+            "The machine was busy: a tenth of all messages arrived at least {} late; the worst delay was {}. This may have caused some \
+             of the latency and stale reads.",
             milliseconds(late.p90),
             milliseconds(late.max)
         )
@@ -307,7 +307,7 @@ pub(super) fn hints(hints: &Hints) -> String {
     };
     let kept = count(hints.kept);
     format!(
-        "writes stored as hints: {kept} (one hint can hold several). Hints: {}{dropped}",
+        "writes stored as hints: {kept} (one hint can hold several writes). Hints: {}{dropped}",
         fates.join(", ")
     )
 }

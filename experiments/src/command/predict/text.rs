@@ -229,5 +229,5 @@ const MEANINGS: &str = "
 fresh    chance that a read sees a write made this long before
 visible  how long a write takes to become visible to this percentage of reads
 lag      chance that a read sees none of the last k writes (worst case: each write reaches only W replicas)
-older    reads that return an older version than the client's previous read; also an upper bound
+older    worst-case chance that a read returns an older version than the client's previous read
 ";

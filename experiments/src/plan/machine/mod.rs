@@ -41,7 +41,7 @@ pub struct MachineFault {
 pub enum Harm {
     /// The nodes to crash. They restart with what their storage kept.
     Crash(Whom),
-    /// The nodes that lose power, and with it what was not synced. Only in the simulator.
+    /// The nodes that lose power. Their unsynced data is lost. Only in the simulator.
     PowerLoss(Whom),
     /// The nodes to crash and wipe. They restart with an empty disk.
     Wipe(Whom),

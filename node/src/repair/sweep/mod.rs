@@ -57,7 +57,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[serde(deny_unknown_fields, default)]
 struct SweepOptions {
     /// Time between anti-entropy rounds (one peer each), with ±10% jitter. Too short: constant hash traffic; too long: replicas stay out of
-    /// sync longerer.
+    /// sync longer.
     period: Period,
     /// Leaves of a tree, a power of two. Too few: keys already in sync are compared needlessly; too many: more memory is used.
     leaves: u32,

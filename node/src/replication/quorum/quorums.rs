@@ -40,7 +40,7 @@ pub struct Quorums {
     /// replica can hide a value; false: reads of missing keys are slower.
     #[serde(default = "yes")]
     pub not_found_ok: bool,
-    /// If `not_found_ok` is false: whether a read still ends early once most replicas report not found. It always needs R answers.
+    /// End a read early once a majority of replicas report “not found”. It still needs R answers. Applies only if `not_found_ok` is false.
     #[serde(default)]
     pub basic_quorum: bool,
     /// A read waits up to `preferred_within` for this many answers, then settles for R. Absent: R.
