@@ -431,10 +431,7 @@ const FORMS: [(&str, &str); 6] = [
         "file:<csv>",
         "measured round trips in milliseconds, one per line; or a column for each part",
     ),
-    (
-        "file:<csv>:<column>",
-        "a single column of a file that has others as well",
-    ),
+    ("file:<csv>:<column>", "one column of a multi-column file"),
     (
         "run:<folder>",
         "the latencies of a run that kept all its events",

@@ -447,7 +447,7 @@ fn fresh(parent: &Path, started_utc: &str, seed: u64) -> anyhow::Result<PathBuf>
         }
     }
     bail!(
-        "{} already has {MOST_PER_SECOND} runs from this second",
+        "{} already has {MOST_PER_SECOND} runs that started in the same second",
         parent.display()
     )
 }

@@ -156,7 +156,7 @@ pub(crate) fn run_one(
     }
     let cut = || {
         format!(
-            "the run was cut short; {} has the results until then",
+            "the run was cut short; {} has the partial results",
             folder.path().display()
         )
     };

@@ -232,7 +232,7 @@ fn a_column_of_a_table_is_read_by_its_name() {
         ),
         (":rtt_s", 2, "rtt.csv:1: the column rtt_s is in s, "),
         (":rtt", 2, "choose one of: time, host, rtt_ms, rtt_s"),
-        ("", 2, "rtt.csv:rtt_s, or rename"),
+        ("", 2, "rtt.csv:rtt_s. For separate"),
     ] {
         let latency = format!("file:{}{column}", table.display());
         let output = tidemark(&["predict", "--latency", &latency, "--trials", "10"]);

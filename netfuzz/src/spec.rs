@@ -146,7 +146,7 @@ pub struct SpecError {
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 struct Table {
-    /// The name in results, which no other rule may have. By default, it is the rule's kind and a number.
+    /// The rule's name in results, which must be unique. By default, it is the rule's kind and a number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     name: Option<String>,
     /// When the fault begins.

@@ -48,7 +48,7 @@ pub enum Policy {
     /// The node refuses requests that have waited too long.
     #[default]
     ControlledDelay,
-    /// It takes on whatever its queues have room for.
+    /// The node accepts requests until its queues are full.
     Open,
 }
 

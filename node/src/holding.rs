@@ -150,5 +150,5 @@ fn up_to_date(context: &mut Context<'_>, from: NodeId, message: Message) -> Opti
     None
 }
 
-const MOVED: &str = "a hint is for a key that this node does not hold";
-const STRANGER: &str = "a hint is for a node that is not in this cluster";
+const MOVED: &str = "received a hint for a key that this node does not hold";
+const STRANGER: &str = "received a hint for a node that is not in this cluster";

@@ -8,7 +8,8 @@ use tidemark_proto::connection::ConnectionLimits;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// Requests coordinated at once; one more is refused. Too few: refusals under load; too many: more memory is used, and latency grows.
+    /// Maximum number of requests that a node coordinates at once; further requests are refused. Too few: refusals under load; too many:
+    /// more memory is used, and latency grows.
     #[schemars(range(min = 1))]
     pub requests: u32,
     /// A key's length in bytes.
@@ -17,7 +18,7 @@ pub struct Limits {
     /// A value's length in bytes.
     #[schemars(range(min = 1))]
     pub value_bytes: u32,
-    /// Versions of a key held at once; a put that adds one more is refused. Too few: writers that never read are shut out;
+    /// Maximum number of siblings per key; a put that would exceed it is refused. Too few: writers that never read are shut out;
     /// too many: reads grow without bound.
     #[schemars(range(min = 1))]
     pub siblings: u32,
@@ -26,7 +27,7 @@ pub struct Limits {
     #[schemars(range(min = 1))]
     pub warn_siblings: u32,
     /// How many version counters a coordinator remembers for keys that it does not store. Beyond that, it forgets them and
-    /// continues as a new actor. Too few: clocks with many actors; too many: memory.
+    /// continues as a new actor. Too few: clocks accumulate actors; too many: more memory is used.
     #[schemars(range(min = 1))]
     pub counters: u32,
     /// Maximum length of a node's input queue and of each peer link's queue; further messages are dropped and logged.

@@ -155,7 +155,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "timer-lost",
-        about: "anti-entropy does not repeat a message that was lost",
+        about: "anti-entropy does not resend lost messages",
         breaks: Promise::Converges,
         follows: &[],
     },
@@ -197,7 +197,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "return-not-noticed",
-        about: "a node that was believed to be down is never believed to be up again",
+        about: "a node marked down stays marked down, even after it recovers",
         breaks: Promise::DetectsCrashes,
         follows: &[Promise::DeliversHints, Promise::Converges],
     },
@@ -221,7 +221,7 @@ pub const BUGS: &[Bug] = &[
     },
     Bug {
         name: "leave-moves-all-partitions",
-        about: "when a node leaves, the partitions of all nodes are dealt out again",
+        about: "when a node leaves, all partitions are reassigned, not just its own",
         breaks: Promise::MovesFewOwners,
         follows: &[],
     },

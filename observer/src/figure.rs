@@ -233,7 +233,7 @@ const OTHERS: &[Figure<'static>] = &[
         "time_to_detect",
         0.5,
     )
-    .means("from a crash until another node considers the crashed node down"),
+    .means("time from a node's crash until another node marks it down"),
     Figure {
         unit: Unit::PerMinute,
         compared: Compared::Level,
@@ -415,14 +415,14 @@ const fn latency(
     quantile: f64,
 ) -> Figure<'static> {
     time(name, label, distribution, quantile)
-        .means("of successful operations, from their intended start, over all seeds together")
+        .means("latency of successful operations, measured from their scheduled start and pooled across seeds")
 }
 
 const fn fresh_at(name: &str, age: Span) -> Figure<'_> {
     Figure {
         name,
         label: "fresh at",
-        meaning: "the share of reads that return a write completed this long ago",
+        meaning: "the share of reads that see a write this long after it completes",
         unit: Unit::Share,
         over_seeds: OverSeeds::FreshAt(age),
         compared: Compared::Difference,
@@ -437,5 +437,5 @@ const fn visible(name: &'static str, label: &'static str, quantile: f64) -> Figu
         shown: Shown::IfAsked,
         ..time(name, label, T_STAR, quantile)
     }
-    .means("how old a write must be for this share of reads to return it")
+    .means("how long until a write is visible to this share of reads")
 }

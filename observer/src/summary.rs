@@ -227,7 +227,7 @@ pub(crate) const COLUMNS: usize = 100;
 const MEANINGS: [&str; 6] = [
     "stale     share of reads that lack a write which had completed before they started [95% interval]",
     "t-stale   how long ago the oldest missed write had completed; k: how many writes were missed",
-    "siblings  share of reads that returned several versions, because concurrent writes are both kept",
+    "siblings  share of reads that returned several concurrent versions",
     "fresh     share of reads that see a just-completed write, and the time until 90, 99, 99.9% see it",
     "          by reads: from what clients read; by arrivals: from when writes reached the replicas",
     "latency   from when the workload wanted the operation to start, so it includes waiting",

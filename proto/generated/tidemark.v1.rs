@@ -24,8 +24,7 @@ pub struct GetRequest {
     /// Whether a replica without the key counts towards the quorum before all have answered. Absent: the cluster's setting.
     #[prost(bool, optional, tag = "7")]
     pub not_found_ok: ::core::option::Option<bool>,
-    /// If it does not count: whether the read ends once most replicas have answered that they lack the key. Absent: the
-    /// cluster's setting.
+    /// Whether the read ends once most replicas lack the key and R have answered. Absent: the cluster's setting.
     #[prost(bool, optional, tag = "8")]
     pub basic_quorum: ::core::option::Option<bool>,
     /// Returns what the asked node holds itself, without asking others. Cannot be combined with the five quorum settings

@@ -26,7 +26,7 @@ pub struct ConnectionLimits {
     /// their connections. Too high: the process uses more memory.
     #[schemars(range(min = 4_096))]
     pub total_bytes: u32,
-    /// How long a connection can have unread answers or unfinished messages without any traffic before it is closed. Too
+    /// Close a connection that has pending data and has been idle this long. Too
     /// short: a paused client loses its connection. Too long: dead connections use memory.
     pub stalled: Span,
     /// How many calls per second a client may cancel before its connection is closed. Each completed call earns the client one extra

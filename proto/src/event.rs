@@ -106,7 +106,7 @@ pub enum Detail {
     Faults,
     /// Also records when each write reached each replica. Needed to measure lost writes, convergence and arrival-based t-visibility.
     Arrivals,
-    /// Also every message with its fate: enough for measured one-way delays.
+    /// Also records every message and what happened to it, so one-way delays can be measured.
     #[default]
     All,
 }

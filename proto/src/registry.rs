@@ -74,7 +74,7 @@ impl Promise {
             Self::PlacesEveryKey => "every key has N distinct replicas, the same on every node",
             Self::EveryNodeOwns => "every node is the first replica of some keys",
             Self::MovesFewOwners => {
-                "a key keeps its first replica unless that node leaves or a joining node takes its place"
+                "a key's owner changes only when the owner leaves or a new node takes over"
             }
             Self::MovesFewReplicas => {
                 "when a node joins, data moves only to it; when a node leaves, only its data moves"

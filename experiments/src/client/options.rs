@@ -13,7 +13,7 @@ pub struct ClientOptions {
     /// Number of clients, named c1, c2 …
     #[schemars(range(min = 1, max = 1_000))]
     pub count: u16,
-    /// Arrivals per second, all clients together (open loop). Only a `script` workload has no rate.
+    /// Total arrival rate per second across all clients (open loop). Only a `script` workload has no rate.
     #[serde(default, skip_serializing_if = "is_none")]
     #[schemars(extend("exclusiveMinimum" = 0, "maximum" = 10_000_000))]
     pub rate: f64,
@@ -91,7 +91,7 @@ pub enum Reconcile {
     /// The client's next write supersedes the siblings.
     #[default]
     OnUpdate,
-    /// It immediately writes one version in their place.
+    /// The client immediately writes one version that replaces the siblings.
     WriteBack,
 }
 

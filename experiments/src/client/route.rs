@@ -27,7 +27,7 @@ pub enum Route {
     Sticky,
     /// A random node for each request.
     Random,
-    /// Each client takes all nodes in turn.
+    /// Each client cycles through the nodes, round-robin.
     RoundRobin,
     /// The first node of the key's preference list.
     TokenAware,

@@ -24,10 +24,10 @@ pub(super) struct Arguments {
     initial: Option<String>,
     #[arg(long, value_name = "FORMAT", help = format!("The file's format [one of: {}; by default, recognized from the file]", format::names().collect::<Vec<_>>().join(", ")))]
     format: Option<String>,
-    /// Time limit in seconds; verdicts that take longer are unknown.
+    /// Time limit in seconds; if the check takes longer, the verdict is unknown.
     #[arg(long, value_name = "S", default_value_t = 60.0)]
     timeout: f64,
-    /// Memory limit of a search in MiB; verdicts that need more are unknown.
+    /// Memory limit per search in MiB; if a search needs more, the verdict is unknown.
     #[arg(long, value_name = "MIB", default_value_t = 1024)]
     memory: usize,
     /// Also compute the metrics that the history allows: staleness, freshness, session guarantees, …

@@ -15,7 +15,7 @@ use tidemark_proto::span::Span;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// Fuzz this plan: use random seeds and replace its faults with random ones. By default, whole plans are random.
+    /// Fuzz this plan: use random seeds and replace its faults with random ones. By default, each plan is generated at random.
     #[arg(long, value_parser = PlanName, hide_possible_values = true)]
     plan: Option<String>,
     /// Number of seeds to try; by default 1,000, or as many as fit into `--time`.

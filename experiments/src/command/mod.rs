@@ -48,7 +48,7 @@ enum Command {
     Measure(measure::Arguments),
     /// Run your own program as a node, and test which promises it keeps despite lost messages, partitions and crashes.
     Test(test::Arguments),
-    /// Search for broken promises: run random plans in the simulator, and make those that fail as small as possible.
+    /// Search for broken promises: run random plans in the simulator, and shrink the failing ones.
     Fuzz(fuzz::Arguments),
     /// Run all the anomaly plans in the simulator, and compare the results with theory.
     Anomalies(anomalies::Arguments),

@@ -252,7 +252,7 @@ fn down(from: Duration, clock: Clock) -> anyhow::Result<Gap> {
     let until = clock.elapsed();
     ensure!(
         from <= until,
-        "the machine was restarted after this history began, so new times would not match those in it"
+        "the machine has rebooted since this history began, so old and new timestamps would not line up"
     );
     Ok(Gap {
         source: Gap::OBSERVER.to_owned(),

@@ -15,7 +15,7 @@ use tidemark_proto::event::Milestone;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// A plan file, the name of a built-in plan (see `tidemark list`), or the folder of a result, to repeat it.
+    /// A plan file, a built-in plan (see `tidemark list`), or an earlier result folder to rerun.
     #[arg(value_parser = PlanName, hide_possible_values = true)]
     plan: String,
     /// Where to run the plan: on `real` processes, in the simulator (`sim`), or only in the WARS model (`predict`); by
@@ -36,7 +36,7 @@ pub(super) struct Arguments {
     /// Seeds per combination of settings, starting at the plan's seed.
     #[arg(long)]
     seeds: Option<NonZeroUsize>,
-    /// The figures to compare cells by, in place of the plan's, like `--report stale,siblings_at_end_mean`. `tidemark list` has
+    /// Compare a sweep's cells on these figures instead of the plan's, like `--report stale,siblings_at_end_mean`. `tidemark list` has
     /// all of them.
     #[arg(long, value_name = "FIGURE", value_delimiter = ',')]
     report: Vec<Figure>,
@@ -46,7 +46,7 @@ pub(super) struct Arguments {
     /// Folder for results.
     #[arg(long, default_value = "results")]
     out: PathBuf,
-    /// Run only this cell of a sweep, as an ordinary run.
+    /// Run only this cell (one combination of settings) of a sweep, as an ordinary run.
     #[arg(long)]
     cell: Option<String>,
     /// Keep the history of every run of a sweep; by default, histories are deleted.

@@ -13,7 +13,7 @@ use tidemark_observer::report::words::counted;
 #[derive(clap::Args)]
 #[command(after_help = after())]
 pub(super) struct Arguments {
-    /// The program to run as a node, such as ./node.py, with its arguments. `tidemark node new` writes one to start from.
+    /// The program to run as a node, such as ./node.py, with its arguments. `tidemark node new` creates a starter program.
     #[arg(required = true, value_name = "PROGRAM")]
     command: Vec<String>,
     /// More arguments for the program, after `--`.

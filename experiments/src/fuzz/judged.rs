@@ -29,7 +29,7 @@ impl Seen {
                 stale.add(|| {
                     let missed = judge.missed().first().map(|(missed, _)| *missed);
                     let missed = missed.unwrap_or(judgement.newest);
-                    let told = || format!("{} missed {missed}, which was complete", read.id);
+                    let told = || format!("{} missed the completed write {missed}", read.id);
                     judgement.staleness.is_some().then(told)
                 });
             }
@@ -81,5 +81,5 @@ fn never(trial: &Trial<'_>, ancestry: &Ancestry, judge: &Judge) -> Records {
 }
 
 const INVENTED: &str = "reads return only what was written";
-const EARLY: &str = "no read returns a write that begins later";
+const EARLY: &str = "no read returns a value from a future write";
 const FAILED: &str = "no read returns a write that failed";

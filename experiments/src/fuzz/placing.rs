@@ -40,7 +40,7 @@ pub(super) fn records(trial: &Trial<'_>) -> BTreeMap<Promise, Record> {
         let owners: BTreeSet<_> = (0..5_000).map(first).collect();
         let is_kept = owners.len() == roster.nodes().len();
         add(Promise::EveryNodeOwns, is_kept, &|| {
-            format!("only {owners:?} are first replicas")
+            format!("only {owners:?} ever come first in a preference list")
         });
     }
     for step in steps(trial.plan) {

@@ -162,7 +162,7 @@ pub(super) fn beliefs(trial: &Trial<'_>) -> Record {
     let mut record = Record::default();
     for ((watcher, peer), (belief, since)) in beliefs {
         let is_wrong = belief != Chore::BelievesUp && since <= latest;
-        let told = || format!("{peer} is up, but {watcher} does not believe it");
+        let told = || format!("{peer} is up, but {watcher} still suspects it or considers it down");
         record.add(|| is_wrong.then(told));
     }
     record

@@ -64,7 +64,7 @@ pub fn builtin() -> impl Iterator<Item = (&'static str, String)> {
 #[derive(Debug, thiserror::Error)]
 pub enum NoPlan {
     /// Neither a file nor a built-in plan has this name.
-    #[error("there is no plan {name:?}{hint} There is no such file, and the built-in plans are \
+    #[error("there is no plan {name:?}{hint} No file has that name either. The built-in plans are \
         {}", names().join(", "))]
     Missing {
         /// The name as given.

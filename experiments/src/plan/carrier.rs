@@ -155,7 +155,7 @@ fn read(draft: &Layers) -> Result<Vec<Carrier>, PlanError> {
         return Ok(carriers);
     }
     let reason = format!(
-        "{path} runs only some of the cells; for the others, add a back-end that does not set {CELLS}: {}",
+        "{path} leaves some cells without a back-end; add one of these back-ends with no {CELLS} filter: {}",
         backends().collect::<Vec<_>>().join(", ")
     );
     Err(PlanError::new(path, reason))

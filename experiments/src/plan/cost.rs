@@ -106,7 +106,7 @@ fn rate(plan: &Plan) -> Option<PlanError> {
          at most {MOST_ARRIVALS}; choose a lower rate, a larger time_scale, or the back-end sim",
         plan.client.rate
     );
-    let error = || PlanError::new(at("client.rate"), reason).label("most of them would wait");
+    let error = || PlanError::new(at("client.rate"), reason).label("most requests would queue up");
     (rate > MOST_ARRIVALS).then(error)
 }
 

@@ -96,7 +96,7 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         });
     for (path, rule) in network.chain(faults) {
         let reason = if has_messages {
-            let why = "must match each reply to its request, but";
+            let why = "needs to know which request each reply answers, but";
             (rule.kind == "round-trip").then(|| {
                 format!("{why} nodes of {kind} do not provide that information; choose latency")
             })

@@ -61,7 +61,7 @@ pub struct Plan {
     pub question: String,
     /// The seed of every random choice.
     pub seed: u64,
-    /// When the load and all faults end, counted from the start of the run.
+    /// Time from the start of the run until the load and all faults end.
     pub duration: Span,
     /// How long the run continues after the load.
     #[serde(default = "default_settle")]
@@ -103,7 +103,7 @@ pub struct Plan {
     /// Where nodes keep versions.
     #[schemars(schema_with = "schema::storage")]
     pub storage: Choice,
-    /// How replicas that differ become equal again.
+    /// How divergent replicas are brought back in sync.
     #[serde(default)]
     #[schemars(schema_with = "schema::repair")]
     pub repair: Vec<Choice>,
@@ -141,7 +141,7 @@ pub struct Cluster {
     /// Nodes that hold keys, named n1, n2 …
     #[schemars(range(min = 1, max = 1_000))]
     pub nodes: u16,
-    /// Nodes that coordinate and hold no keys, named g1, g2 …
+    /// Nodes that coordinate requests but hold no keys, named g1, g2 …
     #[serde(default)]
     #[schemars(range(max = 1_000))]
     pub gateways: u16,
@@ -163,7 +163,7 @@ pub struct SimOptions {
     /// run without progress blocks the machine. The simulator handles about a million per second.
     #[schemars(range(min = 1))]
     pub happenings: u64,
-    /// How long a node is busy with one message; by default no time.
+    /// How long a node takes to process one message; zero by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<Distribution>,
     /// How long a disk sync takes; by default no time. Messages that arrive meanwhile are handled as one batch.

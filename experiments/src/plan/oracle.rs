@@ -160,7 +160,7 @@ fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Option<PlanErro
     let help = match names[..] {
         [] => "the plan has no faults".to_owned(),
         _ => format!(
-            "phases are named for the faults in force: {}",
+            "each phase is named after its active faults: {}",
             names.join(", ")
         ),
     };

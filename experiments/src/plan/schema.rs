@@ -158,13 +158,13 @@ fn list(branches: Vec<Schema>) -> Schema {
 fn extends() -> Value {
     json!({
         "type": "string",
-        "description": "The plan that this one changes: a built-in plan's name, or a file in the \
+        "description": "The base plan to inherit from: a built-in plan's name, or a file in the \
          same folder. Tables are merged, lists are replaced.",
     })
 }
 
 fn on() -> Value {
-    let about = "Values by path, like \"client.rate\" = 2000, for this back-end only.";
+    let about = "Settings to override for this back-end, like \"client.rate\" = 2000.";
     let table = |entry: &Entry<Build>| {
         (
             entry.name.to_owned(),
@@ -183,7 +183,7 @@ fn vary() -> Value {
     let seed = json!({ "type": "integer", "minimum": 0 });
     json!({
         "type": "object",
-        "description": "A sweep: every combination of the cases of all axes, with each seed.",
+        "description": "A sweep runs every combination of the varied settings, once per seed.",
         "properties": { "seed": {
             "description": "The seeds: { from = 1, count = 20 } or a list.",
             "anyOf": [{ "type": "array", "items": seed }, {

@@ -305,7 +305,7 @@ impl Axis {
                 let advice = match name {
                     "seeds" => format!("write seed = {{ count = {other} }}"),
                     _ => format!(
-                        "choose a list of values if {name:?} is a path, or a table of cases"
+                        "if {name:?} is a setting, list its values; otherwise give a table of named cases"
                     ),
                 };
                 let reason = format!("{path} is {other}; {advice}");
@@ -376,7 +376,7 @@ fn listed(
     let refuse = |reason: String| PlanError::new(path.clone(), reason);
     let fixed = |seeds: Vec<u64>| match change {
         Some(change) => Err(refuse(format!(
-            "{path} and --set {change} both choose the seeds; change {path}, or remove its `from`"
+            "{path} conflicts with --set {change}, because both set the seeds; change {path}, or remove its `from`"
         ))),
         None => Ok(seeds),
     };

@@ -120,10 +120,7 @@ fn unlike(plan: &Plan, model: &Model) -> Option<String> {
 fn distance(plan: &Plan) -> Option<String> {
     let mut rules = plan.network.iter();
     let rule = rules.find(|rule| matches!(rule.selector.links, Links::Clients | Links::All))?;
-    Some(format!(
-        "`network` has {} for their links as well",
-        named(rule)
-    ))
+    Some(format!("`network` applies {} to client links", named(rule)))
 }
 
 fn replication(plan: &Plan) -> Option<String> {

@@ -51,7 +51,7 @@ pub(super) const SYSTEM: System = System {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct RedisOptions {
-    /// How many replicas a write waits for (`WAIT`). If too few answer before the client's timeout, its outcome is unknown.
+    /// How many replicas a write waits for (`WAIT`). If too few replicas answer in time, the write's outcome is unknown.
     #[serde(default)]
     wait: u16,
     /// Settings as in `redis.conf`, like `{ min-replicas-to-write = 1 }`.

@@ -34,7 +34,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Script {
-    /// Number of keys; every step is done for each of them. More keys give narrower intervals.
+    /// Number of keys; the whole script runs for each key. More keys give narrower confidence intervals.
     keys: u64,
     /// The script runs once per key, with start times spread evenly over this period.
     #[serde(default)]
@@ -52,7 +52,7 @@ pub struct Script {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
-    /// When the step is done for the first key.
+    /// The time at which the step runs for the first key.
     pub at: Span,
     /// The client that does it.
     pub client: NodeId,
@@ -185,7 +185,7 @@ impl Script {
         let deeds = turns.saturating_mul(self.keys);
         if deeds > MOST_RECORDS {
             let reason = format!(
-                "keys is {}, which with these steps makes {deeds} operations; the maximum is {MOST_RECORDS}",
+                "keys is {}, so the script would run {deeds} operations; the maximum is {MOST_RECORDS}",
                 self.keys
             );
             return Err(OptionError::of("keys", reason));

@@ -73,7 +73,7 @@ fn build(options: &Options, _setting: Setting<'_>) -> Built {
         // Then losses would come in a row less often than by chance.
         let least = 1.0 / (1.0 - share);
         let reason = format!(
-            "burst is {burst}, but with a share of {share}, even random loss drops {least:.2} messages in a row on average; \
+            "burst is {burst}, but must be at least {least:.2} for a share of {share}; \
              choose a longer burst, or use `loss`"
         );
         return Err(OptionError::of("burst", reason));

@@ -23,8 +23,8 @@ struct Partition {
     /// Groups of participants to cut off from each other. A participant in no group keeps all its links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     groups: Option<Vec<Vec<NodeId>>>,
-    /// How to split the nodes. Gateways and clients keep all their links. Half of the spare nodes side with the first node, and half with
-    /// the last.
+    /// How to split the nodes. Gateways and clients keep all their links. Spare nodes are split evenly between the first group and the
+    /// last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     split: Option<Split>,
     /// Links to cut in one direction only: `["n1 -> n2", "n3 -> *"]`.
@@ -52,7 +52,7 @@ enum OneOrMore {
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Split {
-    /// The first half of the nodes and the second, which is larger if their number is odd.
+    /// Two halves, in node order; with an odd number of nodes, the second half is larger.
     Halves,
     /// Two halves, with the nodes chosen at random by the plan's seed.
     RandomHalves,

@@ -14,7 +14,7 @@ use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, sche
 struct Throttle {
     /// Bytes per second in each direction, above 0. Short form: `throttle = 125_000`, which is a megabit per second.
     rate: f64,
-    /// How many bytes may wait. Too few: bursts are lost; too many: messages arrive late, like in an oversized router queue.
+    /// The queue's capacity in bytes. Too few: bursts are lost; too many: messages arrive late, like in an oversized router queue.
     #[serde(default = "queue")]
     queue: u64,
 }

@@ -14,22 +14,22 @@ use tidemark_proto::span::Span;
 #[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Wave {
-    /// How the factor changes during a period.
+    /// How the delay multiplier changes over one period.
     shape: Shape,
     /// How long one wave takes. The first begins with the run.
     period: Span,
-    /// The factor at the top of the wave, above 0. At the bottom it is 1, so that delays stay as they are.
+    /// The delay multiplier at the wave's peak; must be above 0. At the bottom it is 1, so that delays stay as they are.
     peak: f64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Shape {
-    /// The bottom for half of the period, then the top.
+    /// Normal delays for the first half of each period, peak delays for the second.
     Step,
-    /// Smoothly from the bottom to the top and back.
+    /// Delays change smoothly from normal to peak and back.
     Sine,
-    /// Steadily from the bottom to the top, then back at once.
+    /// Delays ramp linearly from normal to peak, then jump back.
     Sawtooth,
 }
 
@@ -49,7 +49,7 @@ impl Wave {
 impl Rule for Wave {
     fn about(&self) -> String {
         let Self { period, peak, .. } = self;
-        format!("delays multiplied by 1 to {peak}, in waves of {period}")
+        format!("delays cycle between 1 and {peak} times normal every {period}")
     }
 
     fn apply(&self, packet: &Packet, _draw: &mut Draw, _line: &mut Line, fate: &mut Fate) -> bool {

@@ -36,13 +36,13 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct GraceOptions {
-    /// How long a tombstone is kept. Shorter than a replica's outage: deleted keys come back; too long: tombstones in every
-    /// answer.
+    /// How long a tombstone is kept. Too short: deleted keys come back if a replica is down for longer than this; too long: tombstones pile
+    /// up in answers.
     after: Span,
     /// How often a node scans for old tombstones, and how many keys at a time.
     pace: Pace,
-    /// Maximum number of tombstones in the queue for collection; others join it when there is room. Too few: tombstones stay longer; too many:
-    /// memory.
+    /// Maximum number of tombstones in the queue for collection; others join it when there is room. Too few: tombstones stay longer; too
+    /// many: more memory is used.
     waiting: u32,
 }
 

@@ -29,7 +29,7 @@ use tidemark_proto::wire;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HandoverOptions {
-    /// Keys offered at once to each new holder. Fewer: more messages; more: longer pauses for clients.
+    /// Number of keys per batch offered to each new replica. Fewer: more messages; more: longer pauses for clients.
     #[schemars(range(min = 1, max = 10_000))]
     pub batch: u32,
     /// Keys offered per second by a node, at most. Too low: membership changes take longer; too high: client requests slow down.

@@ -51,7 +51,7 @@ struct Heartbeat {
     fanout: u32,
     /// How much silence means that a node is down.
     detector: Detector,
-    /// A node is forgotten after this much silence: it is no longer gossiped about. Too short: nodes that come back are
+    /// A node that is silent for this long is forgotten and dropped from gossip. Too short: nodes that come back are
     /// unknown; too long: dead entries keep circulating.
     kill_after: Span,
     /// Whether nodes stop trying to reach a forgotten node. If true, a node that is cut off for longer than `kill_after` never rejoins.
@@ -62,7 +62,7 @@ struct Heartbeat {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum Detector {
-    /// Silence for this long. Too short: slow news looks like a crash; too long: crashes are detected late.
+    /// Silence for this long. Too short: a delayed heartbeat looks like a crash; too long: crashes are detected late.
     DeadAfter(Span),
     /// Marks a node as down when its next heartbeat is unusually late. Gossip arrives less regularly than this detector expects, so live
     /// nodes are sometimes briefly marked down.

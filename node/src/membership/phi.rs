@@ -14,7 +14,7 @@ use std::time::Duration;
 use tidemark_proto::span::Span;
 use tidemark_proto::time::nanoseconds;
 
-/// When a silence is too long.
+/// Settings of the φ accrual failure detector.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Phi {
@@ -26,7 +26,7 @@ pub(super) struct Phi {
     /// adapts slowly.
     #[schemars(range(min = LEAST_WINDOW))]
     pub window: u32,
-    /// The minimum deviation. Too short: one late heartbeat makes a punctual peer a suspect; too long: slow detection.
+    /// The minimum deviation. Too short: a normally punctual peer is suspected after one late heartbeat; too long: slow detection.
     pub min_deviation: Span,
     /// The assumed length of the first interval.
     pub first_interval: Span,

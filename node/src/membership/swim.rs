@@ -42,7 +42,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Swim {
-    /// The time between two probes, and a probe's time limit. Too short: slow nodes are suspected; too long: crashes are
+    /// The probe interval, which is also the timeout for each probe. Too short: slow nodes are suspected; too long: crashes are
     /// detected late.
     period: Period,
     /// How long to wait for an answer before asking other members to probe the node. Too short: needless messages; too
@@ -52,8 +52,8 @@ struct Swim {
     k: u32,
     /// The order in which members are probed.
     probe: Order,
-    /// How many periods a member stays suspected before it is declared down; 0: no suspicion. Too few: it has no time to
-    /// refute; too many: crashes are detected late.
+    /// How many periods a member stays suspected before it is declared down; 0: no suspicion. Too few: a live member has no time to refute
+    /// the suspicion; too many: crashes are detected late.
     suspicion: u32,
     /// Whether a suspected member can refute the suspicion.
     refutation: bool,
@@ -82,9 +82,9 @@ enum Order {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Piggyback {
-    /// Recent rumours, least often sent first (SWIM paper, §4.1).
+    /// Recent rumours, starting with those sent the fewest times (SWIM paper, §4.1).
     Recent,
-    /// What the node believes of every member.
+    /// The node's view of every member's state.
     All,
 }
 

@@ -23,7 +23,7 @@ use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, sche
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "random-past",
-    about: "a strict quorum that answers a read with a random recent state of the key",
+    about: "like strict, but each read returns one of the key's recent values at random",
     promises: &[],
     resolve: resolve::<RandomPastOptions>,
     schema: schema::<RandomPastOptions>,

@@ -18,7 +18,7 @@ use tidemark_proto::registry::{Entry, OptionError, Options, Promise, parse, reso
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "nearest",
-    about: "a key goes to the node whose address best matches its hash; further replicas follow in address order",
+    about: "a key goes to the node whose address is closest to the key's hash; further replicas follow in address order",
     promises: &[Promise::PlacesEveryKey, Promise::MovesFewOwners],
     resolve: resolve::<NearestOptions>,
     schema: schema::<NearestOptions>,

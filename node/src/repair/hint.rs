@@ -42,9 +42,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct HintOptions {
-    /// Hints kept, one per key and node. Too few: writes are refused or dropped in an outage; too many: more memory is used.
+    /// Maximum number of hints kept, with one per key and target node. Too few: writes are refused or dropped in an outage; too many: more
+    /// memory is used.
     max_hints: u32,
-    /// Bytes of keys, values and clocks in hints. Too few or too many: as for `max_hints`.
+    /// Maximum total size of hints in bytes, counting keys, values and clocks. Too few or too many: as for `max_hints`.
     max_bytes: u64,
     /// How long a hint is kept. Too short: hints expire before the node returns. Too long: old hints resurrect deleted keys.
     max_age: Span,
@@ -57,8 +58,8 @@ struct HintOptions {
     /// Hints in flight to one node.
     #[schemars(range(min = 1))]
     batch: u32,
-    /// How long to wait for an acknowledgement before resending a hint; grows with each retry. Too short:
-    /// sent twice; too long: lost time.
+    /// How long to wait for an acknowledgement before resending a hint; grows with each retry. Too short: hints are sent twice; too long:
+    /// lost hints are resent late.
     retry: Period,
 }
 

@@ -46,8 +46,8 @@ struct PullOptions {
     /// Keys pulled per second, from each node. Too few: a slow start; too many: it slows down the other nodes' clients.
     #[schemars(range(min = 1))]
     rate: u32,
-    /// How long to wait for a page before requesting it again; grows with each retry. Too short: pages sent twice; too long:
-    /// lost time.
+    /// How long to wait for a page before requesting it again; grows with each retry. Too short: pages are sent twice; too long: recovery
+    /// from a lost page is slow.
     retry: Period,
 }
 

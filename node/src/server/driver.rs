@@ -163,8 +163,9 @@ impl Driver {
         let took = self.reporter.clock.elapsed() - began;
         if took > SLOW {
             let sync = took - (handled - began);
-            let reason =
-                format!("a batch of {size} inputs took {took:?}, {sync:?} of it to sync and send");
+            let reason = format!(
+                "a batch of {size} inputs took {took:?}, including {sync:?} to sync and send"
+            );
             self.reporter.refuse(OperationId::NONE, reason);
         }
         Ok(())

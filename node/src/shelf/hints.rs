@@ -57,7 +57,7 @@ pub enum Overflow {
     /// It is refused, and does not count towards W.
     #[default]
     Refuse,
-    /// It is acknowledged and forgotten. Not safe: the write may be lost.
+    /// The hint is acknowledged, then discarded. Not safe: the write may be lost.
     Drop,
 }
 

@@ -50,14 +50,14 @@ struct LsmOptions {
     /// How long a write may wait for the disk with sync = "interval". Short: many syncs; long: a power loss loses more.
     #[serde(default = "default_interval")]
     interval: Span,
-    /// Bytes of blocks kept in memory. Few: reads go to the disk; many: more memory is used.
+    /// Size of the block cache in bytes. Few: reads go to the disk; many: more memory is used.
     #[serde(default = "default_cache")]
     cache_bytes: u64,
     /// Bytes of recently read or written data cached in memory. Few: recent writes are looked up in the engine; many: more memory is used.
     #[serde(default = "default_recent")]
     recent_bytes: u64,
-    /// Bytes written before they become a table on disk. Few: many small tables to merge; many: more memory is used, up to four times
-    /// this.
+    /// Memtable size in bytes; a full memtable is flushed to a table on disk. Few: many small tables to merge; many: more memory is used,
+    /// up to four times this.
     #[serde(default = "default_memtable")]
     memtable_bytes: u64,
     /// Bytes to keep free on the file system: writes that would use them are refused. Too few: the engine runs out of disk,
@@ -112,7 +112,7 @@ impl Lsm {
                 Some(written) => {
                     let written = String::from_utf8_lossy(&written);
                     return Err(refuse(format!(
-                        "it is from {unit} {written}, but this is {unit} {own}"
+                        "it is marked as {unit} {written}, but {unit} {own} was expected"
                     )));
                 }
                 None => about.insert(name, own).map_err(wrong)?,

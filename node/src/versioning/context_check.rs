@@ -14,9 +14,7 @@ pub(crate) enum ContextCheck {
     /// Refuses only malformed contexts: a context that was issued for another key is accepted.
     #[default]
     Off,
-    /// Refuses contexts that the store did not issue for this key. Each context carries a checksum that ties it to its key, with the seed
-    /// as the
-    /// secret.
+    /// Refuses contexts that the store did not issue for this key. A seeded checksum ties each context to its key.
     RejectUnknown,
     /// Also refuses outdated contexts, so a put acts as a compare-and-set on the coordinator's copy. A coordinator
     /// without a replica of the key has nothing to compare with.

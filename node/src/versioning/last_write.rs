@@ -45,7 +45,7 @@ struct LastWriteOptions {
     stamp: Stamper,
     /// Which clock the timestamps are taken from.
     clock: Clock,
-    /// The furthest that a hybrid clock may jump ahead of its wall clock to match a received timestamp. Too short: new writes may
+    /// How far a hybrid clock may get ahead of the wall clock. Too short: new writes may
     /// sort before those already seen; too long: one wrong clock drags all others along.
     follow: Span,
 }

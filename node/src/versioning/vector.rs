@@ -57,7 +57,7 @@ struct VectorOptions {
     prune: Prune,
     /// A clock with at most this many actors is never pruned.
     small_vclock: u32,
-    /// A clock with more actors than this is pruned to this many. Too small: superseded siblings return; too large:
+    /// Pruning trims a clock to this number of actors if it has more. Too small: superseded siblings return; too large:
     /// long clocks in every message.
     big_vclock: u32,
     /// An actor that wrote within this time is never pruned.

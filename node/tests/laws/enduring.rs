@@ -148,7 +148,7 @@ fn a_folder_of_another_node_or_format_is_refused() {
     assert_eq!(
         why(NodeId::node(2)),
         Some(format!(
-            "the data in {at}: it is from node n1, but this is node n2"
+            "the data in {at}: it is marked as node n1, but node n2 was expected"
         ))
     );
     assert_eq!(why(NodeId::node(1)), None);
@@ -158,7 +158,7 @@ fn a_folder_of_another_node_or_format_is_refused() {
     assert_eq!(
         why(NodeId::node(1)),
         Some(format!(
-            "the data in {at}: it is from format 2, but this is format 1"
+            "the data in {at}: it is marked as format 2, but format 1 was expected"
         ))
     );
     let lsm = find("storage", storage::ENTRIES, "lsm").unwrap();

@@ -38,7 +38,7 @@ async fn whoever_speaks_wrongly_is_told_what_is_wrong() {
     let twice = Bytes::from([&sound[..], &sound[..]].concat());
     for (path, body, code, reason) in [
         (PUT, lied.into(), Code::ResourceExhausted, "4294967295"),
-        (PUT, cut.into(), Code::InvalidArgument, "within"),
+        (PUT, cut.into(), Code::InvalidArgument, "mid-message"),
         (PUT, packed.into(), Code::Unimplemented, "compressed"),
         (PUT, unknown.into(), Code::Unimplemented, "compressed"),
         (PUT, too_much, Code::ResourceExhausted, "8388608"),

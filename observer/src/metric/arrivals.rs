@@ -129,7 +129,8 @@ impl Metric for Arrivals {
         let bound = &all[..all.partition_point(|t| *t < NEVER)];
         let Some(t_star_ms) = spread(bound, MS) else {
             return missing(
-                "none of the writes with known arrival times was followed by a read".to_owned(),
+                "this estimate needs both reads and a record of when writes reached the replicas"
+                    .to_owned(),
             );
         };
         let fresh_at = |age: Span| {

@@ -30,10 +30,10 @@ pub(super) const DEFINITION: Definition = Definition {
             "clock distance, one actor",
             Unit::Count,
         )
-        .means("the same, for the actor with the most missing events"),
+        .means("the largest lag of any one actor in a read's vector clock, in events"),
         Figure::plain(
             "version_lag_mean",
-            "writes that the clock misses",
+            "writes missing from the clock",
             Unit::Count,
         )
         .means("how many already completed writes are missing from the read's vector clock"),

@@ -13,7 +13,7 @@ pub(super) const DEFINITION: Definition = Definition {
         "keys wrongly reported as not found",
         Unit::Share,
     )
-    .means("a read found nothing, though an acknowledged write was there")],
+    .means("a read found no value, although a write to the key had been acknowledged")],
     needs: Detail::None,
     wants: Wants::Reads,
     start: || {

@@ -41,8 +41,8 @@ fn known(causes: &Causes) -> Markup {
                 "Likely cause: a fault that kept writes from reaching the replica. It is inferred, \
                  because the store does not report causes."
             } @else {
-                "Cause: why the replicas serving the read were out of date. If a write was missed for several reasons, it is counted \
-                 under the one listed first. Repaired by: how they caught up."
+                "Cause: why the replicas serving the read were out of date. Each missed write counts once, under the first cause that \
+                 applies. Repaired by: how they caught up."
             }
         }
     }

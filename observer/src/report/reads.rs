@@ -26,8 +26,8 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
                 "Each client is a session, and each key is checked by itself. Read your writes: a read returns what the client wrote \
                  before. Monotonic reads: a read never returns older data than the client has already read. Monotonic writes: anyone who \
                  sees a client's write also sees that client's earlier writes. Writes follow reads: if a client reads A and then writes \
-                 B, any read that sees B also reflects A. Staleness: time from when the client wrote or first saw a value to the read \
-                 that missed it. Single-value check: a read passes if at least one of its siblings is recent enough."
+                 B, any read that sees B also reflects A. Staleness: how long the client had known a value when a read missed it. \
+                 Single-value check: a read passes if at least one of its siblings is recent enough."
             }
         }
     }
@@ -87,7 +87,7 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
             @if !latencies.is_empty() {
                 (table(TIMES, latencies))
                 p.note {
-                    "“Stable after” is the time until reads stopped missing a completed write (0 if none missed it). Inconsistency \
+                    "“Stable after” is how long it took until all reads saw a completed write. Inconsistency \
                      window: the same duration, counting only writes that some read missed."
                     @if writes.lost > 0 { " Last seen after: how long a write was visible before it disappeared from reads. Other \
                     replicas may still hold it." }

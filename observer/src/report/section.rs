@@ -113,7 +113,7 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
             "The first row covers reads that start within "
             (milliseconds(ZERO_AGE_MS)) " after a write completes. The other rows show how long it takes until 90%, 99% … of reads see a \
             write (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the time each \
-            write reached the replicas. For each write, “from arrivals” finds the next read and checks the replicas that served it."
+            write reached the replicas. Only the replicas that served the next read count."
             @if let Some(arrivals) = arrivals {
                 " Of " (count(arrivals.pairs)) " such writes, " (count(arrivals.never)) " reached none of these replicas directly. Later repairs do not count."
                 @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more could not be matched to a read." }

@@ -132,7 +132,7 @@ fn errors_name_the_thing_the_value_and_the_choices() {
         ),
         (
             error("counter", Some(Value::Nil), ""),
-            "the initial value is nil, but a counter begins as an integer",
+            "the initial value is nil, but for a counter it must be an integer",
         ),
         (
             error("register", None, "p1 cas x 1 2 0..1"),

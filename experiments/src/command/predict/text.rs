@@ -78,7 +78,7 @@ impl Told<'_> {
         row(
             "older ≤",
             vec![format!(
-                "{older}, if a key is written {ratio} times for each read by the client"
+                "{older}, assuming {ratio} writes to the key per client read"
             )],
         );
         text += MEANINGS;

@@ -200,8 +200,9 @@ fn repetition(fault: &MachineFault, table: &Path) -> Option<PlanError> {
     };
     let path = table.key("every");
     if every.0.is_zero() {
-        let reason =
-            format!("{path} is 0s, but time must pass between two strikes; choose more, like 1s");
+        let reason = format!(
+            "{path} is 0s, but a repeating fault needs an interval above 0; choose one like 1s"
+        );
         return Some(PlanError::new(path, reason));
     }
     let until = fault.until.filter(|until| *until <= fault.at)?;

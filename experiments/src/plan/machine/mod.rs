@@ -84,7 +84,7 @@ pub struct ClockFault {
 pub struct Strobe {
     /// How far the clock jumps ahead.
     pub by: Offset,
-    /// The length of an interval.
+    /// The time between clock jumps.
     pub every: Span,
 }
 
@@ -295,7 +295,7 @@ struct Table {
     name: Option<String>,
     /// When the fault first strikes.
     at: Span,
-    /// How long each strike lasts; by default until the end of `duration`, when all faults end.
+    /// How long each occurrence lasts; by default until the end of `duration`, when all faults end.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     length: Option<Span>,
     /// How long a killed node stays down; by default until the end of `duration`, when all faults end.
@@ -305,10 +305,10 @@ struct Table {
     /// affected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     every: Option<Span>,
-    /// When the fault stops striking; by default at the end of `duration`.
+    /// When the fault stops repeating; by default at the end of `duration`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     until: Option<Span>,
-    /// The longest random delay of a strike; by default there is none.
+    /// Maximum random delay before each occurrence of the fault; none by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     jitter: Option<Span>,
     #[serde(flatten)]

@@ -18,8 +18,9 @@ pub(super) fn contradiction(axes: &[Axis]) -> Option<PlanError> {
                 if let Some((_, by, other)) = others.iter().find(different) {
                     let reason =
                         format!("{place} sets {key} to {value}, but {by} sets it to {other}");
-                    let help =
-                        format!("only one axis may set {key}, because all axes apply together");
+                    let help = format!(
+                        "set {key} on one axis only, because each cell combines a case from every axis"
+                    );
                     let error = PlanError::new(place.clone(), reason).help(help);
                     return Some(error.label("another axis sets it too"));
                 }

@@ -87,13 +87,13 @@ struct YcsbOptions {
     /// For `exponential`: the share of the records that count as the newest.
     #[serde(default = "six_sevenths")]
     exponential_fraction: f64,
-    /// The number in a record's key.
+    /// How a record's key is derived from its number.
     #[serde(default)]
     insert_order: InsertOrder,
     /// The minimum number of digits in a key. Shorter numbers begin with zeros.
     #[serde(default = "one")]
     zero_padding: usize,
-    /// The file's settings that are ignored; listed here when the file is read.
+    /// Filled in automatically with the YCSB settings that Tidemark ignores.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     unhonoured: Vec<String>,
 }
@@ -112,7 +112,7 @@ enum RequestDistribution {
     Hotspot,
     /// One record after the other.
     Sequential,
-    /// Popularity falls by a constant factor from each record to the next older one.
+    /// Popularity decays exponentially with a record's age.
     Exponential,
 }
 

@@ -98,7 +98,7 @@ impl<'a> Properties<'a> {
             let said = SHARES.iter().zip(shares);
             let said = said.map(|((property, _, _), share)| format!("{property} {share}"));
             self.unhonoured.push(format!(
-                "the proportions sum to {sum}, and are divided by that, as YCSB does ({})",
+                "the proportions sum to {sum}, so they are normalized to 1, as in YCSB ({})",
                 said.collect::<Vec<_>>().join(", ")
             ));
             shares = shares.map(|share| share / sum);

@@ -31,14 +31,14 @@ enum Order {
     List,
     /// Add a rule, like 'loss = 0.1', or open a link, like 'kind = "tcp", upstream = "127.0.0.1:6379"'.
     Add {
-        /// The keys of the rule or the link, on one line.
+        /// The settings of the rule or the link, on one line.
         keys: String,
     },
     /// Change a rule's settings, like 'loss = 0.2', or a link's destination, like 'upstream = "127.0.0.1:6380"'.
     Change {
         /// The rule's name, or a link like 'c1 -> n1'.
         name: String,
-        /// The new keys, on one line.
+        /// The new settings, on one line.
         keys: String,
     },
     /// Suspend a rule, or close a link until it is resumed.
@@ -51,7 +51,7 @@ enum Order {
         /// The rule's name, or a link like 'c1 -> n1'.
         name: String,
     },
-    /// Remove a rule, or a link with its own rules.
+    /// Remove a rule, or remove a link and all its rules.
     Remove {
         /// The rule's name, or a link like 'c1 -> n1'.
         name: String,

@@ -50,7 +50,7 @@ impl Rule {
         let RuleSpec { kind, selector, .. } = &self.line.spec;
         if self.link.is_some() && selector.links != Links::All {
             let reason = format!(
-                "`links` is {}, but this rule already belongs to one link; remove `links`",
+                "links is {}, but this rule already belongs to one link; remove `links`",
                 selector.links
             );
             return Err(OptionError::of("links", reason));

@@ -59,7 +59,8 @@ struct SweepOptions {
     /// Time between anti-entropy rounds (one peer each), with ±10% jitter. Too short: constant hash traffic; too long: replicas stay out of
     /// sync longer.
     period: Period,
-    /// Leaves of a tree, a power of two. Too few: keys already in sync are compared needlessly; too many: more memory is used.
+    /// Number of leaves per Merkle tree; must be a power of two. Too few: keys already in sync are compared needlessly; too many: more
+    /// memory is used.
     leaves: u32,
     /// Children per tree node, a power of two. Few: many small steps; many: a few large steps.
     fanout: u32,

@@ -382,7 +382,7 @@ impl Replication for Coordinator {
             Some(node) => self.forward(context, ticket, request, node),
             None => {
                 let message = match place {
-                    Place::Any | Place::First => "no node that may coordinate is up",
+                    Place::Any | Place::First => "no eligible coordinator is up",
                     Place::Gateway => "no node may coordinate: the cluster has no gateway",
                 };
                 let refusal = Refusal::new(Code::FailedPrecondition, message);

@@ -21,10 +21,10 @@ pub struct Quorums {
     pub n: usize,
     /// R: replicas that must answer a read. R + W > N: no stale reads; smaller: faster and staler.
     pub r: usize,
-    /// W: replicas that must acknowledge a write. Smaller: faster, but staler and less durable.
+    /// W: replicas that must acknowledge a write. Smaller: writes are faster but less durable, and reads are staler.
     pub w: usize,
     /// PR: how many of the replicas that answer a read must be among the first N of the preference list, not fallbacks.
-    /// Larger: fresher, but refused more often.
+    /// Larger: reads are fresher, but are refused more often.
     #[serde(default)]
     pub primary_read: usize,
     /// PW: the same for replicas that acknowledge a write.
@@ -40,16 +40,17 @@ pub struct Quorums {
     /// replica can hide a value; false: reads of missing keys are slower.
     #[serde(default = "yes")]
     pub not_found_ok: bool,
-    /// End a read early once a majority of replicas report “not found”. It still needs R answers. Applies only if `not_found_ok` is false.
+    /// End a read early once a majority of replicas report “not found”. Even then, at least R replicas must have replied. Applies only if
+    /// `not_found_ok` is false.
     #[serde(default)]
     pub basic_quorum: bool,
-    /// A read waits up to `preferred_within` for this many answers, then settles for R. Absent: R.
+    /// A read waits for this many answers; once `preferred_within` has passed, R answers are enough. Absent: R.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preferred_reads: Option<usize>,
     /// A write waits up to `preferred_within` for this many acknowledgements, then settles for W. Absent: W.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preferred_writes: Option<usize>,
-    /// How long to wait for more answers than are needed. Too short: it changes nothing; too long: clients wait.
+    /// How long to wait for extra answers beyond R or W. Too short: it changes nothing; too long: clients wait.
     #[serde(default = "default_preferred_within")]
     pub preferred_within: Span,
     /// Which replicas a read asks.
@@ -82,7 +83,7 @@ pub enum Place {
     Any,
     /// The first node of the key's preference list; others forward to it.
     First,
-    /// A gateway, which holds no keys; nodes forward to one. With a gateway for each client and `route = "sticky"`, each
+    /// A gateway, which holds no keys; nodes forward requests to a gateway. With a gateway for each client and `route = "sticky"`, each
     /// client has its own coordinator.
     Gateway,
 }
@@ -91,7 +92,7 @@ pub enum Place {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ReadSet {
-    /// All N replicas: fastest, and repairs see all of them.
+    /// All N replicas: this is fastest, and read repair can check every replica.
     #[default]
     All,
     /// Only as many replicas as must answer.
@@ -107,7 +108,7 @@ pub enum ReadSet {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
-    expecting = "a share of recent answers, like 0.99, or a time, like \"10ms\""
+    expecting = "a quantile of recent response times, like 0.99, or a time, like \"10ms\""
 )]
 pub enum SpeculateAfter {
     /// At this percentile of recent response times.
@@ -125,7 +126,7 @@ pub enum FailedWrite {
     Leave,
     /// The coordinator keeps a hint for each replica that did not acknowledge.
     Hint,
-    /// Replicas that acknowledged it are sent a tombstone. Not safe: clients may already have read it, and the value that
+    /// A tombstone is sent to each replica that acknowledged the write. Not safe: clients may already have read it, and the value that
     /// it replaced is lost.
     RollBack,
 }

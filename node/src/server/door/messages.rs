@@ -157,4 +157,4 @@ pub(super) fn exhausted(refused: impl Into<Refused>) -> Status {
 }
 
 const PACKED: &str = "the message's first byte says that it is compressed; send it uncompressed";
-const CUT_SHORT: &str = "the request ends within a message";
+const CUT_SHORT: &str = "the request is cut off mid-message";

@@ -103,7 +103,7 @@ pub enum ModelError {
         name: String,
     },
     /// The model's objects cannot have this initial value.
-    #[error("the initial value is {value}, but a {model} begins as {begins}")]
+    #[error("the initial value is {value}, but for a {model} it must be {begins}")]
     Initial {
         /// The model's name.
         model: &'static str,
