@@ -218,12 +218,12 @@ fn what_cannot_vary_is_refused_with_its_place() {
         (
             "vary.seed = [1, 2]",
             &["seed=3"],
-            &["seed=3", "vary.seed and --set"],
+            &["seed=3", "vary.seed conflicts with --set"],
         ),
         (
             "vary.seed = [1, 2]",
             &["seed = 3"],
-            &["seed = 3", "vary.seed and --set"],
+            &["seed = 3", "vary.seed conflicts with --set"],
         ),
         (
             "vary.\"replication.r\" = [1, 2]",
