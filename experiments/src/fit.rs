@@ -197,7 +197,7 @@ fn chosen(
                 let last = &names[names.len() - 1];
                 bail!(
                     "{path}:1: unknown column {unknown:?}; to read one column, use file:{path}:{last}. For separate write and \
-                     read columns, use --latency write:file:{path}:COLUMN --latency read:file:{path}:COLUMN. Or rename them: {}",
+                     read columns, use --latency write:file:{path}:COLUMN --latency read:file:{path}:COLUMN. Or rename the columns to: {}",
                     parts_explained()
                 );
             }

@@ -18,8 +18,8 @@ pub struct Limits {
     /// A value's length in bytes.
     #[schemars(range(min = 1))]
     pub value_bytes: u32,
-    /// Maximum number of siblings per key; a put that would exceed it is refused. Too few: writers that never read are shut out;
-    /// too many: reads grow without bound.
+    /// Maximum number of siblings per key; a put that would exceed it is refused. Too low: blind writes are soon refused; too high:
+    /// responses get very large.
     #[schemars(range(min = 1))]
     pub siblings: u32,
     /// Logs a warning for each put once a key has more than this many versions. Too few: meaningless warnings; too many: no warning before

@@ -194,7 +194,8 @@ impl View {
         }
         if roll.number == u64::MAX {
             return Err(
-                "its number is the highest possible, so no later change could follow it".to_owned(),
+                "its number is the highest possible, so membership could never change again"
+                    .to_owned(),
             );
         }
         Ok(())

@@ -323,12 +323,12 @@ const OTHERS: &[Figure<'static>] = &[
     ),
     asked(
         "side_1_undetected_excess",
-        "availability on side 1 before detection, minus the expected value",
+        "measured minus expected availability on side 1, before detection",
         Unit::Points,
     ),
     asked(
         "side_2_undetected_excess",
-        "availability on side 2 before detection, minus the expected value",
+        "measured minus expected availability on side 2, before detection",
         Unit::Points,
     ),
     asked(

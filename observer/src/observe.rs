@@ -319,7 +319,7 @@ impl Observation {
                     stale.at_least,
                 ),
                 (
-                    "contexts and responses of operations that are no longer in memory",
+                    "contexts and responses skipped because their operations are too old to track",
                     self.judge.forgotten(),
                 ),
                 (

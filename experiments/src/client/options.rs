@@ -75,7 +75,7 @@ pub enum Arrivals {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Update {
-    /// The context of a read made just before the write: read, reconcile, write back.
+    /// The client reads the key first, merges any siblings, and writes with that read's context.
     #[default]
     ReadFirst,
     /// The context of this client's last answered operation on the key.

@@ -46,7 +46,7 @@ pub(super) struct Arguments {
     /// Which replicas a read asks: all, or R at random.
     #[arg(long, value_enum, default_value_t = Asked::All)]
     read_set: Asked,
-    /// Which node coordinates requests: a gateway, which holds no keys, or a random replica, whose own answer takes no time.
+    /// The coordinator: a gateway (holds no keys) or a random replica (reads its own copy without delay).
     #[arg(long, value_enum, default_value_t = By::Gateway)]
     coordinator: By,
     /// Model in-order delivery, as with TCP, at this many writes per second per replica. A late write delays those

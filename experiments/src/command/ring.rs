@@ -49,7 +49,7 @@ enum Command {
 struct Show {
     #[command(flatten)]
     asked: Asked,
-    /// How many nodes leave, starting with the last that joined; by default one, if others remain.
+    /// How many nodes leave, newest first. Default: 1, or 0 in a one-node cluster.
     #[arg(long, value_name = "NODES")]
     leave: Option<u16>,
     /// Also write a plot to this file, which must end in .pdf, .svg or .png.

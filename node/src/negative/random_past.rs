@@ -50,7 +50,7 @@ fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionEr
     if states == 0 {
         return Err(OptionError::of(
             "states",
-            "states is 0; choose 1 or more, because the current state counts too",
+            "states is 0; choose 1 or more (1 means only the current value)",
         ));
     }
     let quorums: Quorums = parse(&quorums)?;

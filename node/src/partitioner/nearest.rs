@@ -31,8 +31,8 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct NearestOptions {
     /// The address of all nodes. Keys are placed by address, so changing the host changes their distribution.
     host: Ipv4Addr,
-    /// The port of n1; n2 has the next, and so on. Keys go to the nearest address, so similar ports spread them badly. Choose ports that
-    /// differ in more than the last digit, such as 7009 and 7010.
+    /// The port of n1; n2 has the next, and so on. Keys go to the nearest address, so similar ports spread them badly. A first port that
+    /// ends in 9, like 7009, works better.
     #[schemars(range(min = 1))]
     first_port: u16,
 }

@@ -53,7 +53,8 @@ struct LsmOptions {
     /// Size of the block cache in bytes. Few: reads go to the disk; many: more memory is used.
     #[serde(default = "default_cache")]
     cache_bytes: u64,
-    /// Bytes of recently read or written data cached in memory. Few: recent writes are looked up in the engine; many: more memory is used.
+    /// Bytes of recently read or written data cached in memory. A smaller cache sends more reads to the storage engine; a larger one uses
+    /// more memory.
     #[serde(default = "default_recent")]
     recent_bytes: u64,
     /// Memtable size in bytes; a full memtable is flushed to a table on disk. Few: many small tables to merge; many: more memory is used,

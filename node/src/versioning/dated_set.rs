@@ -25,7 +25,8 @@ pub(crate) struct Memory {
     /// How long an operation is remembered. Expired entries are removed the next time the key is used. This setting is
     /// raised automatically to cover the clients' retries. Too short: a late retry brings back superseded values; too long: long clocks.
     pub(crate) within: Span,
-    /// How many operations are remembered per key. Each adds 16 bytes to the key's clock. Too few or too many: as for `within`.
+    /// How many operations are remembered per key. Each adds 16 bytes to the key's clock. Too few: a late retry brings back old values; too
+    /// many: clocks grow large.
     pub(crate) most: u32,
 }
 

@@ -212,7 +212,7 @@ const HEADS: [&str; 9] = [
     "writes",
 ];
 const MEANINGS: &str = "The columns “fresh at 0” and “99.9% visible” show predicted / measured, with the 95% interval of the \
-measurement. Errors: how far the prediction is off, and in parentheses the error to expect by chance alone. An error is significant (p < \
+measurement. Errors show how far off the prediction is. Parentheses give the error expected by chance. An error is significant (p < \
 0.05) if it is more than twice the value in parentheses. The visibility error is the root mean square gap between the two freshness \
 curves, sampled at 20 points. Latency errors are root mean square errors over p1 to p99 and p99.9. They are shown as a share of the \
 predicted range (p99.9 − p1).";

@@ -87,8 +87,8 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
             @if !latencies.is_empty() {
                 (table(TIMES, latencies))
                 p.note {
-                    "“Stable after” is how long it took until all reads saw a completed write. Inconsistency \
-                     window: the same duration, counting only writes that some read missed."
+                    "“Stable after” is how long it took until all reads saw a completed write. The inconsistency window covers only \
+                     writes that at least one read missed."
                     @if writes.lost > 0 { " Last seen after: how long a write was visible before it disappeared from reads. Other \
                     replicas may still hold it." }
                 }
@@ -126,7 +126,7 @@ pub(super) fn atomicity(figures: &Figures) -> Markup {
                 }
                 @if scores.k_at_least > 0 { " k may be higher for " (count(scores.k_at_least)) " keys." }
                 @if scores.at_least > 0 {
-                    " Γ may be higher for " (count(scores.at_least)) " values, which the checker dropped from memory before all overlapping operations had ended."
+                    " Γ may be higher for " (count(scores.at_least)) " values, because the checker stopped tracking them too early."
                 }
                 @if scores.late > 0 { " " (count(scores.late)) " reads of values dropped from memory are left out." }
             }

@@ -48,8 +48,8 @@ pub(super) fn staleness(figures: &Figures, plots: &[Plot]) -> Markup {
         ))
         (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         p.note {
-            "A read is stale if its answer lacks a write that had completed before the read started. Reads: includes only reads of keys \
-             that had already been written. Staleness: time from the completion of the first missed write to the start of the read. \
+            "A read is stale if its answer lacks a write that had completed before the read started. Reads of keys that have not \
+             been written yet are excluded. Staleness: time from the completion of the first missed write to the start of the read. \
              Siblings: reads that returned several versions. Single-value check: a read passes if at least one of its siblings is recent \
              enough. Concurrent: reads that overlapped a write of their key. Brackets: 95% intervals. Stale reads come in clusters, so "
             i { "effective reads" } " is the effective sample size: the number of independent reads that would give equally precise \
@@ -113,7 +113,7 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
             "The first row covers reads that start within "
             (milliseconds(ZERO_AGE_MS)) " after a write completes. The other rows show how long it takes until 90%, 99% … of reads see a \
             write (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the time each \
-            write reached the replicas. Only the replicas that served the next read count."
+            write reached the replicas. The latter considers only the replicas that answered the next read."
             @if let Some(arrivals) = arrivals {
                 " Of " (count(arrivals.pairs)) " such writes, " (count(arrivals.never)) " reached none of these replicas directly. Later repairs do not count."
                 @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more could not be matched to a read." }
@@ -212,7 +212,7 @@ pub(super) fn repairs(figures: &Figures) -> Markup {
         }
         @if !lags.is_empty() {
             (table(["replica", "writes held", "mean", "p50", "p90", "p99", "max"], lag_rows))
-            p.note { "Replication lag: time from a write's completion until its first, second, … replica held it." }
+            p.note { "Replication lag: how long a completed write took to reach one replica, two replicas, and so on." }
         }
     }
 }
@@ -243,7 +243,7 @@ pub(super) fn sides(figures: &Figures) -> Markup {
         @if !figures.sides.is_empty() {
             (table(["side", "available", "expected", "before detection", "after detection", "operations"], rows))
             p.note {
-                "Operations sent to a node on this side while the partition lasted. Expected: the share of requests whose key has \
+                "Each row covers the operations sent to one side during the partition. Expected: the share of requests whose key has \
                  enough replicas on this side. After detection: requests made after the contacted node had marked all nodes across the partition as down."
             }
             @if let Some(after) = figures.convergence.known().and_then(|known| known.after_partition_s) {

@@ -139,7 +139,7 @@ fn prices(figures: &SweepFigures) -> Markup {
     });
     html! {
         @if !figures.prices.is_empty() {
-            (table(["", "extra messages per operation, for 1 percentage point fewer stale reads", "extra bytes per operation, for 1 percentage point fewer stale reads"], rows))
+            (table(["", "extra messages per operation to cut stale reads by 1 percentage point", "extra bytes per operation to cut stale reads by 1 percentage point"], rows))
             p.note {
                 "The cost of cutting stale reads by one percentage point, in extra messages and bytes per operation. The first case is \
                  the baseline. A negative number means that the fresher case is also cheaper."
