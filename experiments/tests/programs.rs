@@ -177,6 +177,38 @@ fn a_program_that_does_not_take_part_is_explained() {
     }
 }
 
+/// If this fails, a planned crash aborts the run when it kills a program in the middle of a line.
+#[test]
+fn a_line_that_a_crash_cuts_short_is_lost() {
+    if !is_installed("python3") {
+        return;
+    }
+    // It always has the first character of its next message printed.
+    let program = r#"
+import json, sys
+print("{", end="")
+for line in sys.stdin:
+    asked = json.loads(line)
+    body = {"type": asked["body"]["type"] + "_ok", "in_reply_to": asked["body"]["msg_id"]}
+    if body["type"] == "read_ok":
+        body.update(type="error", code=20)
+    print(json.dumps({"dest": asked["src"], "body": body})[1:] + "\n{", end="", flush=True)
+"#;
+    let place = TempDir::new().unwrap();
+    fs::write(place.path().join("node.py"), program).unwrap();
+    let mut run = tidemark();
+    run.current_dir(place.path()).args(["run", "maelstrom"]);
+    for set in [
+        "system.command=['./node.py']",
+        "fault=[{ at = '1500ms', crash = 'n2' }]",
+        "duration=2s",
+        "settle=1s",
+    ] {
+        run.args(["--set", set]);
+    }
+    said(&mut run, 0);
+}
+
 fn said(command: &mut Command, code: i32) -> String {
     let Output {
         status,

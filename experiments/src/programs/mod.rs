@@ -414,13 +414,16 @@ impl<'a> World<'a> {
     fn take(&mut self, heard: Heard) -> anyhow::Result<()> {
         let id = heard.node;
         let node = self.nodes.get_mut(&id).context("it is a node")?;
+        let program = node.program.as_ref().filter(|_| node.life == heard.life);
         let Some(line) = heard.line else {
-            let program = node.program.as_ref().filter(|_| node.life == heard.life);
             return program.map_or(Ok(()), |program| {
                 bail!("the program of {id} has ended; {}", program.last_words())
             });
         };
         let message = serde_json::from_str::<Message>(&line);
+        if message.is_err() && program.is_none() {
+            return Ok(()); // A crash has cut the line short.
+        }
         let message = message
             .with_context(|| format!("{id} printed a line that is not a message: {line}"))?;
         let Message { src, dest, body } = message;
