@@ -33,6 +33,14 @@ pub async fn try_call(
             let reply = kv.delete(dressed(delete, k, timeout)).await?;
             Reply::Written(reply.into_inner().into())
         }
+        Call::Update(update) => {
+            let reply = kv.update(dressed(update, k, timeout)).await?;
+            Reply::Updated(Box::new(reply.into_inner().into()))
+        }
+        Call::Changes(changes) => {
+            let reply = kv.changes(dressed(changes, k, timeout)).await?;
+            Reply::Changes(Box::new(reply.into_inner().into()))
+        }
     })
 }
 

@@ -115,7 +115,7 @@ impl Cluster {
         let key = self.keys[ticket as usize];
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => self.contexts[key] = answer.context,
-            Reply::Refused(refusal) => panic!("nothing is to be refused: {refusal:?}"),
+            other => panic!("only gets and puts succeed here: {other:?}"),
         }
         self.answered += 1;
     }

@@ -69,7 +69,9 @@ impl Context<'_> {
     pub fn reply(&mut self, ticket: Ticket, reply: Reply) {
         self.admission.answered(match reply {
             Reply::Refused(_) => Answered::Refused,
-            Reply::Got(_) | Reply::Written(_) => Answered::Ok,
+            Reply::Got(_) | Reply::Written(_) | Reply::Updated(_) | Reply::Changes(_) => {
+                Answered::Ok
+            }
         });
         self.outputs.push(Output::Reply(ticket, reply));
     }

@@ -10,6 +10,7 @@ pub mod chance;
 pub mod conditions;
 pub mod config;
 pub mod context;
+pub mod datatype;
 pub mod deletion;
 pub mod durability;
 pub mod handover;

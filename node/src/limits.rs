@@ -30,6 +30,10 @@ pub struct Limits {
     /// continues as a new actor. Too few: clocks accumulate actors; too many: more memory is used.
     #[schemars(range(min = 1))]
     pub counters: u32,
+    /// Memory in bytes for the results of recent updates, by which a coordinator recognizes duplicated requests. Too little: a late
+    /// duplicate is applied twice.
+    #[schemars(range(min = 1))]
+    pub outcome_bytes: u32,
     /// Maximum length of a node's input queue and of each peer link's queue; further messages are dropped and logged.
     #[schemars(range(min = 1))]
     pub queue: u32,
@@ -46,6 +50,7 @@ impl Default for Limits {
             siblings: 1_000,
             warn_siblings: 1_000,
             counters: 1_000_000,
+            outcome_bytes: 4 << 20,
             queue: 65_536,
             connections: ConnectionLimits::default(),
         }

@@ -1,6 +1,13 @@
 //! Client requests and replies, as the core represents them.
 
+mod changes;
+mod update;
 mod wire;
+
+pub use changes::{Change, Changes};
+pub use update::{
+    Assign, Condition, End, Expiry, ListUpdate, MapUpdate, Outcome, SetUpdate, Update, Updated,
+};
 
 use crate::roll::Roll;
 use bytes::Bytes;
@@ -36,6 +43,8 @@ impl Request {
             Call::Get { .. } | Call::Probe => Method::Get,
             Call::Put { .. } => Method::Put,
             Call::Delete { .. } => Method::Delete,
+            Call::Update { .. } => Method::Update,
+            Call::Changes { .. } => Method::Changes,
         }
     }
 }
@@ -71,6 +80,22 @@ pub enum Call {
         read_quorum: Option<u32>,
         /// Which acknowledgements to wait for.
         needs: WriteNeeds,
+    },
+    /// Read a key, change it and write it back.
+    Update {
+        /// The change.
+        update: Update,
+        /// Which acknowledgements to wait for.
+        needs: WriteNeeds,
+    },
+    /// Poll one partition's log. The request's key is a prefix that the changed keys must have.
+    Changes {
+        /// The partition.
+        partition: u64,
+        /// The last index that the client knows; `None` to begin now.
+        after: Option<u64>,
+        /// The largest number of changes to return.
+        limit: u32,
     },
 }
 
@@ -118,8 +143,24 @@ pub enum Reply {
     Got(Answer),
     /// The result of a put or a delete. It has no versions unless siblings were requested.
     Written(Answer),
+    /// The result of an update.
+    Updated(Box<Updated>),
+    /// The result of a poll of a log.
+    Changes(Box<Changes>),
     /// The request was refused or timed out.
     Refused(Refusal),
+}
+
+impl Reply {
+    /// The answer, if the request was about one key and succeeded.
+    #[must_use]
+    pub fn answer(&self) -> Option<&Answer> {
+        match self {
+            Self::Got(answer) | Self::Written(answer) => Some(answer),
+            Self::Updated(updated) => Some(&updated.answer),
+            Self::Changes(_) | Self::Refused(_) => None,
+        }
+    }
 }
 
 /// The members as a node knows them.
@@ -142,6 +183,8 @@ pub struct Enrolled {
 pub struct Answer {
     /// Concurrent versions, tombstones left out, in a stable order.
     pub versions: Vec<AnsweredVersion>,
+    /// The writes whose versions are left out because they have expired or are empty collections.
+    pub lapsed: Vec<OperationId>,
     /// A context that covers these versions and any tombstones.
     pub context: Bytes,
     /// The context in readable form.

@@ -432,7 +432,7 @@ impl Stage {
                 None => (m.request, self.versions(&m.versions)),
             },
             Message::Forward(m) => {
-                let request = m.call.clone().map(Request::from);
+                let request = m.call.clone().and_then(|it| Request::try_from(it).ok());
                 (
                     m.request,
                     request.map_or_else(String::new, |request| self.request(&request)),
@@ -506,6 +506,7 @@ impl Stage {
                 let seen = context.map_or_else(|| "what is there".to_owned(), |seen| clock(&seen));
                 format!("delete {key} seen {seen}")
             }
+            other => format!("{other:?} {key}"),
         }
     }
 
@@ -516,6 +517,7 @@ impl Stage {
             Reply::Refused(refusal) => {
                 return format!("{}, {}", refusal.code.name(), refusal.message);
             }
+            other => return format!("{other:?}"),
         };
         let Answer {
             versions,

@@ -271,6 +271,7 @@ impl Store {
             context_bytes: 24,
             value_bytes: 100,
             attempts: 1,
+            count: None,
         }
     }
 

@@ -223,6 +223,7 @@ fn write(number: u64) -> Vec<Event> {
         context_bytes: 24,
         value_bytes: 100,
         attempts: 1,
+        count: None,
     })));
     events
 }

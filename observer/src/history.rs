@@ -87,6 +87,7 @@ const COLUMNS: [&[&str]; FILES.len()] = [
         "context_bytes",
         "value_bytes",
         "attempts",
+        "count",
     ],
     &[
         "at_ns",

@@ -96,6 +96,7 @@ fn history(mut drafts: Vec<Draft>, with_deletes: bool) -> Vec<Operation> {
             context_bytes: 0,
             value_bytes: 0,
             attempts: 1,
+            count: None,
         });
     }
     operations

@@ -86,6 +86,7 @@ prop_compose! {
             invoked: begin.invoked, returned, outcome, status: status.into(), asked, coordinator, answered,
             versions, context_from: begin.context_from, clock: clock.into_iter().map(entry).collect(),
             context_bytes: sizes[0], value_bytes: sizes[1], attempts: sizes[2],
+            count: (sizes[2] % 2 == 0).then_some(i64::from(sizes[1]) - 9),
         }
     }
 }

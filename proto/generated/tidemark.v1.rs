@@ -51,6 +51,12 @@ pub struct GetReply {
     /// The node that coordinated the request.
     #[prost(string, tag = "6")]
     pub coordinator: ::prost::alloc::string::String,
+    /// The decoded values, if any version has a data type or an expiry. Siblings of one data type are merged.
+    #[prost(message, repeated, tag = "7")]
+    pub held: ::prost::alloc::vec::Vec<Held>,
+    /// The operations whose versions the read met but left out, because they have expired or are empty collections.
+    #[prost(fixed64, repeated, tag = "8")]
+    pub lapsed: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutRequest {
@@ -135,6 +141,279 @@ pub struct PutReply {
     pub answered: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, tag = "5")]
     pub coordinator: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateRequest {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub update: ::core::option::Option<Update>,
+    /// The other fields are as for Put. The read before the write uses the cluster's R.
+    #[prost(uint32, optional, tag = "3")]
+    pub write_quorum: ::core::option::Option<u32>,
+    #[prost(uint32, optional, tag = "4")]
+    pub timeout_ms: ::core::option::Option<u32>,
+    #[prost(fixed64, tag = "5")]
+    pub operation: u64,
+    #[prost(uint32, optional, tag = "6")]
+    pub primary_write: ::core::option::Option<u32>,
+    #[prost(uint32, optional, tag = "7")]
+    pub durable_write: ::core::option::Option<u32>,
+    #[prost(uint32, optional, tag = "8")]
+    pub node_confirms: ::core::option::Option<u32>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateReply {
+    #[prost(message, optional, tag = "1")]
+    pub outcome: ::core::option::Option<Outcome>,
+    /// The operations whose versions the update read. If it applied, it superseded them.
+    #[prost(fixed64, repeated, tag = "2")]
+    pub read: ::prost::alloc::vec::Vec<u64>,
+    /// The context after the update, and the nodes that took part.
+    #[prost(message, optional, tag = "3")]
+    pub write: ::core::option::Option<PutReply>,
+}
+/// One read-modify-write. A string is a plain value, a register or a counter. A collection without elements is absent.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Update {
+    #[prost(
+        oneof = "update::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23"
+    )]
+    pub kind: ::core::option::Option<update::Kind>,
+}
+/// Nested message and enum types in `Update`.
+pub mod update {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        /// Replaces a value of any type.
+        #[prost(message, tag = "1")]
+        Put(super::Assign),
+        /// Replaces a string, and returns the previous one even if the condition fails. This is compare-and-set.
+        #[prost(message, tag = "2")]
+        Swap(super::Assign),
+        /// Deletes a string and returns it.
+        #[prost(message, tag = "3")]
+        Take(super::Nothing),
+        /// Deletes a value of any type.
+        #[prost(message, tag = "4")]
+        Delete(super::Nothing),
+        /// Appends to a string. The number is its new length.
+        #[prost(bytes, tag = "5")]
+        Append(::prost::bytes::Bytes),
+        /// Makes the key expire after this many milliseconds.
+        #[prost(uint64, tag = "6")]
+        ExpireMs(u64),
+        /// Removes the key's expiry.
+        #[prost(message, tag = "7")]
+        Persist(super::Nothing),
+        /// Writes a last-write-wins register.
+        #[prost(bytes, tag = "8")]
+        Register(::prost::bytes::Bytes),
+        /// Adds to a counter, or to a string that holds an integer. The number is the new total.
+        #[prost(sint64, tag = "9")]
+        Increment(i64),
+        /// The number counts the new members.
+        #[prost(message, tag = "10")]
+        SetAdd(super::Elements),
+        /// The number counts the removed members.
+        #[prost(message, tag = "11")]
+        SetRemove(super::Elements),
+        /// Removes up to this many members and returns them.
+        #[prost(uint32, tag = "12")]
+        SetPop(u32),
+        /// The number counts the new fields.
+        #[prost(message, tag = "13")]
+        MapPut(super::MapFields),
+        #[prost(message, tag = "14")]
+        MapPutIfAbsent(super::MapField),
+        /// The number counts the removed fields.
+        #[prost(message, tag = "15")]
+        MapRemove(super::Elements),
+        /// The number is the new total.
+        #[prost(message, tag = "16")]
+        MapIncrement(super::MapIncrement),
+        /// The number is the new length.
+        #[prost(message, tag = "17")]
+        ListPushFront(super::Elements),
+        #[prost(message, tag = "18")]
+        ListPushBack(super::Elements),
+        /// Removes up to this many elements and returns them.
+        #[prost(uint32, tag = "19")]
+        ListPopFront(u32),
+        #[prost(uint32, tag = "20")]
+        ListPopBack(u32),
+        #[prost(message, tag = "21")]
+        ListPut(super::ListPut),
+        /// The number counts the removed elements.
+        #[prost(message, tag = "22")]
+        ListRemove(super::ListRemove),
+        #[prost(message, tag = "23")]
+        ListTrim(super::ListTrim),
+    }
+}
+/// A conditional write of a plain value.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Assign {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub value: ::prost::bytes::Bytes,
+    /// Absent: the write always applies.
+    #[prost(oneof = "assign::Condition", tags = "2, 3, 4")]
+    pub condition: ::core::option::Option<assign::Condition>,
+    /// Absent: the value never expires.
+    #[prost(oneof = "assign::Expiry", tags = "5, 6")]
+    pub expiry: ::core::option::Option<assign::Expiry>,
+}
+/// Nested message and enum types in `Assign`.
+pub mod assign {
+    /// Absent: the write always applies.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Condition {
+        #[prost(message, tag = "2")]
+        IfAbsent(super::Nothing),
+        #[prost(message, tag = "3")]
+        IfPresent(super::Nothing),
+        /// If the key has siblings, one of them is enough.
+        #[prost(bytes, tag = "4")]
+        IfEquals(::prost::bytes::Bytes),
+    }
+    /// Absent: the value never expires.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Expiry {
+        #[prost(message, tag = "5")]
+        KeepExpiry(super::Nothing),
+        #[prost(uint64, tag = "6")]
+        ExpireMs(u64),
+    }
+}
+/// A choice that has no arguments.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Nothing {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Elements {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub elements: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MapField {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub name: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: ::prost::bytes::Bytes,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MapFields {
+    #[prost(message, repeated, tag = "1")]
+    pub fields: ::prost::alloc::vec::Vec<MapField>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MapIncrement {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub name: ::prost::bytes::Bytes,
+    #[prost(sint64, tag = "2")]
+    pub amount: i64,
+}
+/// Replaces an element. Indexes count from 0 at the front, and from -1 at the back.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListPut {
+    #[prost(sint64, tag = "1")]
+    pub index: i64,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: ::prost::bytes::Bytes,
+}
+/// Removes `count` occurrences of a value: from the back if negative, and all if 0.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListRemove {
+    #[prost(sint64, tag = "1")]
+    pub count: i64,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: ::prost::bytes::Bytes,
+}
+/// Keeps only the elements from index `first` through index `last`.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListTrim {
+    #[prost(sint64, tag = "1")]
+    pub first: i64,
+    #[prost(sint64, tag = "2")]
+    pub last: i64,
+}
+/// What an update returns.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Outcome {
+    /// Whether the condition held and there was something to change.
+    #[prost(bool, tag = "1")]
+    pub applied: bool,
+    /// A total, length or count, as the update describes.
+    #[prost(sint64, tag = "2")]
+    pub number: i64,
+    /// The previous string (several are siblings), or the removed elements.
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    pub values: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+/// A decoded value.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Held {
+    /// plain, register, counter, set, map or list.
+    #[prost(string, tag = "1")]
+    pub kind: ::prost::alloc::string::String,
+    /// A string. Counters are written in decimal digits.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: ::prost::bytes::Bytes,
+    /// The members of a set, or the elements of a list.
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    pub elements: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(message, repeated, tag = "4")]
+    pub fields: ::prost::alloc::vec::Vec<MapField>,
+    #[prost(uint64, optional, tag = "5")]
+    pub expires_unix_ms: ::core::option::Option<u64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangesRequest {
+    /// Only changes of keys that begin with this.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// Partition 0 always exists.
+    #[prost(uint64, tag = "2")]
+    pub partition: u64,
+    /// The `through` of the previous reply, or 0 for the start. Absent: from now.
+    #[prost(uint64, optional, tag = "3")]
+    pub after: ::core::option::Option<u64>,
+    /// The largest number of changes to return.
+    #[prost(uint32, tag = "4")]
+    pub limit: u32,
+    #[prost(uint32, optional, tag = "5")]
+    pub timeout_ms: ::core::option::Option<u32>,
+    /// As for Get.
+    #[prost(fixed64, tag = "6")]
+    pub operation: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChangesReply {
+    #[prost(message, repeated, tag = "1")]
+    pub changes: ::prost::alloc::vec::Vec<Change>,
+    /// The last index that this reply covers.
+    #[prost(uint64, tag = "2")]
+    pub through: u64,
+    /// The partition that split off at index `through`. Both continue after that index.
+    #[prost(uint64, optional, tag = "3")]
+    pub split: ::core::option::Option<u64>,
+    /// The partitions that the cluster began with or, if `after` was absent, those that exist now.
+    #[prost(uint64, repeated, tag = "4")]
+    pub partitions: ::prost::alloc::vec::Vec<u64>,
+}
+/// One change of a key.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Change {
+    /// Its index in the partition's log.
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
+    #[prost(string, tag = "2")]
+    pub key: ::prost::alloc::string::String,
+    /// Absent: the key was deleted.
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub value: ::core::option::Option<::prost::bytes::Bytes>,
+    #[prost(fixed64, tag = "4")]
+    pub operation: u64,
 }
 /// One version of a key.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -321,6 +600,50 @@ pub mod kv_client {
             req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Kv", "Delete"));
             self.inner.unary(req, path, codec).await
         }
+        /// Reads a key, changes it and writes it back: compare-and-set, take, expiry, and the operations of data types.
+        ///
+        /// A replicated log applies updates one after another. On quorums, only updates at the same replica see each other for
+        /// certain, so two compare-and-sets of one value may both apply. Do not retry an update that may have taken effect.
+        /// Returns the same statuses as Put, and FAILED_PRECONDITION if the update does not fit the value.
+        pub async fn update(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UpdateRequest>,
+        ) -> std::result::Result<tonic::Response<super::UpdateReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Kv/Update");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Kv", "Update"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the next changes in one partition's log. If there are none, it waits for them until the timeout is near.
+        ///
+        /// FAILED_PRECONDITION: the cluster replicates no log, or the position was compacted away.
+        pub async fn changes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ChangesRequest>,
+        ) -> std::result::Result<tonic::Response<super::ChangesReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Kv/Changes");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Kv", "Changes"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -367,6 +690,22 @@ pub mod kv_server {
             &self,
             request: tonic::Request<super::DeleteRequest>,
         ) -> std::result::Result<tonic::Response<super::PutReply>, tonic::Status>;
+        /// Reads a key, changes it and writes it back: compare-and-set, take, expiry, and the operations of data types.
+        ///
+        /// A replicated log applies updates one after another. On quorums, only updates at the same replica see each other for
+        /// certain, so two compare-and-sets of one value may both apply. Do not retry an update that may have taken effect.
+        /// Returns the same statuses as Put, and FAILED_PRECONDITION if the update does not fit the value.
+        async fn update(
+            &self,
+            request: tonic::Request<super::UpdateRequest>,
+        ) -> std::result::Result<tonic::Response<super::UpdateReply>, tonic::Status>;
+        /// Returns the next changes in one partition's log. If there are none, it waits for them until the timeout is near.
+        ///
+        /// FAILED_PRECONDITION: the cluster replicates no log, or the position was compacted away.
+        async fn changes(
+            &self,
+            request: tonic::Request<super::ChangesRequest>,
+        ) -> std::result::Result<tonic::Response<super::ChangesReply>, tonic::Status>;
     }
     /// Any node accepts any request. It coordinates the request itself, or forwards it to a node that does.
     #[derive(Debug)]
@@ -574,6 +913,92 @@ pub mod kv_server {
                     };
                     Box::pin(fut)
                 }
+                "/tidemark.v1.Kv/Update" => {
+                    #[allow(non_camel_case_types)]
+                    struct UpdateSvc<T: Kv>(pub Arc<T>);
+                    impl<T: Kv> tonic::server::UnaryService<super::UpdateRequest>
+                    for UpdateSvc<T> {
+                        type Response = super::UpdateReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UpdateRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Kv>::update(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UpdateSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Kv/Changes" => {
+                    #[allow(non_camel_case_types)]
+                    struct ChangesSvc<T: Kv>(pub Arc<T>);
+                    impl<T: Kv> tonic::server::UnaryService<super::ChangesRequest>
+                    for ChangesSvc<T> {
+                        type Response = super::ChangesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ChangesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Kv>::changes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ChangesSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 _ => {
                     Box::pin(async move {
                         let mut response = http::Response::new(
@@ -713,16 +1138,16 @@ pub struct FetchReply {
     pub digest: ::core::option::Option<u64>,
 }
 /// Forwards a client's request to the node that will coordinate it.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Forward {
     #[prost(uint64, tag = "1")]
     pub request: u64,
-    #[prost(oneof = "forward::Call", tags = "2, 3, 4")]
+    #[prost(oneof = "forward::Call", tags = "2, 3, 4, 5, 6")]
     pub call: ::core::option::Option<forward::Call>,
 }
 /// Nested message and enum types in `Forward`.
 pub mod forward {
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Call {
         #[prost(message, tag = "2")]
         Get(super::GetRequest),
@@ -730,6 +1155,10 @@ pub mod forward {
         Put(super::PutRequest),
         #[prost(message, tag = "4")]
         Delete(super::DeleteRequest),
+        #[prost(message, tag = "5")]
+        Update(super::UpdateRequest),
+        #[prost(message, tag = "6")]
+        Changes(super::ChangesRequest),
     }
 }
 /// Returns its result.
@@ -739,7 +1168,7 @@ pub struct ForwardReply {
     pub request: u64,
     #[prost(fixed64, tag = "2")]
     pub operation: u64,
-    #[prost(oneof = "forward_reply::Result", tags = "3, 4, 5")]
+    #[prost(oneof = "forward_reply::Result", tags = "3, 4, 5, 6, 7")]
     pub result: ::core::option::Option<forward_reply::Result>,
 }
 /// Nested message and enum types in `ForwardReply`.
@@ -752,6 +1181,10 @@ pub mod forward_reply {
         Put(super::PutReply),
         #[prost(message, tag = "5")]
         Refusal(super::Refusal),
+        #[prost(message, tag = "6")]
+        Update(super::UpdateReply),
+        #[prost(message, tag = "7")]
+        Changes(super::ChangesReply),
     }
 }
 /// Brings a replica up to date. It replies with a StoreReply if a read waits for that.
@@ -2574,6 +3007,9 @@ pub struct SeenOperation {
     pub value_bytes: u32,
     #[prost(uint32, tag = "12")]
     pub attempts: u32,
+    /// What an increment added, or the total that a read of its key returned.
+    #[prost(sint64, optional, tag = "13")]
+    pub count: ::core::option::Option<i64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SeenClockEntry {

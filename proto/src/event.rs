@@ -177,7 +177,7 @@ pub struct Invocation {
     pub intended: Duration,
     /// When it started.
     pub invoked: Duration,
-    /// The operation that returned the context it carries; `None` for a blind write.
+    /// The operation that returned the context it carries; `None` for a blind write. An update reads its own context, so it names itself.
     pub context_from: Option<OperationId>,
 }
 
@@ -208,9 +208,9 @@ pub struct Operation {
     pub coordinator: Option<NodeId>,
     /// The replicas that had answered, in the order of their answers.
     pub answered: Vec<NodeId>,
-    /// The writes whose values were returned; several are siblings.
+    /// The writes whose values were returned; several are siblings. A read also lists the expired values that it met.
     pub versions: Vec<OperationId>,
-    /// The operation that returned the context it carried; `None` for a read or a blind write.
+    /// The operation that returned the context it carried; `None` for a read or a blind write. An update names itself.
     pub context_from: Option<OperationId>,
     /// The returned context in readable form.
     pub clock: Vec<(Actor, u64)>,
@@ -220,6 +220,19 @@ pub struct Operation {
     pub value_bytes: u32,
     /// How often it was sent: 1 without retries, and 0 if the read before a write failed.
     pub attempts: u32,
+    /// What an increment added, or the total that a read of its key returned. `None` if the workload does not count.
+    pub count: Option<i64>,
+}
+
+impl Operation {
+    /// The status of an update that was answered but changed nothing, such as a compare-and-set that met another value.
+    pub const NOT_APPLIED: &str = "NOT_APPLIED";
+
+    /// Returns `true` if the store gave a valid answer. An update that did not apply was served, although it failed as a write.
+    #[must_use]
+    pub fn is_served(&self) -> bool {
+        self.outcome == Outcome::Ok || self.status == Self::NOT_APPLIED
+    }
 }
 
 /// What a replica holds of a key after a change.

@@ -22,12 +22,16 @@ macro_rules! classes {
             Put,
             /// A client deletes.
             Delete,
+            /// A client reads, changes and writes a key in one request.
+            Update,
+            /// A client polls a partition's log.
+            Changes,
             $($(#[$doc])* $class,)*
         }
 
         impl Method {
             /// All methods, those of clients first.
-            pub const ALL: &[Self] = &[Self::Get, Self::Put, Self::Delete, $(Self::$class),*];
+            pub const ALL: &[Self] = &[Self::Get, Self::Put, Self::Delete, Self::Update, Self::Changes, $(Self::$class),*];
 
             /// The methods of the peer service. Each has its own stream.
             pub const PEER: &[Self] = &[$(Self::$class),*];
@@ -39,6 +43,8 @@ macro_rules! classes {
                     Self::Get => "Get",
                     Self::Put => "Put",
                     Self::Delete => "Delete",
+                    Self::Update => "Update",
+                    Self::Changes => "Changes",
                     $(Self::$class => stringify!($class),)*
                 }
             }
@@ -48,8 +54,8 @@ macro_rules! classes {
             #[must_use]
             pub const fn may_store(self) -> bool {
                 match self {
-                    Self::Get => false,
-                    Self::Put | Self::Delete => true,
+                    Self::Get | Self::Changes => false,
+                    Self::Put | Self::Delete | Self::Update => true,
                     $(Self::$class => $stores,)*
                 }
             }
@@ -58,7 +64,7 @@ macro_rules! classes {
             #[must_use]
             pub const fn claims_durability(self) -> bool {
                 match self {
-                    Self::Get | Self::Put | Self::Delete => true,
+                    Self::Get | Self::Put | Self::Delete | Self::Update | Self::Changes => true,
                     $(Self::$class => $claims,)*
                 }
             }
@@ -142,7 +148,9 @@ macro_rules! classes {
                 let body = envelope.body;
                 let message = match method {
                     $(Method::$class => <$body>::decode(body).map(Self::$class),)*
-                    Method::Get | Method::Put | Method::Delete => return Err(Corrupt::Class(method)),
+                    Method::Get | Method::Put | Method::Delete | Method::Update | Method::Changes => {
+                        return Err(Corrupt::Class(method));
+                    }
                 };
                 message.map_err(|_| Corrupt::Body(method))
             }
@@ -203,6 +211,8 @@ fn forwarded(forward: &wire::Forward) -> u64 {
         Some(Call::Get(get)) => get.operation,
         Some(Call::Put(put)) => put.operation,
         Some(Call::Delete(delete)) => delete.operation,
+        Some(Call::Update(update)) => update.operation,
+        Some(Call::Changes(changes)) => changes.operation,
         None => 0,
     }
 }

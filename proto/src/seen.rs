@@ -211,6 +211,7 @@ impl From<&Operation> for wire::SeenOperation {
             context_bytes: operation.context_bytes,
             value_bytes: operation.value_bytes,
             attempts: operation.attempts,
+            count: operation.count,
         }
     }
 }
@@ -246,6 +247,7 @@ impl TryFrom<wire::SeenOperation> for Operation {
             context_bytes: seen.context_bytes,
             value_bytes: seen.value_bytes,
             attempts: seen.attempts,
+            count: seen.count,
         })
     }
 }
@@ -532,6 +534,7 @@ mod tests {
                     context_bytes,
                     value_bytes,
                     attempts,
+                    count: (attempts % 2 == 0).then_some(i64::from(value_bytes) - 9),
                 }
             })
     }

@@ -124,7 +124,7 @@ impl Flight {
                 .versions
                 .iter()
                 .map(|version| writer_of(&version.value).unwrap_or(version.operation));
-            operation.versions = writers.collect();
+            operation.versions = writers.chain(answer.lapsed).collect();
         }
         let seen = Seen {
             context: answer.context,
@@ -196,6 +196,7 @@ impl Flight {
                 context_bytes: 0,
                 value_bytes: 0,
                 attempts: 0,
+                count: None,
             },
         }
     }
@@ -210,6 +211,7 @@ pub(super) fn never_written(id: OperationId, kind: Kind, read: &Operation) -> Op
         invoked: read.returned,
         outcome: Outcome::Failed,
         attempts: 0,
+        count: None,
         ..read.clone()
     }
 }

@@ -412,6 +412,10 @@ impl Clients {
             Reply::Got(answer) | Reply::Written(answer) => {
                 self.succeed(now, *flight, answer, wants);
             }
+            Reply::Updated(_) | Reply::Changes(_) => {
+                let refusal = Refusal::new(Code::Unavailable, "the reply is for another method");
+                self.fail(now, flight, &refusal, wants);
+            }
             Reply::Refused(refusal) => self.fail(now, flight, &refusal, wants),
         }
     }

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
-use tidemark_node::request::{Answer, AnsweredVersion, Code, Refusal, Reply};
+use tidemark_node::request::{Answer, AnsweredVersion, Code, Refusal, Reply, Updated};
 use tidemark_proto::event::{Kind, Outcome};
 use tidemark_proto::id::{Actor, NodeId, OperationId};
 
@@ -56,12 +56,15 @@ impl Asked {
         self.noted.or_else(|| origin(self.context()?))
     }
 
-    /// The outcome; `None` if a read found no value.
+    /// The outcome; `None` if a read found no value or an update did not apply.
     #[must_use]
     pub fn outcome(&self) -> Option<Outcome> {
         match &self.reply {
             Reply::Got(answer) if answer.versions.is_empty() => None,
-            Reply::Got(_) | Reply::Written(_) => Some(Outcome::Ok),
+            Reply::Updated(updated) if !updated.outcome.applied => None,
+            Reply::Got(_) | Reply::Written(_) | Reply::Updated(_) | Reply::Changes(_) => {
+                Some(Outcome::Ok)
+            }
             Reply::Refused(refusal) if self.is_write() && refusal.code.leaves_unknown() => {
                 Some(Outcome::Unknown)
             }
@@ -72,19 +75,15 @@ impl Asked {
     /// The answer's context, if there was an answer.
     #[must_use]
     pub fn context(&self) -> Option<&Bytes> {
-        match &self.reply {
-            Reply::Got(answer) | Reply::Written(answer) => Some(&answer.context),
-            Reply::Refused(_) => None,
-        }
+        self.reply.answer().map(|answer| &answer.context)
     }
 
     /// The number of versions in the answer.
     #[must_use]
     pub fn versions(&self) -> usize {
-        match &self.reply {
-            Reply::Got(answer) | Reply::Written(answer) => answer.versions.len(),
-            Reply::Refused(_) => 0,
-        }
+        self.reply
+            .answer()
+            .map_or(0, |answer| answer.versions.len())
     }
 
     /// Formats the answer for people.
@@ -92,6 +91,8 @@ impl Asked {
     pub fn text(&self, length: Length) -> String {
         match &self.reply {
             Reply::Got(answer) | Reply::Written(answer) => self.answered(answer, length),
+            Reply::Updated(updated) => self.updated(updated, length),
+            Reply::Changes(changes) => format!("{} changes\n", changes.changes.len()),
             Reply::Refused(refusal) => format!("{}\n", self.refused(refusal)),
         }
     }
@@ -117,6 +118,15 @@ impl Asked {
                 "coordinator": answer.coordinator.map(|node| node.to_string()),
                 "answered": answer.answered,
             }),
+            Reply::Updated(updated) => json!({
+                "applied": updated.outcome.applied,
+                "number": updated.outcome.number,
+                "values": updated.outcome.values.iter().map(|value| encode(value)).collect::<Value>(),
+                "context": encode(&updated.answer.context),
+                "coordinator": updated.answer.coordinator.map(|node| node.to_string()),
+                "answered": updated.answer.answered,
+            }),
+            Reply::Changes(changes) => json!({ "through": changes.through }),
             Reply::Refused(refusal) => json!({
                 "error": {
                     "status": refusal.code.name(),
@@ -197,6 +207,20 @@ impl Asked {
             .filter_map(|(name, fact)| Some((name, fact.filter(|fact| !fact.is_empty())?)));
         lines.extend(known.map(|(name, fact)| format!("{name:<11}  {fact}")));
         lines.join("\n") + "\n"
+    }
+
+    fn updated(&self, updated: &Updated, length: Length) -> String {
+        let outcome = &updated.outcome;
+        let said = if outcome.applied {
+            "applied"
+        } else {
+            "not applied"
+        };
+        let values = outcome
+            .values
+            .iter()
+            .map(|it| format!("  {}\n", shown(it, length)));
+        format!("{}: {said}\n{}", self.key, values.collect::<String>())
     }
 
     fn refused(&self, refusal: &Refusal) -> String {

@@ -59,7 +59,11 @@ impl Line {
         let is_shown = shows_siblings(&mut call);
         let value = match &call {
             Call::Put { value, .. } => value.clone(),
-            Call::Get { .. } | Call::Probe | Call::Delete { .. } => Bytes::new(),
+            Call::Get { .. }
+            | Call::Probe
+            | Call::Delete { .. }
+            | Call::Update { .. }
+            | Call::Changes { .. } => Bytes::new(),
         };
         let request = Request {
             operation: OperationId::NONE,
@@ -139,7 +143,7 @@ impl Line {
                 let found = answer.versions.first();
                 (found.map_or_else(Bytes::new, |it| it.value.clone()), "OK")
             }
-            Reply::Written(_) => (value, "OK"),
+            Reply::Written(_) | Reply::Updated(_) | Reply::Changes(_) => (value, "OK"),
             Reply::Refused(refusal) => (value, refusal.code.name()),
         };
         let is_ok = status == "OK";
@@ -162,6 +166,7 @@ impl Line {
             context_bytes: 0,
             value_bytes: u32::try_from(value.len()).unwrap_or(u32::MAX),
             attempts: 1,
+            count: None,
         };
         ClusterNoteRequest {
             operation: Some((&operation).into()),
@@ -177,7 +182,12 @@ fn shows_siblings(call: &mut Call) -> bool {
             *siblings = Siblings::Returned;
             true
         }
-        Call::Get { .. } | Call::Probe | Call::Put { .. } | Call::Delete { .. } => false,
+        Call::Get { .. }
+        | Call::Probe
+        | Call::Put { .. }
+        | Call::Delete { .. }
+        | Call::Update { .. }
+        | Call::Changes { .. } => false,
     }
 }
 

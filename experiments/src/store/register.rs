@@ -134,6 +134,10 @@ impl<S: Server> Store for Registers<S> {
                 Call::Probe => server.probe(&key).await.map(|value| found(node, value)),
                 Call::Put { value, .. } => server.write(&key, value).await.map(|()| written(node)),
                 Call::Delete { .. } => server.remove(&key).await.map(|()| written(node)),
+                Call::Update { .. } | Call::Changes { .. } => {
+                    let message = "this store takes only gets, puts and deletes";
+                    Err(Refusal::new(Code::FailedPrecondition, message))
+                }
             }
         };
         Some(Box::pin(async move {
@@ -174,6 +178,7 @@ pub(crate) fn written(node: NodeId) -> Reply {
 fn answer(node: NodeId, versions: Vec<AnsweredVersion>) -> Answer {
     Answer {
         versions,
+        lapsed: Vec::new(),
         answered: vec![node],
         coordinator: Some(node),
         ..Answer::default()

@@ -12,7 +12,8 @@ use tidemark_proto::routes::Routes;
 use tidemark_proto::wire::kv_server::{Kv, KvServer};
 use tidemark_proto::wire::peer_server::{Peer, PeerServer};
 use tidemark_proto::wire::{
-    Closed, DeleteRequest, Envelope, GetReply, GetRequest, PutReply, PutRequest,
+    ChangesReply, ChangesRequest, Closed, DeleteRequest, Envelope, GetReply, GetRequest, PutReply,
+    PutRequest, UpdateReply, UpdateRequest,
 };
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpListener;
@@ -121,6 +122,14 @@ impl Kv for Echo {
     }
 
     async fn get(&self, _: Request<GetRequest>) -> Result<Response<GetReply>, Status> {
+        Err(Status::unimplemented("an echo holds nothing"))
+    }
+
+    async fn update(&self, _: Request<UpdateRequest>) -> Result<Response<UpdateReply>, Status> {
+        Err(Status::unimplemented("an echo holds nothing"))
+    }
+
+    async fn changes(&self, _: Request<ChangesRequest>) -> Result<Response<ChangesReply>, Status> {
         Err(Status::unimplemented("an echo holds nothing"))
     }
 

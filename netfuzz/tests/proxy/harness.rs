@@ -12,8 +12,8 @@ use tidemark_proto::wire::kv_server::{Kv, KvServer};
 use tidemark_proto::wire::netfuzz_client::NetfuzzClient;
 use tidemark_proto::wire::peer_server::{Peer, PeerServer};
 use tidemark_proto::wire::{
-    Closed, DeleteRequest, Envelope, GetReply, GetRequest, Link, LoadRequest, OpenRequest,
-    PutReply, PutRequest,
+    ChangesReply, ChangesRequest, Closed, DeleteRequest, Envelope, GetReply, GetRequest, Link,
+    LoadRequest, OpenRequest, PutReply, PutRequest, UpdateReply, UpdateRequest,
 };
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
@@ -184,6 +184,14 @@ impl Kv for Echo {
             response.metadata_mut().insert("timeout", timeout);
         }
         Ok(response)
+    }
+
+    async fn update(&self, _: Request<UpdateRequest>) -> Result<Response<UpdateReply>, Status> {
+        Err(Status::unimplemented("an echo holds nothing"))
+    }
+
+    async fn changes(&self, _: Request<ChangesRequest>) -> Result<Response<ChangesReply>, Status> {
+        Err(Status::unimplemented("an echo holds nothing"))
     }
 
     async fn delete(&self, _: Request<DeleteRequest>) -> Result<Response<PutReply>, Status> {

@@ -105,6 +105,7 @@ impl RandomPast {
         let drawn = past[below(&mut self.chance, past.len())].clone();
         *answer = Answer {
             versions: drawn.versions,
+            lapsed: drawn.lapsed,
             context: drawn.context,
             clock: drawn.clock,
             answered: std::mem::take(&mut answer.answered),

@@ -18,6 +18,8 @@ impl Request {
             wire::forward::Call::Get(get) => get.encode_to_vec(),
             wire::forward::Call::Put(put) => put.encode_to_vec(),
             wire::forward::Call::Delete(delete) => delete.encode_to_vec(),
+            wire::forward::Call::Update(update) => update.encode_to_vec(),
+            wire::forward::Call::Changes(changes) => changes.encode_to_vec(),
         })
     }
 
@@ -39,6 +41,8 @@ impl Request {
             }
             Method::Put => decoded::<wire::PutRequest>(message)?.into(),
             Method::Delete => decoded::<wire::DeleteRequest>(message)?.into(),
+            Method::Update => decoded::<wire::UpdateRequest>(message)?.try_into()?,
+            Method::Changes => decoded::<wire::ChangesRequest>(message)?.into(),
             other => {
                 let reason = format!("{} is not a method for clients", other.name());
                 return Err(Refusal::invalid(reason));
@@ -62,6 +66,8 @@ impl Reply {
         match self {
             Self::Got(answer) => wire::GetReply::from(answer).encode_to_vec(),
             Self::Written(answer) => wire::PutReply::from(answer).encode_to_vec(),
+            Self::Updated(updated) => wire::UpdateReply::from(*updated).encode_to_vec(),
+            Self::Changes(changes) => wire::ChangesReply::from(*changes).encode_to_vec(),
             Self::Refused(_) => Vec::new(),
         }
     }
@@ -70,6 +76,12 @@ impl Reply {
     pub fn decode(method: Method, message: Bytes) -> Result<Self, Refusal> {
         Ok(match method {
             Method::Get => Self::Got(decoded::<wire::GetReply>(message)?.into()),
+            Method::Update => {
+                Self::Updated(Box::new(decoded::<wire::UpdateReply>(message)?.into()))
+            }
+            Method::Changes => {
+                Self::Changes(Box::new(decoded::<wire::ChangesReply>(message)?.into()))
+            }
             _ => Self::Written(decoded::<wire::PutReply>(message)?.into()),
         })
     }
@@ -152,13 +164,56 @@ impl From<wire::DeleteRequest> for Request {
     }
 }
 
-impl From<wire::forward::Call> for Request {
-    fn from(call: wire::forward::Call) -> Self {
-        match call {
+impl TryFrom<wire::UpdateRequest> for Request {
+    type Error = Refusal;
+
+    fn try_from(update: wire::UpdateRequest) -> Result<Self, Refusal> {
+        Ok(Self {
+            operation: OperationId::from_bits(update.operation),
+            key: Bytes::from(update.key),
+            timeout: update.timeout_ms.map(milliseconds),
+            may_repeat: false,
+            call: Call::Update {
+                update: update.update.unwrap_or_default().try_into()?,
+                needs: WriteNeeds {
+                    quorum: update.write_quorum,
+                    primaries: update.primary_write,
+                    durable: update.durable_write,
+                    nodes: update.node_confirms,
+                },
+            },
+        })
+    }
+}
+
+impl From<wire::ChangesRequest> for Request {
+    fn from(changes: wire::ChangesRequest) -> Self {
+        Self {
+            operation: OperationId::from_bits(changes.operation),
+            key: Bytes::from(changes.prefix),
+            timeout: changes.timeout_ms.map(milliseconds),
+            may_repeat: false,
+            call: Call::Changes {
+                partition: changes.partition,
+                after: changes.after,
+                limit: changes.limit,
+            },
+        }
+    }
+}
+
+impl TryFrom<wire::forward::Call> for Request {
+    type Error = Refusal;
+
+    /// Fails if the call is an empty update.
+    fn try_from(call: wire::forward::Call) -> Result<Self, Refusal> {
+        Ok(match call {
             wire::forward::Call::Get(get) => get.into(),
             wire::forward::Call::Put(put) => put.into(),
             wire::forward::Call::Delete(delete) => delete.into(),
-        }
+            wire::forward::Call::Update(update) => update.try_into()?,
+            wire::forward::Call::Changes(changes) => changes.into(),
+        })
     }
 }
 
@@ -229,6 +284,28 @@ impl TryFrom<Request> for wire::forward::Call {
                 node_confirms: needs.nodes,
                 may_repeat,
             }),
+            Call::Update { update, needs } => Self::Update(wire::UpdateRequest {
+                key,
+                update: Some(update.into()),
+                write_quorum: needs.quorum,
+                timeout_ms,
+                operation,
+                primary_write: needs.primaries,
+                durable_write: needs.durable,
+                node_confirms: needs.nodes,
+            }),
+            Call::Changes {
+                partition,
+                after,
+                limit,
+            } => Self::Changes(wire::ChangesRequest {
+                prefix: key,
+                partition,
+                after,
+                limit,
+                timeout_ms,
+                operation,
+            }),
         })
     }
 }
@@ -237,6 +314,8 @@ impl From<Answer> for wire::GetReply {
     fn from(answer: Answer) -> Self {
         Self {
             found: !answer.versions.is_empty(),
+            held: Vec::new(),
+            lapsed: answer.lapsed.into_iter().map(OperationId::bits).collect(),
             clock: clock_to_wire(&answer.clock),
             versions: versions_to_wire(answer.versions),
             context: answer.context,
@@ -268,6 +347,11 @@ impl From<wire::GetReply> for Answer {
     fn from(reply: wire::GetReply) -> Self {
         Self {
             versions: versions_from_wire(reply.versions),
+            lapsed: reply
+                .lapsed
+                .into_iter()
+                .map(OperationId::from_bits)
+                .collect(),
             context: reply.context,
             clock: clock_from_wire(&reply.clock),
             answered: nodes(&reply.answered),
@@ -280,6 +364,7 @@ impl From<wire::PutReply> for Answer {
     fn from(reply: wire::PutReply) -> Self {
         Self {
             versions: versions_from_wire(reply.siblings),
+            lapsed: Vec::new(),
             context: reply.context,
             clock: clock_from_wire(&reply.clock),
             answered: nodes(&reply.answered),
@@ -293,6 +378,8 @@ impl From<Reply> for wire::forward_reply::Result {
         match reply {
             Reply::Got(answer) => Self::Get(answer.into()),
             Reply::Written(answer) => Self::Put(answer.into()),
+            Reply::Updated(updated) => Self::Update((*updated).into()),
+            Reply::Changes(changes) => Self::Changes((*changes).into()),
             Reply::Refused(refusal) => Self::Refusal(refusal.into()),
         }
     }
@@ -303,6 +390,8 @@ impl From<wire::forward_reply::Result> for Reply {
         match result {
             wire::forward_reply::Result::Get(reply) => Self::Got(reply.into()),
             wire::forward_reply::Result::Put(reply) => Self::Written(reply.into()),
+            wire::forward_reply::Result::Update(reply) => Self::Updated(Box::new(reply.into())),
+            wire::forward_reply::Result::Changes(reply) => Self::Changes(Box::new(reply.into())),
             wire::forward_reply::Result::Refusal(refusal) => Self::Refused(refusal.into()),
         }
     }
@@ -400,6 +489,11 @@ mod tests {
         let bytes = Bytes::from_static;
         let calls = [
             Call::Probe,
+            Call::Changes {
+                partition: 3,
+                after: Some(0),
+                limit: 5,
+            },
             Call::Get {
                 needs: ReadNeeds {
                     quorum: Some(2),
@@ -439,7 +533,7 @@ mod tests {
                 call,
             };
             let wire = wire::forward::Call::try_from(request.clone()).unwrap();
-            assert_eq!(Request::from(wire), request);
+            assert_eq!(Request::try_from(wire), Ok(request));
         }
         let call = Call::Probe;
         let key = bytes(b"\xff");
@@ -467,6 +561,7 @@ mod tests {
         };
         let answer = Answer {
             versions: vec![version],
+            lapsed: Vec::new(),
             context: Bytes::from_static(b"context"),
             clock,
             answered: vec![NodeId::node(2), NodeId::node(1)],

@@ -256,7 +256,7 @@ impl Talk {
                 (_, Reply::Refused(refusal)) => {
                     prop_assert!(refusal.code.leaves_unknown(), "{refusal:?}");
                 }
-                (None, _) => {}
+                (_, reply) => prop_assert!(false, "nothing asked for {reply:?}"),
             }
         }
         Ok(())

@@ -176,7 +176,7 @@ impl Pair {
                 Output::Note(event @ Event::Upkeep(_)) => notes.push(event),
                 Output::Reply(_, Reply::Got(answer)) => self.context = answer.context,
                 Output::Reply(_, Reply::Refused(refusal)) => panic!("{}", refusal.message),
-                Output::Note(_) | Output::Reply(_, Reply::Written(_)) | Output::Enrolled(..) => {}
+                Output::Note(_) | Output::Reply(..) | Output::Enrolled(..) => {}
             }
         }
         notes

@@ -41,7 +41,7 @@ pub(crate) fn ask(cluster: &mut Cluster, node: NodeId, request: Request) -> Answ
 pub(crate) fn got(reply: Reply) -> Answer {
     match reply {
         Reply::Got(answer) | Reply::Written(answer) => answer,
-        Reply::Refused(refusal) => panic!("it is refused: {refusal:?}"),
+        other => panic!("it is no answer: {other:?}"),
     }
 }
 

@@ -185,6 +185,8 @@ impl Cure {
             Method::Sweep => Some(Self::Sweep),
             Method::Move | Method::BulkReply => Some(Self::HandOver),
             Method::Get
+            | Method::Update
+            | Method::Changes
             | Method::StoreReply
             | Method::Fetch
             | Method::FetchReply

@@ -114,6 +114,7 @@ fn whole(row: &mut Row<'_>) -> Result<Operation, HistoryError> {
         context_bytes: row.value(const { Column::of(OPS, "context_bytes") })?,
         value_bytes: row.value(const { Column::of(OPS, "value_bytes") })?,
         attempts: row.value(const { Column::of(OPS, "attempts") })?,
+        count: row.maybe(const { Column::of(OPS, "count") })?,
     })
 }
 

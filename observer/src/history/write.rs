@@ -196,6 +196,7 @@ impl<W: Write> Table<W> {
             &operation.context_bytes,
             &operation.value_bytes,
             &operation.attempts,
+            &Maybe(&operation.count),
         ])
     }
 

@@ -180,6 +180,7 @@ fn returned(
         context_bytes: 0,
         value_bytes: 0,
         attempts: 1,
+        count: None,
     }
 }
 

@@ -449,6 +449,7 @@ pub(crate) mod made {
             context_bytes: 0,
             value_bytes: 0,
             attempts: 1,
+            count: None,
         }
     }
 

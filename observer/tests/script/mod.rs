@@ -194,6 +194,7 @@ impl Script {
             context_bytes: 0,
             value_bytes: 0,
             attempts: 1,
+            count: None,
         };
         let mut part = "";
         for word in rest {

@@ -13,6 +13,7 @@ use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Ticket};
 use tidemark_proto::event::{Detail, Event};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::{Message, Method};
+use tidemark_proto::wire;
 
 impl World<'_> {
     pub(super) fn request(&mut self, attempt: u64, client: NodeId, node: NodeId, request: Request) {
@@ -112,6 +113,7 @@ impl World<'_> {
             Reply::Got(answer) | Reply::Written(answer) => {
                 answer.versions.iter().map(|v| v.value.len()).sum::<usize>() + answer.context.len()
             }
+            Reply::Updated(_) | Reply::Changes(_) => reply.clone().encode().len(),
             Reply::Refused(refusal) => refusal.message.len(),
         };
         let fate = self.fate(lane, call.k, 0, content, || reply.clone().encode().len());
@@ -162,7 +164,7 @@ pub(super) fn corrupted(request: Request, corruption: Corruption) -> Result<Requ
 
 /// Returns what a client reads of a reply. It may not be able to read a corrupted one.
 fn garbled(method: Method, reply: Reply, corruption: Option<Corruption>) -> Reply {
-    let (Some(corruption), Reply::Got(_) | Reply::Written(_)) = (corruption, &reply) else {
+    let Some(corruption) = corruption.filter(|_| !matches!(reply, Reply::Refused(_))) else {
         return reply;
     };
     let mut message = reply.encode();
@@ -173,7 +175,8 @@ fn garbled(method: Method, reply: Reply, corruption: Option<Corruption>) -> Repl
 
 fn value_size(call: &Call) -> usize {
     match call {
-        Call::Get { .. } | Call::Probe => 0,
+        Call::Get { .. } | Call::Probe | Call::Changes { .. } => 0,
+        Call::Update { update, .. } => wire::Update::from(update.clone()).encoded_len(),
         Call::Put { value, context, .. } => value.len() + context.len(),
         Call::Delete { context, .. } => context.as_ref().map_or(0, Bytes::len),
     }

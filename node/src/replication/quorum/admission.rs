@@ -20,6 +20,9 @@ pub(super) fn check(
         );
         return refuse(Code::ResourceExhausted, message);
     }
+    if let Call::Changes { .. } = request.call {
+        return Err(Refusal::new(Code::FailedPrecondition, NO_LOG));
+    }
     if request.key.is_empty() {
         return refuse(Code::InvalidArgument, "the key is empty".to_owned());
     }
@@ -29,7 +32,9 @@ pub(super) fn check(
         return refuse(Code::InvalidArgument, message);
     }
     let sent = match &request.call {
-        Call::Get { .. } | Call::Probe => return Ok(()),
+        Call::Get { .. } | Call::Probe | Call::Update { .. } | Call::Changes { .. } => {
+            return Ok(());
+        }
         Call::Put {
             value,
             context,
@@ -61,3 +66,6 @@ pub(super) fn opened(context: &Context<'_>, key: &[u8], sent: &Bytes) -> Result<
         Refusal::new(Code::InvalidArgument, message)
     })
 }
+
+pub(super) const NO_LOG: &str =
+    "quorums keep no log of changes; choose the replication kind raft or harpoon";

@@ -1,13 +1,15 @@
 //! Builds the answer to a client from the versions that replicas hold.
 
 use crate::context::Context;
+use crate::datatype::{lapsed, visible};
 use crate::request::{Answer, AnsweredVersion, Code, Refusal};
 use crate::versioning::Versions;
 use bytes::Bytes;
 use tidemark_proto::id::{NodeId, OperationId, Role};
 use tidemark_proto::wire::StoredVersion;
 
-/// Builds an answer that lists `versions` with the context `covered`. A retried write that was stamped twice is listed once.
+/// Builds an answer that lists `versions` with the context `covered`. A retried write that was stamped twice is listed once, and an
+/// expired value not at all.
 pub(super) fn answer(
     context: &Context<'_>,
     key: &[u8],
@@ -15,6 +17,8 @@ pub(super) fn answer(
     covered: Bytes,
     answered: Vec<NodeId>,
 ) -> Answer {
+    let lapsed = lapsed(versions, context.now.wall);
+    let versions = visible(versions, context.now.wall);
     let mut listed: Vec<&StoredVersion> = Vec::with_capacity(versions.len());
     for version in versions.iter().filter(|version| version.value.is_some()) {
         if listed
@@ -37,6 +41,7 @@ pub(super) fn answer(
     });
     Answer {
         versions: told.collect(),
+        lapsed,
         clock: context.shelf.versioning.describe(&covered),
         context: context.shelf.versioning.seal(key, covered),
         answered,

@@ -12,8 +12,10 @@ mod latencies;
 mod quorums;
 mod read;
 mod route;
+mod update;
 mod votes;
 mod write;
+mod writes;
 
 use crate::context::Context;
 use crate::replication::Replication;
@@ -26,14 +28,14 @@ use flights::{Due, Flights};
 use header::{Header, Requester};
 use latencies::Latencies;
 pub use quorums::{FailedWrite, Place, Quorums, ReadSet};
-use quorums::{Reading, SpeculateAfter, Writing};
-use read::{Read, Then, Told};
+use quorums::{Reading, SpeculateAfter};
+use read::{Read, Sequel, Then, Told};
 pub use route::{Route, Routing, Side, Target, Targets};
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId, Role};
-use tidemark_proto::message::Message;
+use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire;
-use votes::Votes;
+use update::Outcomes;
 use write::{Write, Written};
 
 /// The requests that a node has in flight.
@@ -42,6 +44,7 @@ pub struct Coordinator {
     routing: Routing,
     flights: Flights<Flight>,
     counters: Counters,
+    outcomes: Outcomes,
     latencies: Latencies,
     /// The number of the last operation that this node named.
     named: u64,
@@ -68,6 +71,7 @@ impl Coordinator {
             routing,
             flights: Flights::default(),
             counters: Counters::default(),
+            outcomes: Outcomes::default(),
             latencies: Latencies::new(share),
             named: seat.first_number(),
         }
@@ -240,8 +244,19 @@ impl Coordinator {
                     };
                     let reading = quorums.reading(&needs, n)?;
                     header.check_reach(reading.need)?;
-                    self.read(context, header, reading, Then::Delete(writing));
+                    self.read(context, header, reading, Then::Write(writing, None));
                 }
+            }
+            Call::Update { update, needs } => {
+                let writing = quorums.writing(&needs, n)?;
+                let reading = quorums.reading(&ReadNeeds::default(), n)?;
+                header.check_reach(writing.need)?;
+                header.check_reach(reading.need)?;
+                let then = Then::Write(writing, Some(Box::new(update)));
+                self.read(context, header, reading, then);
+            }
+            Call::Changes { .. } => {
+                return Err(Refusal::new(Code::FailedPrecondition, admission::NO_LOG));
             }
         }
         Ok(())
@@ -276,83 +291,30 @@ impl Coordinator {
         if step.over {
             self.flights.remove(number);
         }
-        let Some((header, writing, read)) = step.delete else {
+        let Some(Sequel {
+            header,
+            writing,
+            update,
+            read,
+        }) = step.write
+        else {
             return;
         };
         let (operation, requester) = (header.operation, header.requester);
-        let tombstone = Written {
-            value: None,
-            seen: &context.shelf.versioning.resolve(&read),
-            read,
+        let begun = if let Some(update) = update {
+            self.update(context, header, writing, &update, read)
+        } else {
+            let tombstone = Written {
+                value: None,
+                seen: &context.shelf.versioning.resolve(&read),
+                read,
+            };
+            self.write(context, header, writing, tombstone, Siblings::Omitted)
         };
-        if let Err(refusal) = self.write(context, header, writing, tombstone, Siblings::Omitted)
+        if let Err(refusal) = begun
             && let Some(requester) = requester
         {
             requester.answer(context, operation, Reply::Refused(refusal));
-        }
-    }
-
-    fn write(
-        &mut self,
-        context: &mut Context<'_>,
-        mut header: Header,
-        mut writing: Writing,
-        written: Written<'_>,
-        siblings: Siblings,
-    ) -> Result<(), Refusal> {
-        let (operation, deadline) = (header.operation, header.deadline);
-        let stamped = write::stamp(context, &mut self.counters, &header, written)?;
-        // A run's clients report the placement of their own keys, but only for the initial membership.
-        let has_moved = context.view.roll().number > 0;
-        let is_new = || context.shelf.storage.load(&header.key) == Ok(Versions::new());
-        if operation.issuer().role() != Role::Client || has_moved && is_new() {
-            context.place(&header.key, &header.replicas);
-        }
-        if let Some(there) = context.view.other_side(&header.key, header.replicas.len()) {
-            header.join(&there);
-            writing.join();
-        }
-        let (mut write, held) = Write::new(context, header, writing, stamped, siblings);
-        if writing.need == Votes::default() {
-            write.send(context, NOBODY_WAITS, held)?;
-            return Ok(());
-        }
-        let alarm = write.be_patient(context, self.quorums.preferred_within.0);
-        let number = self
-            .flights
-            .insert(deadline, operation, Flight::Write(write));
-        let Some(Flight::Write(write)) = self.flights.find(number, operation) else {
-            return Ok(());
-        };
-        let sent = write.send(context, number, held);
-        let is_over = sent.inspect_err(|_| drop(self.flights.remove(number)))?;
-        self.end(context, number, is_over);
-        self.flights.wake(number, alarm);
-        Ok(())
-    }
-
-    /// Ends a write once all its targets have responded.
-    fn end(&mut self, context: &mut Context<'_>, number: u64, is_over: bool) {
-        if is_over && let Some(Flight::Write(write)) = self.flights.remove(number) {
-            self.give_up(context, write);
-        }
-    }
-
-    /// Stops waiting for a write. Even if it missed its quorum, it may be on some replicas and may still reach others.
-    fn give_up(&mut self, context: &mut Context<'_>, mut write: Write) {
-        if write.is_done() {
-            return;
-        }
-        write.refuse_overdue(context);
-        match self.quorums.failed_write {
-            FailedWrite::Leave => {}
-            FailedWrite::Hint => write.keep_hints(context),
-            FailedWrite::RollBack => {
-                self.named += 1;
-                let sequence = OF_ROLL_BACKS | self.named;
-                let operation = OperationId::new(context.id, sequence);
-                write.roll_back(context, &mut self.counters, operation);
-            }
         }
     }
 }
@@ -366,11 +328,20 @@ impl Replication for Coordinator {
         self.name(context, &mut request);
         let route = (self.routing)(context.view, &request.key, self.quorums.n);
         let place = match request.call {
-            Call::Probe => Place::Any,
+            Call::Probe | Call::Changes { .. } => Place::Any,
+            // Only a replica is sure to see its own earlier updates.
+            Call::Update { .. }
+                if self.quorums.coordinator == Place::Any
+                    && route.replicas.contains(&context.id) =>
+            {
+                Place::Any
+            }
+            Call::Update { .. } => Place::First,
             Call::Get { .. } | Call::Put { .. } | Call::Delete { .. } => self.quorums.coordinator,
         };
         let coordinator = match place {
             Place::Any => Some(context.id),
+            Place::First if request.method() == Method::Update => route.first_up(context.view),
             Place::First => route.targets.first().map(|target| target.node),
             Place::Gateway if context.id.role() == Role::Gateway => Some(context.id),
             Place::Gateway => route.gateway(context.view),
@@ -396,13 +367,14 @@ impl Replication for Coordinator {
         let Message::Forward(forward) = message else {
             return self.answered(context, from, message);
         };
-        match forward.call.map(Request::from) {
-            Some(mut request) => {
+        match forward.call.map(Request::try_from) {
+            Some(Ok(mut request)) => {
                 self.name(context, &mut request);
                 let route = (self.routing)(context.view, &request.key, self.quorums.n);
                 let requester = Requester::Peer(from, forward.request);
                 self.begin(context, requester, request, route);
             }
+            Some(Err(refusal)) => context.refuse(operation, refusal.message),
             None => context.refuse(operation, "a forwarded request is empty"),
         }
     }
@@ -485,5 +457,3 @@ fn told(reply: wire::FetchReply) -> Result<Told, Refusal> {
 
 /// The request number for messages whose responses are ignored.
 const NOBODY_WAITS: u64 = 0;
-/// This bit distinguishes the operation ids of rollbacks from those assigned to client requests.
-const OF_ROLL_BACKS: u64 = 1 << 31;

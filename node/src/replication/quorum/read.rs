@@ -10,7 +10,7 @@ use super::route::{Route, Target};
 use super::votes::Votes;
 use crate::context::Context;
 use crate::news::FinishedRead;
-use crate::request::{Refusal, Reply};
+use crate::request::{Refusal, Reply, Update};
 use crate::versioning::{Versions, digest};
 use bytes::Bytes;
 use std::time::Duration;
@@ -41,12 +41,11 @@ pub(super) struct Read {
 }
 
 /// The purpose of the read.
-#[derive(Clone, Copy)]
 pub(super) enum Then {
     /// Return the result to the client.
     Reply,
-    /// Find the versions that a delete without a context must supersede.
-    Delete(Writing),
+    /// Find the versions that an update must supersede or, without one, a delete that has no context.
+    Write(Writing, Option<Box<Update>>),
 }
 
 /// The coordinator's next step after an answer.
@@ -54,8 +53,18 @@ pub(super) enum Then {
 pub(super) struct Step {
     /// Every replica that was asked has answered.
     pub(super) over: bool,
-    /// The delete to start now that the read has its quorum: its header, its quorums and the versions it supersedes.
-    pub(super) delete: Option<(Header, Writing, Versions)>,
+    /// The write to start now that the read has its quorum.
+    pub(super) write: Option<Sequel>,
+}
+
+/// A write that follows a read.
+pub(super) struct Sequel {
+    pub(super) header: Header,
+    pub(super) writing: Writing,
+    /// `None` for a delete.
+    pub(super) update: Option<Box<Update>>,
+    /// The versions that it supersedes.
+    pub(super) read: Versions,
 }
 
 /// A replica's answer.
@@ -255,12 +264,12 @@ impl Read {
 
     /// Replies if there are enough answers, and returns the next step.
     fn go_on(&mut self, context: &mut Context<'_>, number: u64) -> Step {
-        let mut delete = None;
+        let mut write = None;
         if self.header.requester.is_some() && self.is_enough(context.now.elapsed) {
             if self.differs_by_digest() {
                 self.ask_again(context, number);
             } else if let Some(merged) = self.settle(context, number) {
-                delete = self.reply(context, &merged);
+                write = self.reply(context, &merged);
             }
         }
         let over = self.header.requester.is_none()
@@ -268,7 +277,7 @@ impl Read {
         if over {
             self.finish(context);
         }
-        Step { over, delete }
+        Step { over, write }
     }
 
     fn is_enough(&self, now: Duration) -> bool {
@@ -428,12 +437,8 @@ impl Read {
         context.shelf.versioning.merge(&mut answers)
     }
 
-    fn reply(
-        &mut self,
-        context: &mut Context<'_>,
-        merged: &Versions,
-    ) -> Option<(Header, Writing, Versions)> {
-        match self.then {
+    fn reply(&mut self, context: &mut Context<'_>, merged: &Versions) -> Option<Sequel> {
+        match &mut self.then {
             Then::Reply => {
                 let covered = context.shelf.versioning.resolve(merged);
                 let requester = self.header.requester.take()?;
@@ -442,10 +447,15 @@ impl Read {
                 requester.answer(context, self.header.operation, Reply::Got(answer));
                 None
             }
-            Then::Delete(writing) => {
+            Then::Write(writing, update) => {
                 let header = self.header.clone();
                 self.header.requester = None;
-                Some((header, writing, merged.clone()))
+                Some(Sequel {
+                    header,
+                    writing: *writing,
+                    update: update.take(),
+                    read: merged.clone(),
+                })
             }
         }
     }

@@ -59,6 +59,12 @@ impl Route {
         }
     }
 
+    /// The first target that is believed to be up.
+    pub(super) fn first_up(&self, view: &View) -> Option<NodeId> {
+        let mut nodes = self.targets.iter().map(|target| target.node);
+        nodes.find(|node| view.is_up(*node))
+    }
+
     /// Picks the key's gateway based on its first replica, so that all nodes forward to the same one.
     pub(super) fn gateway(&self, view: &View) -> Option<NodeId> {
         let gateways = view.gateways();

@@ -10,7 +10,7 @@ use super::quorums::Writing;
 use super::route::Route;
 use super::votes::Votes;
 use crate::context::Context;
-use crate::request::{Answer, Code, Refusal, Reply, Siblings};
+use crate::request::{self, Answer, Code, Refusal, Reply, Siblings};
 use crate::versioning::{Stamp, Updated, Versions, Write as Stamped};
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -28,6 +28,8 @@ pub(super) struct Write {
     covered: Bytes,
     /// The prepared reply, without the list of nodes that acknowledged. Empty once it has been sent.
     reply: Answer,
+    /// The rest of the reply, if the write belongs to an update.
+    updated: Option<Box<request::Updated>>,
     acknowledged: SmallVec<[NodeId; 5]>,
     /// Targets that refused the write.
     unable: SmallVec<[NodeId; 5]>,
@@ -37,6 +39,14 @@ pub(super) struct Write {
     /// When the write stops waiting for more acknowledgements than are required.
     patient_until: Duration,
     method: Method,
+}
+
+/// What the reply to a write holds.
+pub(super) enum Replying {
+    /// The answer to a put or a delete.
+    Write(Siblings),
+    /// The result of an update.
+    Update(Box<request::Updated>),
 }
 
 /// The contents of a write before it is stamped.
@@ -134,8 +144,12 @@ impl Write {
         header: Header,
         writing: Writing,
         stamped: Updated,
-        siblings: Siblings,
+        replying: Replying,
     ) -> (Self, Versions) {
+        let (siblings, updated) = match replying {
+            Replying::Write(siblings) => (siblings, None),
+            Replying::Update(updated) => (Siblings::Omitted, Some(updated)),
+        };
         let (listed, covered) = match siblings {
             Siblings::Omitted => (&Versions::new(), stamped.context.clone()),
             Siblings::Returned => {
@@ -159,6 +173,7 @@ impl Write {
             sent: stamped.sent,
             covered: stamped.context,
             reply,
+            updated,
             acknowledged: SmallVec::new(),
             unable: SmallVec::new(),
             refusal: None,
@@ -270,7 +285,14 @@ impl Write {
         {
             let mut reply = std::mem::take(&mut self.reply);
             reply.answered = self.acknowledged.to_vec();
-            requester.answer(context, self.header.operation, Reply::Written(reply));
+            let reply = match self.updated.take() {
+                Some(mut updated) => {
+                    updated.answer = reply;
+                    Reply::Updated(updated)
+                }
+                None => Reply::Written(reply),
+            };
+            requester.answer(context, self.header.operation, reply);
         }
     }
 

@@ -45,11 +45,16 @@ impl ByHand {
         // Same scheme as the core uses for requests without an id.
         let number = 1 + self.named.fetch_add(1, Ordering::Relaxed);
         request.operation = OperationId::by_hand(self.life, number);
-        let context_from = unmark(request);
+        let context_from = match &request.call {
+            Call::Update { update, .. } if !update.deletes() => Some(request.operation),
+            _ => unmark(request),
+        };
         let (kind, bytes) = match &request.call {
-            Call::Get { .. } | Call::Probe => (Kind::Get, 0),
+            Call::Get { .. } | Call::Probe | Call::Changes { .. } => (Kind::Get, 0),
             Call::Put { value, .. } => (Kind::Put, value.len()),
             Call::Delete { .. } => (Kind::Delete, 0),
+            Call::Update { update, .. } if update.deletes() => (Kind::Delete, 0),
+            Call::Update { .. } => (Kind::Put, 0),
         };
         let now = self.reporter.clock.elapsed();
         let operation = Operation {
@@ -71,6 +76,7 @@ impl ByHand {
             context_bytes: 0,
             value_bytes: length(bytes),
             attempts: 1,
+            count: None,
         };
         if kind != Kind::Get {
             let begun = Event::Invoked(Box::new(Invocation {
@@ -96,6 +102,7 @@ impl ByHand {
                 operation.answered = answer.answered.clone();
                 let versions = answer.versions.iter();
                 operation.versions = versions.clone().map(|version| version.operation).collect();
+                operation.versions.extend(&answer.lapsed);
                 operation.clock = answer.clock.clone();
                 operation.context_bytes = length(answer.context.len());
                 if operation.kind == Kind::Get {
@@ -104,6 +111,11 @@ impl ByHand {
                 }
                 mark(&mut answer.context, operation.id);
             }
+            Reply::Updated(updated) => {
+                updated.record(&mut operation);
+                mark(&mut updated.answer.context, operation.id);
+            }
+            Reply::Changes(_) => operation.outcome = Outcome::Ok,
             Reply::Refused(refusal) => {
                 operation.status = Cow::Borrowed(refusal.code.name());
                 if operation.kind == Kind::Get || !refusal.code.leaves_unknown() {
@@ -138,7 +150,7 @@ fn mark(context: &mut Bytes, operation: OperationId) {
 /// Strips the suffix added by [`mark`] from a request's context, and returns the operation id in it.
 pub(super) fn unmark(request: &mut Request) -> Option<OperationId> {
     match &mut request.call {
-        Call::Get { .. } | Call::Probe => None,
+        Call::Get { .. } | Call::Probe | Call::Update { .. } | Call::Changes { .. } => None,
         Call::Put { context, .. } => unmark_context(context),
         Call::Delete { context, .. } => context.as_mut().and_then(unmark_context),
     }

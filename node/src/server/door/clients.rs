@@ -1,14 +1,17 @@
-//! The client service: Get, Put and Delete.
+//! The client service: the methods of `Kv`.
 
 use super::Reception;
 use super::messages::{Incoming, answer, exhausted};
 use super::sizes::Sizes;
+use crate::datatype;
 use crate::request::{self, Refusal, Reply, Request};
 use prost::Message;
+use std::fmt::Display;
 use std::sync::Arc;
 use tidemark_proto::connection::Call;
 use tidemark_proto::message::Method;
 use tidemark_proto::status::status;
+use tidemark_proto::time::Timestamp;
 use tidemark_proto::wire;
 use tonic::body::Body;
 use tonic::codegen::http;
@@ -34,7 +37,13 @@ impl Clients {
             "Get" => Method::Get,
             "Put" => Method::Put,
             "Delete" => Method::Delete,
-            _ => return Err(Status::unimplemented("choose one of: Get, Put, Delete")),
+            "Update" => Method::Update,
+            "Changes" => Method::Changes,
+            _ => {
+                return Err(Status::unimplemented(
+                    "choose one of: Get, Put, Delete, Update, Changes",
+                ));
+            }
         };
         let message = Incoming::new(body, call.connection(), self.most)
             .only()
@@ -46,24 +55,37 @@ impl Clients {
                 call.expect(self.sizes.needed(&key)).map_err(exhausted)?;
             }
             request::Call::Put { value, .. } => self.sizes.learn(&key, value.len()),
-            request::Call::Delete { .. } => {}
+            request::Call::Delete { .. }
+            | request::Call::Update { .. }
+            | request::Call::Changes { .. } => {}
         }
         match self.reception.ask(request, call.room()).await {
             Reply::Got(got) => {
-                let got = wire::GetReply::from(got);
+                let mut got = wire::GetReply::from(got);
+                let values = got.versions.iter().map(|version| &version.value);
+                if values.clone().any(|value| datatype::is_encoded(value)) {
+                    // The coordinator has already dropped what expired.
+                    let held = datatype::read(values, Timestamp(0));
+                    got.held = held.into_iter().map(Into::into).collect();
+                }
                 self.sizes.learn(&key, got.encoded_len());
                 answer(call, &got).map_err(exhausted)
             }
-            Reply::Written(written) => {
-                let answer = answer(call, &wire::PutReply::from(written));
-                // RESOURCE_EXHAUSTED would mean that nothing was written.
-                answer.map_err(|refused| {
-                    Status::unavailable(format!("it was written, but {refused}"))
-                })
+            Reply::Written(written) => answer(call, &wire::PutReply::from(written)).map_err(unsent),
+            Reply::Updated(updated) => {
+                answer(call, &wire::UpdateReply::from(*updated)).map_err(unsent)
+            }
+            Reply::Changes(changes) => {
+                answer(call, &wire::ChangesReply::from(*changes)).map_err(exhausted)
             }
             Reply::Refused(refusal) => Err(refused(refusal)),
         }
     }
+}
+
+/// The status for a write whose answer cannot be sent. `RESOURCE_EXHAUSTED` would mean that nothing was written.
+fn unsent(reason: impl Display) -> Status {
+    Status::unavailable(format!("it was written, but {reason}"))
 }
 
 /// The status for a request that was not carried out.

@@ -14,6 +14,7 @@ use crate::request::{Code, Enrolled, Refusal, Reply, Request};
 use by_hand::ByHand;
 use std::sync::Arc;
 use tidemark_proto::connection::Room;
+use tidemark_proto::message::Method;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockWriteGuard, RwLock, oneshot};
 
@@ -38,7 +39,7 @@ impl Reception {
     /// Sends a request to the node and waits for the reply. A request without an operation id is a manual one: if events are being
     /// recorded, it gets its id and is recorded here.
     async fn ask(&self, mut request: Request, room: Option<Room>) -> Reply {
-        if !request.operation.is_none() {
+        if !request.operation.is_none() || request.method() == Method::Changes {
             return self.pass(request, room).await;
         }
         if !self.by_hand.is_heard() {

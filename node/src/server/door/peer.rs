@@ -143,8 +143,17 @@ fn unknown(message: &Message) -> Option<u64> {
             | None => None,
         },
         Message::ForwardReply(body) => match &body.result {
-            Some(forward_reply::Result::Get(reply)) => answered(&reply.versions),
+            Some(forward_reply::Result::Get(reply)) => {
+                answered(&reply.versions).or_else(|| reply.lapsed.iter().copied().find(is_unknown))
+            }
             Some(forward_reply::Result::Put(reply)) => answered(&reply.siblings),
+            Some(forward_reply::Result::Update(reply)) => {
+                reply.read.iter().copied().find(is_unknown)
+            }
+            Some(forward_reply::Result::Changes(reply)) => {
+                let mut operations = reply.changes.iter().map(|change| change.operation);
+                operations.find(is_unknown)
+            }
             Some(forward_reply::Result::Refusal(_)) | None => None,
         },
         Message::StoreReply(_)

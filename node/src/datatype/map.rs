@@ -1,0 +1,71 @@
+//! An observed-remove map of strings. Of concurrent writes to a field, the later one wins; concurrent increments all count.
+//!
+//! If a field is written or removed while an actor increments it, all of that actor's increments of the field survive.
+//!
+//! Reference: Brown, Cribbs, Meiklejohn, Elliott, Riak DT map: a composable, convergent replicated dictionary, PaPEC 2014.
+
+use super::applied::counted;
+use super::items::{Item, Items};
+use super::mismatch::{number, sum};
+use super::stored::decoded;
+use super::{Author, DataType, Value, integer};
+use crate::request::{MapUpdate, Outcome, Refusal};
+use bytes::Bytes;
+
+/// See the module.
+pub(super) const ENTRY: DataType = DataType {
+    name: "map",
+    about: "an observed-remove map; per field, the later write wins and concurrent increments all count",
+    tag: 4,
+    merge: Items::join,
+    value: |body| {
+        let items: Items = decoded(body);
+        let field = |group: &[Item]| Some((group.first()?.name.clone(), value_of(group)));
+        (!items.is_empty()).then(|| Value::Map(items.groups().filter_map(field).collect()))
+    },
+};
+
+pub(super) fn update(
+    items: &mut Items,
+    update: &MapUpdate,
+    by: Author,
+) -> Result<Outcome, Refusal> {
+    Ok(match update {
+        MapUpdate::Put(fields) => {
+            let new = fields.iter().filter(|it| items.put(&it.0, &it.1, by));
+            Outcome {
+                applied: !fields.is_empty(),
+                ..counted(new.count())
+            }
+        }
+        MapUpdate::PutIfAbsent(name, value) => {
+            let is_new = items.named(name).is_empty() && items.put(name, value, by);
+            counted(is_new.into())
+        }
+        MapUpdate::Remove(names) => counted(names.iter().filter(|it| items.remove(it)).count()),
+        MapUpdate::Increment(name, amount) => {
+            let group = items.named(name);
+            let total = sum(number(&value_of(group))?, *amount)?;
+            let own = group.iter().filter(|item| item.actor == by.actor.bits());
+            let own = own.filter_map(|item| item.amount);
+            let own = own.fold(*amount, i64::wrapping_add);
+            items.put_amount(name, own, by);
+            Outcome {
+                applied: true,
+                number: total,
+                values: Vec::new(),
+            }
+        }
+    })
+}
+
+/// A field's latest value, plus all increments if that is an integer. A field without a value starts at 0.
+fn value_of(group: &[Item]) -> Bytes {
+    let written = group.iter().rfind(|item| item.amount.is_none());
+    let written = written.map_or(Bytes::from_static(b"0"), |item| item.value.clone());
+    let amounts = group.iter().filter_map(|item| item.amount);
+    match integer(&written) {
+        Some(base) => amounts.fold(base, i64::wrapping_add).to_string().into(),
+        None => written,
+    }
+}

@@ -1,0 +1,63 @@
+//! The ways in which an update can fail to fit the value that it meets.
+
+use crate::request::{Code, Refusal};
+
+/// Why an update does not fit a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mismatch {
+    /// The key holds another type.
+    WrongType,
+    /// The string or field to increment is not an integer.
+    NotAnInteger,
+    /// The total would not fit in 64 bits.
+    Overflow,
+    /// The list whose element is to be replaced does not exist.
+    NoSuchKey,
+    /// The list has no such index.
+    OutOfRange,
+}
+
+impl Mismatch {
+    /// The mismatch that caused a refusal, if any. It also recognizes refusals from other nodes.
+    #[must_use]
+    pub fn of(refusal: &Refusal) -> Option<Self> {
+        let all = [
+            Self::WrongType,
+            Self::NotAnInteger,
+            Self::Overflow,
+            Self::NoSuchKey,
+            Self::OutOfRange,
+        ];
+        all.into_iter()
+            .find(|it| refusal.message.starts_with(it.words()))
+    }
+
+    /// The refusal for this mismatch. `detail` names the offending value.
+    pub(super) fn refusal(self, detail: &str) -> Refusal {
+        let message = format!("{}: {detail}", self.words());
+        Refusal::new(Code::FailedPrecondition, message)
+    }
+
+    fn words(self) -> &'static str {
+        match self {
+            Self::WrongType => "wrong type",
+            Self::NotAnInteger => "not an integer",
+            Self::Overflow => "integer overflow",
+            Self::NoSuchKey => "no such key",
+            Self::OutOfRange => "index out of range",
+        }
+    }
+}
+
+/// Parses the value that an increment starts from.
+pub(super) fn number(text: &[u8]) -> Result<i64, Refusal> {
+    let detail = "only a decimal number that fits in 64 bits can be incremented";
+    super::integer(text).ok_or_else(|| Mismatch::NotAnInteger.refusal(detail))
+}
+
+/// Adds an amount to a total.
+pub(super) fn sum(total: i64, amount: i64) -> Result<i64, Refusal> {
+    total.checked_add(amount).ok_or_else(|| {
+        Mismatch::Overflow.refusal(&format!("{total} + {amount} does not fit in 64 bits"))
+    })
+}

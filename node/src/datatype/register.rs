@@ -1,0 +1,40 @@
+//! A last-write-wins register: of two concurrent values, the one with the later timestamp survives.
+//!
+//! A write's timestamp exceeds that of the value it read, so a slow clock loses only against concurrent writes.
+//!
+//! Reference: Shapiro, Preguiça, Baquero, Zawirski, A comprehensive study of convergent and commutative replicated data types, 2011,
+//! §3.2.1.
+
+use super::stored::{decoded, encoded};
+use super::{Author, DataType, Value};
+use bytes::Bytes;
+
+/// See the module.
+pub(super) const ENTRY: DataType = DataType {
+    name: "register",
+    about: "a string; of concurrent writes, the one with the later timestamp wins",
+    tag: 1,
+    merge: |a, b| encoded(&decoded::<Register>(a).max(decoded(b))),
+    value: |body| Some(Value::String(decoded::<Register>(body).value)),
+};
+
+/// The order of the fields decides which write wins.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
+struct Register {
+    #[prost(fixed64, tag = "1")]
+    stamp: u64,
+    #[prost(fixed64, tag = "2")]
+    actor: u64,
+    #[prost(bytes = "bytes", tag = "3")]
+    value: Bytes,
+}
+
+/// The state after a write.
+pub(super) fn written(body: &Bytes, value: Bytes, by: Author) -> Bytes {
+    let before = decoded::<Register>(body).stamp;
+    encoded(&Register {
+        stamp: by.wall.0.max(before.saturating_add(1)),
+        actor: by.actor.bits(),
+        value,
+    })
+}

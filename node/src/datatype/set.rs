@@ -1,0 +1,51 @@
+//! An observed-remove set: a removal affects only the additions that it has seen, so a concurrent addition wins.
+//!
+//! Reference: Shapiro, Preguiça, Baquero, Zawirski, A comprehensive study of convergent and commutative replicated data types, 2011,
+//! §3.3.5.
+
+use super::applied::counted;
+use super::items::Items;
+use super::stored::decoded;
+use super::{Author, DataType, Value};
+use crate::request::{Outcome, SetUpdate};
+use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// See the module.
+pub(super) const ENTRY: DataType = DataType {
+    name: "set",
+    about: "an observed-remove set; an addition wins against a concurrent removal",
+    tag: 3,
+    merge: Items::join,
+    value: |body| {
+        let members = members(&decoded(body));
+        (!members.is_empty()).then_some(Value::Set(members))
+    },
+};
+
+pub(super) fn update(items: &mut Items, update: &SetUpdate, by: Author) -> Outcome {
+    match update {
+        SetUpdate::Add(members) => {
+            let new = members.iter().filter(|it| items.put(it, &Bytes::new(), by));
+            Outcome {
+                applied: !members.is_empty(),
+                ..counted(new.count())
+            }
+        }
+        SetUpdate::Remove(members) => counted(members.iter().filter(|it| items.remove(it)).count()),
+        SetUpdate::Pop(count) => {
+            let (mut values, seed) = (members(items), items.next_stamp(by));
+            values.sort_by_cached_key(|member| xxh3_64_with_seed(member, seed));
+            values.truncate(*count as usize);
+            let removed = values.iter().filter(|it| items.remove(it)).count();
+            Outcome {
+                values,
+                ..counted(removed)
+            }
+        }
+    }
+}
+
+fn members(items: &Items) -> Vec<Bytes> {
+    items.latest().map(|item| item.name.clone()).collect()
+}

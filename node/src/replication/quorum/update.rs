@@ -1,0 +1,123 @@
+//! Updates on quorums: a replica of the key reads R replicas, applies the update, and writes the result with the context of that read.
+//!
+//! The coordinator adds its own copy to what it read, and stores the result before it handles anything else. Updates at one coordinator
+//! therefore see each other. Updates at different coordinators may not: both succeed, and their results become siblings. Data types merge
+//! these. Compare-and-set cannot, so two clients may both be told that theirs applied, even if R + W > N.
+//!
+//! Reference: Brown, Cribbs, Meiklejohn, Elliott, Riak DT map, PaPEC 2014, where a replica also applies each operation.
+
+use super::Coordinator;
+use super::answer::answer;
+use super::header::Header;
+use super::quorums::Writing;
+use super::write::{self, Replying, Written};
+use crate::context::Context;
+use crate::datatype::{self, Write};
+use crate::request::{Outcome, Refusal, Reply, Update, Updated};
+use crate::versioning::{self, Versions, operations};
+use std::collections::{BTreeMap, VecDeque};
+use tidemark_proto::id::OperationId;
+
+/// The results of recent updates, so that a duplicated request is not applied twice.
+#[derive(Default)]
+pub(super) struct Outcomes {
+    results: BTreeMap<OperationId, Updated>,
+    /// The operations and the sizes of their results, oldest first.
+    order: VecDeque<(OperationId, usize)>,
+    bytes: usize,
+}
+
+impl Outcomes {
+    fn remember(&mut self, context: &Context<'_>, operation: OperationId, updated: &Updated) {
+        // A request that this node named has crossed no network since, so it has no duplicates.
+        if operation.issuer() == context.id {
+            return;
+        }
+        let values = updated.outcome.values.iter();
+        let bytes = size_of::<Updated>()
+            + size_of_val(&updated.read[..])
+            + values.map(|it| size_of_val(it) + it.len()).sum::<usize>();
+        self.results.insert(operation, updated.clone());
+        self.order.push_back((operation, bytes));
+        self.bytes += bytes;
+        while self.bytes > context.limits.outcome_bytes as usize
+            && let Some((oldest, bytes)) = self.order.pop_front()
+        {
+            self.results.remove(&oldest);
+            self.bytes -= bytes;
+        }
+    }
+}
+
+impl Coordinator {
+    /// Applies an update to the versions that its read found, and starts the write.
+    pub(super) fn update(
+        &mut self,
+        context: &mut Context<'_>,
+        header: Header,
+        writing: Writing,
+        update: &Update,
+        read: Versions,
+    ) -> Result<(), Refusal> {
+        let operation = header.operation;
+        let (read, actor) = if header.replicas.contains(&context.id) {
+            let own = context.load(&header.key, operation)?;
+            let read = context.shelf.versioning.sync(&read, &own);
+            (read, self.counters.replica(context))
+        } else {
+            // The read may lack this node's earlier updates, so their actor must not be used again.
+            (read, self.counters.new_actor(context))
+        };
+        let seen = context.shelf.versioning.resolve(&read);
+        if let Some(updated) = self.outcomes.results.get(&operation).cloned() {
+            if !updated.outcome.applied {
+                reply(context, &header, updated, &read);
+                return Ok(());
+            }
+            // The first copy may not have reached its quorum yet, so its result is written again.
+            let again = versioning::Updated {
+                held: read.clone(),
+                sent: read,
+                context: seen,
+            };
+            let replying = Replying::Update(Box::new(updated));
+            return self.spread(context, header, writing, again, replying);
+        }
+        let applied = datatype::apply(update, &read, actor, context.now.wall)?
+            .within(context.limits.value_bytes)?;
+        let updated = result(applied.outcome, &read);
+        let value = match applied.write {
+            Write::Value(value) => Some(value),
+            Write::Delete => applied.emptied,
+            Write::Keep => {
+                self.outcomes.remember(context, operation, &updated);
+                reply(context, &header, updated, &read);
+                return Ok(());
+            }
+        };
+        let seen = &seen;
+        let written = Written { value, seen, read };
+        let stamped = write::stamp(context, &mut self.counters, &header, written)?;
+        let replying = Replying::Update(Box::new(updated.clone()));
+        self.spread(context, header, writing, stamped, replying)?;
+        self.outcomes.remember(context, operation, &updated);
+        Ok(())
+    }
+}
+
+fn result(outcome: Outcome, read: &Versions) -> Updated {
+    Updated {
+        outcome,
+        read: operations(read),
+        ..Updated::default()
+    }
+}
+
+/// Answers an update that wrote nothing.
+fn reply(context: &mut Context<'_>, header: &Header, mut updated: Updated, read: &Versions) {
+    let covered = context.shelf.versioning.resolve(read);
+    updated.answer = answer(context, &header.key, &Versions::new(), covered, Vec::new());
+    if let Some(requester) = header.requester {
+        requester.answer(context, header.operation, Reply::Updated(Box::new(updated)));
+    }
+}
