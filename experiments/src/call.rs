@@ -37,6 +37,10 @@ pub async fn try_call(
             let reply = kv.update(dressed(update, k, timeout)).await?;
             Reply::Updated(Box::new(reply.into_inner().into()))
         }
+        Call::Scan(scan) => {
+            let reply = kv.scan(dressed(scan, k, timeout)).await?;
+            Reply::Scanned(reply.into_inner().into())
+        }
         Call::Changes(changes) => {
             let reply = kv.changes(dressed(changes, k, timeout)).await?;
             Reply::Changes(Box::new(reply.into_inner().into()))

@@ -64,7 +64,9 @@ fn requests(plan: &Plan, count: usize) -> Result<Vec<(Bytes, Ask)>, OptionError>
         && asked.len() < count
     {
         match intent {
-            Intent::Scan(keys) => asked.extend(keys.into_iter().map(|key| (key, Ask::Read))),
+            Intent::Scan(keys) | Intent::Range(keys) => {
+                asked.extend(keys.into_iter().map(|key| (key, Ask::Read)))
+            }
             Intent::Read(key) => asked.push((key, Ask::Read)),
             Intent::Update(key) => asked.push((key, update)),
             Intent::Insert(key) | Intent::Delete(key) => asked.push((key, Ask::Write)),

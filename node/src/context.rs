@@ -7,8 +7,8 @@ use crate::limits::Limits;
 use crate::news::{FinishedRead, News};
 use crate::request::{Code, Refusal, Reply, Ticket};
 use crate::roll::{ROLL, Roll};
-use crate::shelf::Shelf;
 use crate::shelf::hints::Overflow;
+use crate::shelf::{Shelf, Written};
 use crate::storage::{Damage, Full};
 use crate::versioning::{Tombstone, Versions, bytes_of, digest, operations};
 use crate::view::{Belief, View};
@@ -69,9 +69,12 @@ impl Context<'_> {
     pub fn reply(&mut self, ticket: Ticket, reply: Reply) {
         self.admission.answered(match reply {
             Reply::Refused(_) => Answered::Refused,
-            Reply::Got(_) | Reply::Written(_) | Reply::Updated(_) | Reply::Changes(_) => {
-                Answered::Ok
-            }
+            Reply::Got(_)
+            | Reply::Written(_)
+            | Reply::Updated(_)
+            | Reply::Changes(_)
+            | Reply::Scanned(_)
+            | Reply::Watched(_) => Answered::Ok,
         });
         self.outputs.push(Output::Reply(ticket, reply));
     }
@@ -331,10 +334,19 @@ impl Context<'_> {
             }))
         });
         let removed = !self.keeps_tombstones && Tombstone::of(key, &versions).is_some();
+        let written = self.shelf.written.is_some().then(|| Written {
+            key: key.clone(),
+            versions: versions.clone(),
+            operation,
+            by,
+        });
         if let Err(Full) = self.shelf.store(self.view, key, versions) {
             return self.refusal(operation, Code::ResourceExhausted, self.is_full());
         }
         self.outputs.extend(stored.map(Output::Note));
+        if let Some(all) = &mut self.shelf.written {
+            all.extend(written);
+        }
         if removed {
             return self.collect(key, operation);
         }

@@ -13,6 +13,7 @@ pub mod context;
 pub mod datatype;
 pub mod deletion;
 pub mod durability;
+pub mod feed;
 pub mod handover;
 mod holding;
 pub mod input;

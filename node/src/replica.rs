@@ -5,6 +5,7 @@ use crate::config::{Config, ConfigError, build, partitioner, partitioner_of};
 use crate::context::Context;
 use crate::deletion::{self, Deletion};
 use crate::durability::{Due, Durability, Sync, claims_durability};
+use crate::feed::Feed;
 use crate::handover::Handover;
 use crate::holding;
 use crate::input::{Input, Output};
@@ -52,6 +53,7 @@ pub struct Replica {
     repairs: Vec<Box<dyn Repair>>,
     deletion: Box<dyn Deletion>,
     handover: Handover,
+    feed: Feed,
     /// N: how many nodes hold a key.
     replicas: usize,
     shelf: Shelf,
@@ -128,6 +130,8 @@ impl Replica {
             forest: trees.map(|(shape, leaf_hash)| Forest::new(id, replicas, shape, leaf_hash)),
             storage,
             versioning,
+            index: Default::default(),
+            written: None,
         };
         let mut replica = Self {
             id,
@@ -136,6 +140,7 @@ impl Replica {
             limits: config.limits.clone(),
             admission: Admission::new(config.admission.clone()),
             detail: config.detail,
+            feed: Feed::new(seat),
             handover: Handover::new(config.handover.clone(), view.roll(), life),
             view,
             membership,
@@ -232,6 +237,9 @@ impl Replica {
             may_leave_behind: self.may_leave_behind,
         };
         match input {
+            Input::Request(ticket, request) if Feed::serves(&request) => {
+                self.feed.request(&mut context, ticket, &request);
+            }
             Input::Request(ticket, request) => {
                 self.replication.request(&mut context, ticket, request);
             }
@@ -246,6 +254,10 @@ impl Replica {
                 | Message::FetchReply(_)
                 | Message::Forward(_)
                 | Message::ForwardReply(_) => self.replication.message(&mut context, from, message),
+                Message::Range(_)
+                | Message::RangeReply(_)
+                | Message::Interest(_)
+                | Message::Notice(_) => self.feed.message(&mut context, from, message),
                 Message::Gossip(gossip) => {
                     self.membership.message(&mut context, from, gossip.body);
                 }
@@ -283,6 +295,9 @@ impl Replica {
                 if is_due(self.handover.next_timeout()) {
                     self.handover.timeout(&mut context);
                 }
+                if is_due(self.feed.next_timeout(context.shelf)) {
+                    self.feed.timeout(&mut context);
+                }
                 if is_due(self.membership.next_timeout()) {
                     self.membership.timeout(&mut context);
                 }
@@ -309,6 +324,7 @@ impl Replica {
                 self.deletion.read_finished(&mut context, read);
             }
         }
+        self.feed.report(&mut context);
         self.alarm = self.next_alarm();
     }
 
@@ -391,6 +407,7 @@ impl Replica {
             self.membership.next_timeout(),
             self.deletion.next_timeout(),
             self.handover.next_timeout(),
+            self.feed.next_timeout(&self.shelf),
         ];
         others.into_iter().chain(repairs).flatten().min()
     }

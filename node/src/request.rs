@@ -1,10 +1,12 @@
 //! Client requests and replies, as the core represents them.
 
 mod changes;
+mod feed;
 mod update;
 mod wire;
 
 pub use changes::{Change, Changes};
+pub use feed::{Scan, ScanFrom, ScanValues, Scanned, ScannedKey, Watch, Watched, WatchedChange};
 pub use update::{
     Assign, Condition, End, Expiry, ListUpdate, MapUpdate, Outcome, SetUpdate, Update, Updated,
 };
@@ -45,6 +47,8 @@ impl Request {
             Call::Delete { .. } => Method::Delete,
             Call::Update { .. } => Method::Update,
             Call::Changes { .. } => Method::Changes,
+            Call::Scan(_) => Method::Scan,
+            Call::Watch(_) => Method::Watch,
         }
     }
 }
@@ -97,6 +101,10 @@ pub enum Call {
         /// The largest number of changes to return.
         limit: u32,
     },
+    /// List a page of keys. The request's key is a prefix that they must have.
+    Scan(Scan),
+    /// Begin or poll a watch.
+    Watch(Watch),
 }
 
 /// Which answers a read waits for. Unset fields use the cluster's settings.
@@ -147,6 +155,10 @@ pub enum Reply {
     Updated(Box<Updated>),
     /// The result of a poll of a log.
     Changes(Box<Changes>),
+    /// A page of a scan.
+    Scanned(Scanned),
+    /// The result of a step of a watch.
+    Watched(Watched),
     /// The request was refused or timed out.
     Refused(Refusal),
 }
@@ -158,7 +170,7 @@ impl Reply {
         match self {
             Self::Got(answer) | Self::Written(answer) => Some(answer),
             Self::Updated(updated) => Some(&updated.answer),
-            Self::Changes(_) | Self::Refused(_) => None,
+            Self::Changes(_) | Self::Scanned(_) | Self::Watched(_) | Self::Refused(_) => None,
         }
     }
 }
@@ -275,6 +287,11 @@ impl Refusal {
             code,
             message: message.into(),
         }
+    }
+
+    /// The refusal of a scan or watch that a peer has forwarded.
+    pub(crate) fn not_forwarded() -> Self {
+        Self::invalid("scans and watches are served by the node that is asked, and never forwarded")
     }
 
     fn invalid(message: impl Into<Cow<'static, str>>) -> Self {

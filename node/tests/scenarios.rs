@@ -475,6 +475,10 @@ impl Stage {
                 });
                 (0, keys.collect::<Vec<_>>().join(" · "))
             }
+            Message::Range(_)
+            | Message::RangeReply(_)
+            | Message::Interest(_)
+            | Message::Notice(_) => (0, String::new()),
             Message::MoveReply(m) => {
                 let wanted = m.wanted.iter().map(|key| String::from_utf8_lossy(key));
                 (0, format!("wants {}", wanted.collect::<Vec<_>>().join(" ")))

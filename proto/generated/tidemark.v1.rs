@@ -435,6 +435,71 @@ pub struct ClockEntry {
     #[prost(uint64, tag = "2")]
     pub counter: u64,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScanRequest {
+    /// Only keys that begin with this.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// In key order: the first key. For the next page, pass the reply's `next_key`.
+    #[prost(string, tag = "2")]
+    pub from: ::prost::alloc::string::String,
+    /// In key order: only keys before this one.
+    #[prost(string, optional, tag = "3")]
+    pub until: ::core::option::Option<::prost::alloc::string::String>,
+    /// Present: scan in hash order, starting at 0. For the next page, pass the reply's `next_cursor`. Cannot be combined with
+    /// `from` or `until`.
+    #[prost(uint64, optional, tag = "4")]
+    pub cursor: ::core::option::Option<u64>,
+    /// The largest number of keys to return. If 0 or above the node's limit, that limit applies.
+    #[prost(uint32, tag = "5")]
+    pub limit: u32,
+    /// Whether to leave out the values.
+    #[prost(bool, tag = "6")]
+    pub keys_only: bool,
+    /// How many replicas of every key must answer. Absent: a majority of N.
+    #[prost(uint32, optional, tag = "7")]
+    pub read_quorum: ::core::option::Option<u32>,
+    /// How long the node waits for them, in milliseconds. Absent: the cluster's timeout for scans.
+    #[prost(uint32, optional, tag = "8")]
+    pub timeout_ms: ::core::option::Option<u32>,
+    /// As for Get, but a scan without one is not recorded.
+    #[prost(fixed64, tag = "9")]
+    pub operation: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ScanReply {
+    /// The page. It can be short or empty even if more pages follow.
+    #[prost(message, repeated, tag = "1")]
+    pub entries: ::prost::alloc::vec::Vec<ScannedKey>,
+    /// The nodes whose keys the page is based on.
+    #[prost(string, repeated, tag = "4")]
+    pub answered: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The other members.
+    #[prost(string, repeated, tag = "5")]
+    pub missing: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Where the next page begins. Absent: this is the last page.
+    #[prost(oneof = "scan_reply::Next", tags = "2, 3")]
+    pub next: ::core::option::Option<scan_reply::Next>,
+}
+/// Nested message and enum types in `ScanReply`.
+pub mod scan_reply {
+    /// Where the next page begins. Absent: this is the last page.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Next {
+        #[prost(string, tag = "2")]
+        NextKey(::prost::alloc::string::String),
+        #[prost(uint64, tag = "3")]
+        NextCursor(u64),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ScannedKey {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    /// What Get would return, without `answered` and `coordinator`. Empty if `keys_only` was set.
+    #[prost(message, optional, tag = "2")]
+    pub read: ::core::option::Option<GetReply>,
+}
 /// Generated client implementations.
 #[cfg(feature = "rpc")]
 pub mod kv_client {
@@ -644,6 +709,32 @@ pub mod kv_client {
             req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Kv", "Changes"));
             self.inner.unary(req, path, codec).await
         }
+        /// Returns one page of the keys that have a value, in key order or in hash order. A scan is not a snapshot: each page
+        /// joins what the nodes hold when they are asked.
+        ///
+        /// DEADLINE_EXCEEDED: too few nodes answered in time to cover every key.
+        /// FAILED_PRECONDITION: too few nodes are believed to be up.
+        /// DATA_LOSS: a key of the page is damaged on too many replicas.
+        /// INVALID_ARGUMENT: a field is out of range.
+        /// RESOURCE_EXHAUSTED: too many scans are in flight.
+        pub async fn scan(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ScanRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScanReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Kv/Scan");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Kv", "Scan"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -706,6 +797,18 @@ pub mod kv_server {
             &self,
             request: tonic::Request<super::ChangesRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangesReply>, tonic::Status>;
+        /// Returns one page of the keys that have a value, in key order or in hash order. A scan is not a snapshot: each page
+        /// joins what the nodes hold when they are asked.
+        ///
+        /// DEADLINE_EXCEEDED: too few nodes answered in time to cover every key.
+        /// FAILED_PRECONDITION: too few nodes are believed to be up.
+        /// DATA_LOSS: a key of the page is damaged on too many replicas.
+        /// INVALID_ARGUMENT: a field is out of range.
+        /// RESOURCE_EXHAUSTED: too many scans are in flight.
+        async fn scan(
+            &self,
+            request: tonic::Request<super::ScanRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScanReply>, tonic::Status>;
     }
     /// Any node accepts any request. It coordinates the request itself, or forwards it to a node that does.
     #[derive(Debug)]
@@ -999,6 +1102,49 @@ pub mod kv_server {
                     };
                     Box::pin(fut)
                 }
+                "/tidemark.v1.Kv/Scan" => {
+                    #[allow(non_camel_case_types)]
+                    struct ScanSvc<T: Kv>(pub Arc<T>);
+                    impl<T: Kv> tonic::server::UnaryService<super::ScanRequest>
+                    for ScanSvc<T> {
+                        type Response = super::ScanReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ScanRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Kv>::scan(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ScanSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 _ => {
                     Box::pin(async move {
                         let mut response = http::Response::new(
@@ -1036,6 +1182,471 @@ pub mod kv_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "tidemark.v1.Kv";
     impl<T> tonic::server::NamedService for KvServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WatchRequest {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    /// Whether to watch all keys that begin with `key`.
+    #[prost(bool, tag = "2")]
+    pub prefix: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct WatchReply {
+    /// Counts the messages of the stream from 1. Ignore a message whose number is not above the previous one: the fault proxy
+    /// can duplicate and reorder messages.
+    #[prost(uint64, tag = "1")]
+    pub sequence: u64,
+    /// Empty if nothing was written for a while.
+    #[prost(message, repeated, tag = "2")]
+    pub changes: ::prost::alloc::vec::Vec<FeedChange>,
+    /// How many changes were dropped since the previous message, because the client read too slowly.
+    #[prost(uint64, tag = "3")]
+    pub dropped: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SubscribeRequest {
+    /// Only keys that begin with this.
+    #[prost(string, tag = "1")]
+    pub prefix: ::prost::alloc::string::String,
+    /// "start", "now", or the position of a change or message that was received. Empty means "now".
+    #[prost(string, tag = "2")]
+    pub from: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SubscribeReply {
+    /// Counts the messages of the stream from 1. The fault proxy can lose, duplicate and reorder messages: ignore a number that
+    /// was seen before, and resume from the last position if a number is skipped.
+    #[prost(uint64, tag = "1")]
+    pub sequence: u64,
+    /// Empty if nothing was written for a while.
+    #[prost(message, repeated, tag = "2")]
+    pub changes: ::prost::alloc::vec::Vec<FeedChange>,
+    /// Resumes after this message.
+    #[prost(string, tag = "3")]
+    pub position: ::prost::alloc::string::String,
+}
+/// One write of a key.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FeedChange {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    /// Absent: the key was deleted.
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    pub value: ::core::option::Option<::prost::bytes::Bytes>,
+    /// The operation that wrote it.
+    #[prost(fixed64, tag = "3")]
+    pub operation: u64,
+    /// Resumes a subscription after this change. Empty for a watch.
+    #[prost(string, tag = "4")]
+    pub position: ::prost::alloc::string::String,
+    /// The decoded value, if it has a data type or an expiry.
+    #[prost(message, optional, tag = "5")]
+    pub held: ::core::option::Option<Held>,
+}
+/// Generated client implementations.
+#[cfg(feature = "rpc")]
+pub mod feed_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Any node accepts any request.
+    #[derive(Debug, Clone)]
+    pub struct FeedClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl FeedClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> FeedClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> FeedClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            FeedClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Streams the writes of a key or prefix from now on, each at most once. The first message has no changes, and says that
+        /// the watch has begun. Writes can be missed, and a watch cannot be resumed.
+        ///
+        /// RESOURCE_EXHAUSTED: the node has too many watches, or they have seen too many keys.
+        /// UNAVAILABLE: the node is shutting down.
+        pub async fn watch(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WatchRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::WatchReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Feed/Watch");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Feed", "Watch"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Streams every committed change exactly once, in the order of its partition's log. It needs a replicated log.
+        ///
+        /// FAILED_PRECONDITION: the cluster has no log, or the position was removed by compaction.
+        /// INVALID_ARGUMENT: the position cannot be read.
+        /// UNAVAILABLE: the node is shutting down, or cannot reach a partition. Resume at any node from the last position.
+        pub async fn subscribe(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SubscribeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::SubscribeReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Feed/Subscribe",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidemark.v1.Feed", "Subscribe"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+#[cfg(feature = "rpc")]
+pub mod feed_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with FeedServer.
+    #[async_trait]
+    pub trait Feed: std::marker::Send + std::marker::Sync + 'static {
+        /// Server streaming response type for the Watch method.
+        type WatchStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::WatchReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Streams the writes of a key or prefix from now on, each at most once. The first message has no changes, and says that
+        /// the watch has begun. Writes can be missed, and a watch cannot be resumed.
+        ///
+        /// RESOURCE_EXHAUSTED: the node has too many watches, or they have seen too many keys.
+        /// UNAVAILABLE: the node is shutting down.
+        async fn watch(
+            &self,
+            request: tonic::Request<super::WatchRequest>,
+        ) -> std::result::Result<tonic::Response<Self::WatchStream>, tonic::Status>;
+        /// Server streaming response type for the Subscribe method.
+        type SubscribeStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::SubscribeReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Streams every committed change exactly once, in the order of its partition's log. It needs a replicated log.
+        ///
+        /// FAILED_PRECONDITION: the cluster has no log, or the position was removed by compaction.
+        /// INVALID_ARGUMENT: the position cannot be read.
+        /// UNAVAILABLE: the node is shutting down, or cannot reach a partition. Resume at any node from the last position.
+        async fn subscribe(
+            &self,
+            request: tonic::Request<super::SubscribeRequest>,
+        ) -> std::result::Result<tonic::Response<Self::SubscribeStream>, tonic::Status>;
+    }
+    /// Any node accepts any request.
+    #[derive(Debug)]
+    pub struct FeedServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> FeedServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for FeedServer<T>
+    where
+        T: Feed,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/tidemark.v1.Feed/Watch" => {
+                    #[allow(non_camel_case_types)]
+                    struct WatchSvc<T: Feed>(pub Arc<T>);
+                    impl<
+                        T: Feed,
+                    > tonic::server::ServerStreamingService<super::WatchRequest>
+                    for WatchSvc<T> {
+                        type Response = super::WatchReply;
+                        type ResponseStream = T::WatchStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WatchRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Feed>::watch(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WatchSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Feed/Subscribe" => {
+                    #[allow(non_camel_case_types)]
+                    struct SubscribeSvc<T: Feed>(pub Arc<T>);
+                    impl<
+                        T: Feed,
+                    > tonic::server::ServerStreamingService<super::SubscribeRequest>
+                    for SubscribeSvc<T> {
+                        type Response = super::SubscribeReply;
+                        type ResponseStream = T::SubscribeStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SubscribeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Feed>::subscribe(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SubscribeSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for FeedServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "tidemark.v1.Feed";
+    impl<T> tonic::server::NamedService for FeedServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
@@ -1142,7 +1753,7 @@ pub struct FetchReply {
 pub struct Forward {
     #[prost(uint64, tag = "1")]
     pub request: u64,
-    #[prost(oneof = "forward::Call", tags = "2, 3, 4, 5, 6")]
+    #[prost(oneof = "forward::Call", tags = "2, 3, 4, 5, 6, 7")]
     pub call: ::core::option::Option<forward::Call>,
 }
 /// Nested message and enum types in `Forward`.
@@ -1159,6 +1770,8 @@ pub mod forward {
         Update(super::UpdateRequest),
         #[prost(message, tag = "6")]
         Changes(super::ChangesRequest),
+        #[prost(message, tag = "7")]
+        Scan(super::ScanRequest),
     }
 }
 /// Returns its result.
@@ -1168,7 +1781,7 @@ pub struct ForwardReply {
     pub request: u64,
     #[prost(fixed64, tag = "2")]
     pub operation: u64,
-    #[prost(oneof = "forward_reply::Result", tags = "3, 4, 5, 6, 7")]
+    #[prost(oneof = "forward_reply::Result", tags = "3, 4, 5, 6, 7, 8")]
     pub result: ::core::option::Option<forward_reply::Result>,
 }
 /// Nested message and enum types in `ForwardReply`.
@@ -1185,6 +1798,8 @@ pub mod forward_reply {
         Update(super::UpdateReply),
         #[prost(message, tag = "7")]
         Changes(super::ChangesReply),
+        #[prost(message, tag = "8")]
+        Scan(super::ScanReply),
     }
 }
 /// Brings a replica up to date. It replies with a StoreReply if a read waits for that.
@@ -1455,6 +2070,75 @@ pub struct MoveReply {
     pub request: u64,
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub wanted: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+/// Asks a node for a page of its keys, for a scan; see `feed/scan.rs`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Range {
+    /// The coordinator's number for the scan.
+    #[prost(uint64, tag = "1")]
+    pub request: u64,
+    #[prost(fixed64, tag = "2")]
+    pub operation: u64,
+    /// Only keys that begin with this.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub prefix: ::prost::bytes::Bytes,
+    /// Whether keys are ordered by hash. A key's rank is then its hash as 8 big-endian bytes, and otherwise the key itself.
+    #[prost(bool, tag = "4")]
+    pub by_hash: bool,
+    /// The lowest rank of the page.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub from: ::prost::bytes::Bytes,
+    /// Only ranks below this one.
+    #[prost(bytes = "bytes", optional, tag = "6")]
+    pub until: ::core::option::Option<::prost::bytes::Bytes>,
+    /// The largest number of keys to look at.
+    #[prost(uint32, tag = "7")]
+    pub limit: u32,
+    /// The version of the member list that the sender uses.
+    #[prost(uint64, tag = "8")]
+    pub roll: u64,
+}
+/// Returns the page, tombstones included.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RangeReply {
+    #[prost(uint64, tag = "1")]
+    pub request: u64,
+    #[prost(fixed64, tag = "2")]
+    pub operation: u64,
+    /// A key without versions is damaged.
+    #[prost(message, repeated, tag = "3")]
+    pub keys: ::prost::alloc::vec::Vec<BulkKey>,
+    /// The lowest rank that the page does not cover. Absent: there are no more keys.
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    pub next: ::core::option::Option<::prost::bytes::Bytes>,
+    /// Present: the node cannot list its keys.
+    #[prost(message, optional, tag = "5")]
+    pub refusal: ::core::option::Option<Refusal>,
+}
+/// Asks a node to report its writes of a key or prefix for a while; see `feed/watch.rs`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Interest {
+    /// The sender's number for the watch.
+    #[prost(uint64, tag = "1")]
+    pub watch: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(bool, tag = "3")]
+    pub prefix: bool,
+}
+/// Reports a write to a watch. Without versions, it only confirms the interest.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Notice {
+    #[prost(uint64, tag = "1")]
+    pub watch: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub key: ::prost::bytes::Bytes,
+    /// Everything that the sender holds of the key after the write.
+    #[prost(message, repeated, tag = "3")]
+    pub versions: ::prost::alloc::vec::Vec<StoredVersion>,
+    /// The write.
+    #[prost(fixed64, tag = "4")]
+    pub operation: u64,
 }
 /// Why a request was refused. The code is a gRPC status code.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1901,6 +2585,83 @@ pub mod peer_client {
                 .insert(GrpcMethod::new("tidemark.v1.Peer", "MoveReply"));
             self.inner.client_streaming(req, path, codec).await
         }
+        pub async fn range(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Peer/Range");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Range"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn range_reply(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Peer/RangeReply",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidemark.v1.Peer", "RangeReply"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn interest(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Peer/Interest",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Interest"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn notice(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Peer/Notice");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Notice"));
+            self.inner.client_streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1986,6 +2747,22 @@ pub mod peer_server {
             request: tonic::Request<tonic::Streaming<super::Envelope>>,
         ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
         async fn move_reply(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn range(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn range_reply(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn interest(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn notice(
             &self,
             request: tonic::Request<tonic::Streaming<super::Envelope>>,
         ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
@@ -2825,6 +3602,178 @@ pub mod peer_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = MoveReplySvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/Range" => {
+                    #[allow(non_camel_case_types)]
+                    struct RangeSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for RangeSvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::range(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RangeSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/RangeReply" => {
+                    #[allow(non_camel_case_types)]
+                    struct RangeReplySvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for RangeReplySvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::range_reply(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RangeReplySvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/Interest" => {
+                    #[allow(non_camel_case_types)]
+                    struct InterestSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for InterestSvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::interest(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = InterestSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/Notice" => {
+                    #[allow(non_camel_case_types)]
+                    struct NoticeSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for NoticeSvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::notice(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = NoticeSvc(inner);
                         let codec = crate::codec::Codec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

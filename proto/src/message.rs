@@ -26,12 +26,19 @@ macro_rules! classes {
             Update,
             /// A client polls a partition's log.
             Changes,
+            /// A client asks for a page of keys.
+            Scan,
+            /// A client watches a key or prefix.
+            Watch,
+            /// A client follows the logs of all partitions.
+            Subscribe,
             $($(#[$doc])* $class,)*
         }
 
         impl Method {
             /// All methods, those of clients first.
-            pub const ALL: &[Self] = &[Self::Get, Self::Put, Self::Delete, Self::Update, Self::Changes, $(Self::$class),*];
+            pub const ALL: &[Self] = &[Self::Get, Self::Put, Self::Delete, Self::Update, Self::Changes,
+                Self::Scan, Self::Watch, Self::Subscribe, $(Self::$class),*];
 
             /// The methods of the peer service. Each has its own stream.
             pub const PEER: &[Self] = &[$(Self::$class),*];
@@ -45,6 +52,9 @@ macro_rules! classes {
                     Self::Delete => "Delete",
                     Self::Update => "Update",
                     Self::Changes => "Changes",
+                    Self::Scan => "Scan",
+                    Self::Watch => "Watch",
+                    Self::Subscribe => "Subscribe",
                     $(Self::$class => stringify!($class),)*
                 }
             }
@@ -54,7 +64,7 @@ macro_rules! classes {
             #[must_use]
             pub const fn may_store(self) -> bool {
                 match self {
-                    Self::Get | Self::Changes => false,
+                    Self::Get | Self::Changes | Self::Scan | Self::Watch | Self::Subscribe => false,
                     Self::Put | Self::Delete | Self::Update => true,
                     $(Self::$class => $stores,)*
                 }
@@ -65,6 +75,7 @@ macro_rules! classes {
             pub const fn claims_durability(self) -> bool {
                 match self {
                     Self::Get | Self::Put | Self::Delete | Self::Update | Self::Changes => true,
+                    Self::Scan | Self::Watch | Self::Subscribe => true,
                     $(Self::$class => $claims,)*
                 }
             }
@@ -148,7 +159,8 @@ macro_rules! classes {
                 let body = envelope.body;
                 let message = match method {
                     $(Method::$class => <$body>::decode(body).map(Self::$class),)*
-                    Method::Get | Method::Put | Method::Delete | Method::Update | Method::Changes => {
+                    Method::Get | Method::Put | Method::Delete | Method::Update | Method::Changes
+                    | Method::Scan | Method::Watch | Method::Subscribe => {
                         return Err(Corrupt::Class(method));
                     }
                 };
@@ -195,6 +207,14 @@ classes! {
     Move(wire::Move) serves |_| 0, asks |m| m.request, stores true, claims false;
     /// The new holder names the offered keys that it lacks.
     MoveReply(wire::MoveReply) serves |_| 0, asks |m| m.request, stores true, claims true;
+    /// The coordinator of a scan asks a node for a page of its keys.
+    Range(Box<wire::Range>) serves |m| m.operation, asks |m| m.request, stores false, claims false;
+    /// The node returns the page.
+    RangeReply(Box<wire::RangeReply>) serves |m| m.operation, asks |m| m.request, stores false, claims true;
+    /// A node asks another to report writes to one of its watches.
+    Interest(wire::Interest) serves |_| 0, asks |_| 0, stores false, claims false;
+    /// The other node confirms that, or reports a write.
+    Notice(Box<wire::Notice>) serves |_| 0, asks |_| 0, stores false, claims true;
 }
 
 impl Method {
@@ -213,6 +233,7 @@ fn forwarded(forward: &wire::Forward) -> u64 {
         Some(Call::Delete(delete)) => delete.operation,
         Some(Call::Update(update)) => update.operation,
         Some(Call::Changes(changes)) => changes.operation,
+        Some(Call::Scan(scan)) => scan.operation,
         None => 0,
     }
 }

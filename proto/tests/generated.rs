@@ -4,8 +4,9 @@ use prost::Message as _;
 use std::fs;
 use std::path::Path;
 
-const FILES: [&str; 6] = [
+const FILES: [&str; 7] = [
     "kv.proto",
+    "feed.proto",
     "peer.proto",
     "observer.proto",
     "netfuzz.proto",

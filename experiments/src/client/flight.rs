@@ -17,6 +17,8 @@ pub(super) struct Flight {
     pub(super) node: Option<NodeId>,
     pub(super) deadline: Duration,
     pub(super) sent: u32,
+    /// The further reads that a scan stands for.
+    pub(super) others: Vec<(OperationId, Bytes)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,6 +44,20 @@ pub(super) struct Beginning {
     pub(super) intended: Duration,
     pub(super) invoked: Duration,
     pub(super) then: Then,
+}
+
+impl Beginning {
+    /// The beginning of an operation that nothing follows.
+    pub(super) fn of(operation: &Operation) -> Self {
+        Self {
+            id: operation.id,
+            key: operation.key.clone(),
+            purpose: operation.purpose,
+            intended: operation.intended,
+            invoked: operation.invoked,
+            then: Then::Nothing,
+        }
+    }
 }
 
 impl Flight {
@@ -104,33 +120,16 @@ impl Flight {
         }
     }
 
-    pub(super) fn succeeded(self, now: Duration, answer: Answer) -> (Operation, Seen) {
-        let mut operation = self.operation;
-        operation.returned = now;
-        operation.outcome = Outcome::Ok;
-        operation.status = Cow::Borrowed("OK");
-        operation.coordinator = answer.coordinator;
-        operation.answered = answer.answered;
-        operation.context_bytes = u32::try_from(answer.context.len()).unwrap_or(u32::MAX);
-        operation.clock = answer.clock;
-        if operation.kind == Kind::Get {
-            let bytes = answer
-                .versions
-                .iter()
-                .map(|version| version.value.len())
-                .sum::<usize>();
-            operation.value_bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-            let writers = answer
-                .versions
-                .iter()
-                .map(|version| writer_of(&version.value).unwrap_or(version.operation));
-            operation.versions = writers.chain(answer.lapsed).collect();
-        }
-        let seen = Seen {
-            context: answer.context,
-            from: operation.id,
+    /// The operations that this flight stands for, given the first.
+    pub(super) fn operations(&self, first: Operation) -> Vec<Operation> {
+        let other = |(id, key): &(OperationId, Bytes)| Operation {
+            id: *id,
+            key: key.clone(),
+            ..first.clone()
         };
-        (operation, seen)
+        let mut all: Vec<_> = self.others.iter().map(other).collect();
+        all.insert(0, first);
+        all
     }
 
     /// Records a refused attempt. If an earlier attempt of a write may have taken effect, the outcome stays unknown.
@@ -147,16 +146,16 @@ impl Flight {
         };
     }
 
-    pub(super) fn abandoned(self, now: Duration) -> Operation {
-        Operation {
+    pub(super) fn abandoned(&self, now: Duration) -> Vec<Operation> {
+        self.operations(Operation {
             outcome: Outcome::Unknown,
             status: Cow::Borrowed("CANCELLED"),
             returned: now,
-            ..self.operation
-        }
+            ..self.operation.clone()
+        })
     }
 
-    fn new(beginning: Beginning, kind: Kind, call: Call) -> Self {
+    pub(super) fn new(beginning: Beginning, kind: Kind, call: Call) -> Self {
         let Beginning {
             id,
             key,
@@ -177,6 +176,7 @@ impl Flight {
             node: None,
             deadline: Duration::ZERO,
             sent: 0,
+            others: Vec::new(),
             operation: Operation {
                 id,
                 purpose,
@@ -200,6 +200,39 @@ impl Flight {
             },
         }
     }
+}
+
+/// Completes an operation with its answer.
+pub(super) fn succeeded(
+    mut operation: Operation,
+    now: Duration,
+    answer: Answer,
+) -> (Operation, Seen) {
+    operation.returned = now;
+    operation.outcome = Outcome::Ok;
+    operation.status = Cow::Borrowed("OK");
+    operation.coordinator = answer.coordinator;
+    operation.answered = answer.answered;
+    operation.context_bytes = u32::try_from(answer.context.len()).unwrap_or(u32::MAX);
+    operation.clock = answer.clock;
+    if operation.kind == Kind::Get {
+        let bytes = answer
+            .versions
+            .iter()
+            .map(|version| version.value.len())
+            .sum::<usize>();
+        operation.value_bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+        let writers = answer
+            .versions
+            .iter()
+            .map(|version| writer_of(&version.value).unwrap_or(version.operation));
+        operation.versions = writers.chain(answer.lapsed).collect();
+    }
+    let seen = Seen {
+        context: answer.context,
+        from: operation.id,
+    };
+    (operation, seen)
 }
 
 /// The write that should have followed a failed read. It counts as failed, though it was never sent.

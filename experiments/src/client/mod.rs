@@ -5,6 +5,7 @@ mod arrivals;
 mod flight;
 mod options;
 mod route;
+mod scan;
 mod script;
 mod value;
 
@@ -16,11 +17,12 @@ use crate::plan::Plan;
 use crate::workload::{self, Deed, Intent, Workload};
 use arrivals::ArrivalTimes;
 use bytes::Bytes;
-use flight::{Beginning, Flight, Seen, Then, never_written};
+use flight::{Beginning, Flight, Seen, Then, never_written, succeeded};
 use options::Reconcile;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use route::Router;
+use scan::Scanning;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Duration;
@@ -58,6 +60,7 @@ pub struct Clients {
     arrivals: ArrivalTimes,
     lengths: Xoshiro256PlusPlus,
     all_replicas: u32,
+    scanning: Scanning,
     /// When the next arrival is due; `None` if there are no more.
     arrival: Option<Duration>,
     sessions: Vec<Session>,
@@ -112,6 +115,7 @@ impl Clients {
                 stream("arrivals"),
             ),
             all_replicas: u32::try_from(plan.replicas())?,
+            scanning: Scanning::of(plan),
             lengths: stream("value lengths"),
             arrival: None,
             sessions: plan.clients().iter().map(|_| Session::default()).collect(),
@@ -193,7 +197,8 @@ impl Clients {
         wants.extend(
             under_way
                 .chain(waiting)
-                .map(|flight| returned(flight.abandoned(now))),
+                .flat_map(|flight| flight.abandoned(now))
+                .map(returned),
         );
         self.arrival = None;
         self.due.clear();
@@ -233,6 +238,11 @@ impl Clients {
                     let read = self.beginning(now, intended, client, key);
                     self.get(read, wants);
                 }
+            }
+            Intent::Range(keys) => {
+                let read = |key| self.beginning(now, intended, client, key);
+                let reads = keys.into_iter().map(read).collect();
+                self.scan(reads, wants);
             }
             Intent::Probe { key, wait } => {
                 self.preload(now, intended, client, key.clone(), wants);
@@ -412,7 +422,8 @@ impl Clients {
             Reply::Got(answer) | Reply::Written(answer) => {
                 self.succeed(now, *flight, answer, wants);
             }
-            Reply::Updated(_) | Reply::Changes(_) => {
+            Reply::Scanned(page) => self.scanned(now, &flight, page, wants),
+            Reply::Updated(_) | Reply::Changes(_) | Reply::Watched(_) => {
                 let refusal = Refusal::new(Code::Unavailable, "the reply is for another method");
                 self.fail(now, flight, &refusal, wants);
             }
@@ -422,7 +433,7 @@ impl Clients {
 
     fn succeed(&mut self, now: Duration, flight: Flight, answer: Answer, wants: &mut Vec<Want>) {
         let then = flight.then;
-        let (operation, seen) = flight.succeeded(now, answer);
+        let (operation, seen) = succeeded(flight.operation, now, answer);
         let (client, key) = (operation.id.issuer(), operation.key.clone());
         let intended = operation.intended;
         let has_siblings = operation.kind == Kind::Get && operation.versions.len() > 1;
@@ -465,7 +476,7 @@ impl Clients {
         }
         let operation = Operation {
             returned: now,
-            ..flight.operation
+            ..flight.operation.clone()
         };
         let never = match flight.then {
             Then::Write(kind) => {
@@ -474,7 +485,13 @@ impl Clients {
             }
             Then::Read(_) | Then::Nothing => None,
         };
-        wants.extend([Some(operation), never].into_iter().flatten().map(returned));
+        wants.extend(
+            flight
+                .operations(operation)
+                .into_iter()
+                .chain(never)
+                .map(returned),
+        );
     }
 
     fn plan(&mut self, at: Duration, task: Task) {

@@ -7,6 +7,7 @@ mod cluster;
 mod compare;
 mod completions;
 pub mod exit;
+mod feed;
 mod fuzz;
 mod kv;
 mod list;
@@ -76,6 +77,12 @@ enum Command {
     Put(kv::Put),
     /// Delete a key.
     Delete(kv::Delete),
+    /// List keys in order, with their values.
+    Scan(feed::Placed<feed::Scan>),
+    /// Print the writes of a key or prefix as they happen, each at most once.
+    Watch(feed::Placed<feed::Watch>),
+    /// Print every change of a replicated log in order, from a position that you can resume at.
+    Subscribe(feed::Placed<feed::Subscribe>),
     /// Read and write in a session that remembers the context of every key it has seen.
     Shell(shell::Arguments),
     /// Check a plan, show all of it, print the schema, or start a new plan.
@@ -153,6 +160,9 @@ pub fn main() -> ExitCode {
         Command::Get(arguments) => kv::get(arguments),
         Command::Put(arguments) => kv::put(arguments),
         Command::Delete(arguments) => kv::delete(arguments),
+        Command::Scan(arguments) => feed::execute(arguments, feed::Scan::run),
+        Command::Watch(arguments) => feed::execute(arguments, feed::Watch::run),
+        Command::Subscribe(arguments) => feed::execute(arguments, feed::Subscribe::run),
         Command::Shell(arguments) => shell::execute(arguments),
         Command::List => list::execute(),
         Command::Completions(arguments) => completions::execute(&arguments, Arguments::command()),

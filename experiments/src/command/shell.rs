@@ -2,7 +2,7 @@
 
 use super::cluster::{self, FaultArguments, Of, Status};
 use super::program::program;
-use super::{ring, why};
+use super::{feed, ring, why};
 use crate::hand::answer::{Length, encode};
 use crate::hand::line::Line;
 use crate::hand::name;
@@ -68,6 +68,12 @@ enum Word {
         #[arg(long)]
         w: Option<u32>,
     },
+    /// List keys in order, with their values.
+    Scan(feed::Scan),
+    /// Print the writes of a key or prefix as they happen, until Ctrl-C.
+    Watch(feed::Watch),
+    /// Print every change of a replicated log in order, until Ctrl-C.
+    Subscribe(feed::Subscribe),
     /// Send requests to another node from now on.
     Use {
         /// Its name, like n2, or its address, like 127.0.0.1:7002.
@@ -202,6 +208,9 @@ impl Shell {
                 read_quorum: None,
                 needs: writes(w),
             })?,
+            Word::Scan(scan) => self.runtime.block_on(scan.run(&self.line))?,
+            Word::Watch(watch) => self.runtime.block_on(watch.run(&self.line))?,
+            Word::Subscribe(subscribe) => self.runtime.block_on(subscribe.run(&self.line))?,
             Word::Use { node } => self.turn_to(&node)?,
             Word::Why { operation } => {
                 why::explain(&newest(&self.place.out), operation.or(self.last))?;

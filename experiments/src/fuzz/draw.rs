@@ -205,7 +205,8 @@ fn workload(dice: &mut Dice, habit: Habit, load: Duration) -> Value {
         "value_bytes": dice.one_of(&[1, 20, 1_000]),
         "immediate": 0.5, "range": span(load / 10), "lead": span(load / 10),
         "read": 0.4, "update": 0.3, "insert": 0.1, "scan": 0.1, "read_modify_write": 0.1, "scan_length": 2,
-        "preset": null, "file": null, "unhonoured": null,
+        // A scan does not keep the promises of a read.
+        "scan_by": "reads", "preset": null, "file": null, "unhonoured": null,
     });
     let mut workload = habit.choice(dice, forms().kinds("workload"), &known);
     if workload["kind"] == "clustered" && keys == 1 {

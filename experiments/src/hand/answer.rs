@@ -62,9 +62,12 @@ impl Asked {
         match &self.reply {
             Reply::Got(answer) if answer.versions.is_empty() => None,
             Reply::Updated(updated) if !updated.outcome.applied => None,
-            Reply::Got(_) | Reply::Written(_) | Reply::Updated(_) | Reply::Changes(_) => {
-                Some(Outcome::Ok)
-            }
+            Reply::Got(_)
+            | Reply::Written(_)
+            | Reply::Updated(_)
+            | Reply::Changes(_)
+            | Reply::Scanned(_)
+            | Reply::Watched(_) => Some(Outcome::Ok),
             Reply::Refused(refusal) if self.is_write() && refusal.code.leaves_unknown() => {
                 Some(Outcome::Unknown)
             }
@@ -92,6 +95,8 @@ impl Asked {
         match &self.reply {
             Reply::Got(answer) | Reply::Written(answer) => self.answered(answer, length),
             Reply::Updated(updated) => self.updated(updated, length),
+            Reply::Scanned(page) => format!("{} keys\n", page.entries.len()),
+            Reply::Watched(seen) => format!("{} changes\n", seen.changes.len()),
             Reply::Changes(changes) => format!("{} changes\n", changes.changes.len()),
             Reply::Refused(refusal) => format!("{}\n", self.refused(refusal)),
         }
@@ -126,6 +131,8 @@ impl Asked {
                 "coordinator": updated.answer.coordinator.map(|node| node.to_string()),
                 "answered": updated.answer.answered,
             }),
+            Reply::Scanned(page) => json!({ "keys": page.entries.len() }),
+            Reply::Watched(seen) => json!({ "changes": seen.changes.len() }),
             Reply::Changes(changes) => json!({ "through": changes.through }),
             Reply::Refused(refusal) => json!({
                 "error": {
@@ -303,7 +310,8 @@ pub fn listed(nodes: &[NodeId]) -> String {
     names.join(", ")
 }
 
-fn shown(value: &[u8], length: Length) -> String {
+/// Formats a value on one line.
+pub(crate) fn shown(value: &[u8], length: Length) -> String {
     let text = std::str::from_utf8(value);
     let whole = match text {
         Ok(text) if text.is_empty() || text.contains(char::is_control) => format!("{text:?}"),

@@ -9,15 +9,17 @@ use crate::cluster::note;
 use crate::command::program::program;
 use crate::record::ClusterRecord;
 use crate::store::Store;
+use crate::system::feed;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Siblings};
+use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Scan, Scanned, Siblings};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Kind, Operation, Outcome, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::status::is_unanswered;
 use tidemark_proto::wire::ClusterNoteRequest;
+use tidemark_proto::wire::feed_client::FeedClient;
 use tidemark_proto::wire::forward::Call as WireCall;
 use tidemark_proto::wire::kv_client::KvClient;
 use tonic::transport::Channel;
@@ -25,6 +27,7 @@ use tonic::transport::Channel;
 /// A connection to a node.
 pub struct Line {
     pub(super) name: String,
+    pub(super) address: String,
     pub(super) client: Client,
     pub(super) node: NodeId,
     /// The running cluster, and the option that chooses it in other commands.
@@ -63,7 +66,9 @@ impl Line {
             | Call::Probe
             | Call::Delete { .. }
             | Call::Update { .. }
-            | Call::Changes { .. } => Bytes::new(),
+            | Call::Changes { .. }
+            | Call::Scan(_)
+            | Call::Watch(_) => Bytes::new(),
         };
         let request = Request {
             operation: OperationId::NONE,
@@ -108,6 +113,40 @@ impl Line {
         asked
     }
 
+    /// Asks for one page of the keys that begin with `prefix`. The history does not record this.
+    pub async fn scan(&self, prefix: Bytes, scan: Scan) -> Result<Scanned, Refusal> {
+        let request = Request {
+            operation: OperationId::NONE,
+            key: prefix,
+            timeout: None,
+            may_repeat: false,
+            call: Call::Scan(scan),
+        };
+        match self.send(request, Some(SCANNED_WITHIN)).await.0 {
+            Reply::Scanned(page) => Ok(page),
+            Reply::Refused(refusal) => Err(refusal),
+            _ => Err(Refusal::new(
+                Code::Unavailable,
+                "the reply is for another method",
+            )),
+        }
+    }
+
+    /// Clients of the feed service: first this node's, then those of the cluster's other nodes.
+    pub fn feeds(&self) -> anyhow::Result<Vec<FeedClient<Channel>>> {
+        anyhow::ensure!(
+            matches!(self.client, Client::Kv(_)),
+            "only Tidemark's own nodes have watches and subscriptions"
+        );
+        let others = self.cluster.iter().flat_map(|(up, _)| up.nodes.values());
+        let others = others.filter(|address| **address != self.address);
+        [&self.address]
+            .into_iter()
+            .chain(others)
+            .map(|address| feed(address))
+            .collect()
+    }
+
     /// Returns the reply, and whether a node reports the operation.
     async fn send(&self, request: Request, timeout: Option<Duration>) -> (Reply, bool) {
         let wait = timeout.unwrap_or(self.longest) + ON_THE_WAY;
@@ -143,7 +182,11 @@ impl Line {
                 let found = answer.versions.first();
                 (found.map_or_else(Bytes::new, |it| it.value.clone()), "OK")
             }
-            Reply::Written(_) | Reply::Updated(_) | Reply::Changes(_) => (value, "OK"),
+            Reply::Written(_)
+            | Reply::Updated(_)
+            | Reply::Changes(_)
+            | Reply::Scanned(_)
+            | Reply::Watched(_) => (value, "OK"),
             Reply::Refused(refusal) => (value, refusal.code.name()),
         };
         let is_ok = status == "OK";
@@ -187,8 +230,12 @@ fn shows_siblings(call: &mut Call) -> bool {
         | Call::Put { .. }
         | Call::Delete { .. }
         | Call::Update { .. }
-        | Call::Changes { .. } => false,
+        | Call::Changes { .. }
+        | Call::Scan(_)
+        | Call::Watch(_) => false,
     }
 }
 
 const ON_THE_WAY: Duration = Duration::from_secs(1);
+/// How long to wait for a page, of which the node uses `limits.feed.timeout`.
+const SCANNED_WITHIN: Duration = Duration::from_secs(30);

@@ -73,6 +73,7 @@ impl Place {
                 None => Client::Kv(Box::new(kv(&address)?)),
             },
             name,
+            address,
             node,
             cluster: cluster.map(|up| (up, option(&self.out))),
             longest,

@@ -33,7 +33,11 @@ impl Dialect {
                 let (key, value) = (self.keys.number(&request.key), self.values.number(value));
                 body(json!({ "type": "write", "msg_id": id, "key": key, "value": value }))
             }
-            Call::Delete { .. } | Call::Update { .. } | Call::Changes { .. } => return None,
+            Call::Delete { .. }
+            | Call::Update { .. }
+            | Call::Changes { .. }
+            | Call::Scan(_)
+            | Call::Watch(_) => return None,
         })
     }
 

@@ -4,6 +4,7 @@ use super::{Length, Popularity, RecordNames, unit};
 use crate::workload::{Intent, Workload};
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
+use std::collections::BTreeSet;
 
 /// A mix of operations on records.
 pub struct Mix {
@@ -17,6 +18,8 @@ pub struct Mix {
     pub shares: Shares,
     /// The number of records that a scan reads.
     pub scan_length: Length,
+    /// The keys of all records in key order, if scans read ranges. Otherwise they read consecutive records.
+    pub ordered: Option<BTreeSet<Bytes>>,
     /// The length of a value in bytes.
     pub value_bytes: Length,
 }
@@ -66,6 +69,7 @@ impl Mix {
                 ..Shares::default()
             },
             scan_length: Length::constant(1),
+            ordered: None,
             value_bytes,
         }
     }
@@ -92,8 +96,23 @@ impl Workload for Mix {
             Operation::Delete => Intent::Delete(key(record)),
             Operation::ReadModifyWrite => Intent::ReadModifyWrite(key(record)),
             Operation::Scan => {
-                let end = self.records.min(record + self.scan_length.draw(chance));
-                Intent::Scan((record..end).map(key).collect())
+                let length = self.scan_length.draw(chance);
+                match &mut self.ordered {
+                    Some(keys) => {
+                        keys.extend((keys.len() as u64..self.records).map(key));
+                        Intent::Range(
+                            keys.range(key(record)..)
+                                .take(length as usize)
+                                .cloned()
+                                .collect(),
+                        )
+                    }
+                    None => Intent::Scan(
+                        (record..self.records.min(record + length))
+                            .map(key)
+                            .collect(),
+                    ),
+                }
             }
             // The record counts from now on, acknowledged or not, so that requests do not depend on replies.
             Operation::Insert => {

@@ -134,7 +134,7 @@ impl<S: Server> Store for Registers<S> {
                 Call::Probe => server.probe(&key).await.map(|value| found(node, value)),
                 Call::Put { value, .. } => server.write(&key, value).await.map(|()| written(node)),
                 Call::Delete { .. } => server.remove(&key).await.map(|()| written(node)),
-                Call::Update { .. } | Call::Changes { .. } => {
+                Call::Update { .. } | Call::Changes { .. } | Call::Scan(_) | Call::Watch(_) => {
                     let message = "this store takes only gets, puts and deletes";
                     Err(Refusal::new(Code::FailedPrecondition, message))
                 }

@@ -9,7 +9,7 @@ mod redis;
 mod tidemark;
 
 pub(crate) use maelstrom::EXAMPLES;
-pub(crate) use tidemark::{Links, kv};
+pub(crate) use tidemark::{Links, feed, kv};
 
 use crate::store::{Address, Attached, Soon, Store};
 use anyhow::{Context as _, ensure};

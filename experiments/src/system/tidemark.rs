@@ -13,6 +13,7 @@ use std::time::Duration;
 use tidemark_node::request::{Call, ReadNeeds, Reply, Request, WriteNeeds};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::registry::{Entry, resolve, schema};
+use tidemark_proto::wire::feed_client::FeedClient;
 use tidemark_proto::wire::forward::Call as WireCall;
 use tidemark_proto::wire::kv_client::KvClient;
 use tokio::task::JoinSet;
@@ -174,6 +175,11 @@ fn send(
 /// A client of a node, which connects when it is first needed.
 pub(crate) fn kv(address: &str) -> anyhow::Result<KvClient<Channel>> {
     Ok(client(endpoint(address)?.connect_lazy()))
+}
+
+/// Like [`kv`], for watches and subscriptions.
+pub(crate) fn feed(address: &str) -> anyhow::Result<FeedClient<Channel>> {
+    Ok(FeedClient::new(endpoint(address)?.connect_lazy()).max_decoding_message_size(ANSWER_BYTES))
 }
 
 fn endpoint(address: &str) -> anyhow::Result<Endpoint> {

@@ -67,8 +67,10 @@ pub enum Intent {
     ReadModifyWrite(Bytes),
     /// Write a new key.
     Insert(Bytes),
-    /// Read several keys at once, each separately: a store that hashes its keys has no order to scan.
+    /// Read several keys at once, each separately.
     Scan(Vec<Bytes>),
+    /// Read keys that are neighbours in key order, with one scan.
+    Range(Vec<Bytes>),
     /// Write a new key, write it again after the lead, and once that is acknowledged, wait and read it.
     Probe {
         /// The key.

@@ -13,7 +13,7 @@ use tidemark_proto::wire::kv_server::{Kv, KvServer};
 use tidemark_proto::wire::peer_server::{Peer, PeerServer};
 use tidemark_proto::wire::{
     ChangesReply, ChangesRequest, Closed, DeleteRequest, Envelope, GetReply, GetRequest, PutReply,
-    PutRequest, UpdateReply, UpdateRequest,
+    PutRequest, ScanReply, ScanRequest, UpdateReply, UpdateRequest,
 };
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpListener;
@@ -129,6 +129,10 @@ impl Kv for Echo {
         Err(Status::unimplemented("an echo holds nothing"))
     }
 
+    async fn scan(&self, _: Request<ScanRequest>) -> Result<Response<ScanReply>, Status> {
+        Err(Status::unimplemented("an echo holds nothing"))
+    }
+
     async fn changes(&self, _: Request<ChangesRequest>) -> Result<Response<ChangesReply>, Status> {
         Err(Status::unimplemented("an echo holds nothing"))
     }
@@ -167,6 +171,10 @@ peer!(
     collect,
     members,
     members_reply,
+    range,
+    range_reply,
+    interest,
+    notice,
     r#move,
     move_reply
 );

@@ -168,7 +168,9 @@ pub(super) struct Counted {
 
 impl Counted {
     pub(super) fn reads(&self) -> bool {
-        &*self.name == Method::Get.name()
+        [Method::Get, Method::Scan]
+            .map(Method::name)
+            .contains(&&*self.name)
     }
 
     /// Returns `true` if a call has had several messages in this direction.

@@ -13,7 +13,8 @@ use tidemark_proto::wire::netfuzz_client::NetfuzzClient;
 use tidemark_proto::wire::peer_server::{Peer, PeerServer};
 use tidemark_proto::wire::{
     ChangesReply, ChangesRequest, Closed, DeleteRequest, Envelope, GetReply, GetRequest, Link,
-    LoadRequest, OpenRequest, PutReply, PutRequest, UpdateReply, UpdateRequest,
+    LoadRequest, OpenRequest, PutReply, PutRequest, ScanReply, ScanRequest, UpdateReply,
+    UpdateRequest,
 };
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
@@ -190,6 +191,10 @@ impl Kv for Echo {
         Err(Status::unimplemented("an echo holds nothing"))
     }
 
+    async fn scan(&self, _: Request<ScanRequest>) -> Result<Response<ScanReply>, Status> {
+        Err(Status::unimplemented("an echo holds nothing"))
+    }
+
     async fn changes(&self, _: Request<ChangesRequest>) -> Result<Response<ChangesReply>, Status> {
         Err(Status::unimplemented("an echo holds nothing"))
     }
@@ -230,6 +235,10 @@ peer!(
     collect,
     members,
     members_reply,
+    range,
+    range_reply,
+    interest,
+    notice,
     r#move,
     move_reply
 );

@@ -1,5 +1,6 @@
 //! How a write reaches its replicas and a read finds them: the seam of replication strategies.
 
+pub(crate) mod answer;
 mod fire_and_forget;
 pub mod quorum;
 mod sloppy;

@@ -20,6 +20,7 @@ impl Request {
             wire::forward::Call::Delete(delete) => delete.encode_to_vec(),
             wire::forward::Call::Update(update) => update.encode_to_vec(),
             wire::forward::Call::Changes(changes) => changes.encode_to_vec(),
+            wire::forward::Call::Scan(scan) => scan.encode_to_vec(),
         })
     }
 
@@ -43,6 +44,7 @@ impl Request {
             Method::Delete => decoded::<wire::DeleteRequest>(message)?.into(),
             Method::Update => decoded::<wire::UpdateRequest>(message)?.try_into()?,
             Method::Changes => decoded::<wire::ChangesRequest>(message)?.into(),
+            Method::Scan => decoded::<wire::ScanRequest>(message)?.try_into()?,
             other => {
                 let reason = format!("{} is not a method for clients", other.name());
                 return Err(Refusal::invalid(reason));
@@ -68,7 +70,8 @@ impl Reply {
             Self::Written(answer) => wire::PutReply::from(answer).encode_to_vec(),
             Self::Updated(updated) => wire::UpdateReply::from(*updated).encode_to_vec(),
             Self::Changes(changes) => wire::ChangesReply::from(*changes).encode_to_vec(),
-            Self::Refused(_) => Vec::new(),
+            Self::Scanned(page) => wire::ScanReply::from(page).encode_to_vec(),
+            Self::Watched(_) | Self::Refused(_) => Vec::new(),
         }
     }
 
@@ -82,6 +85,7 @@ impl Reply {
             Method::Changes => {
                 Self::Changes(Box::new(decoded::<wire::ChangesReply>(message)?.into()))
             }
+            Method::Scan => Self::Scanned(decoded::<wire::ScanReply>(message)?.into()),
             _ => Self::Written(decoded::<wire::PutReply>(message)?.into()),
         })
     }
@@ -91,6 +95,7 @@ fn decoded<T: Message + Default>(message: Bytes) -> Result<T, Refusal> {
     T::decode(message).map_err(|error| Refusal::invalid(error.to_string()))
 }
 
+const STREAMED: &str = "a watch is a stream, and cannot be sent as a single call";
 const LOCAL: &str = "local = true reads only from this node, so it cannot be combined with a quorum; leave one of them out";
 
 impl From<wire::GetRequest> for Request {
@@ -213,6 +218,7 @@ impl TryFrom<wire::forward::Call> for Request {
             wire::forward::Call::Delete(delete) => delete.into(),
             wire::forward::Call::Update(update) => update.try_into()?,
             wire::forward::Call::Changes(changes) => changes.into(),
+            wire::forward::Call::Scan(scan) => scan.try_into()?,
         })
     }
 }
@@ -241,6 +247,8 @@ impl TryFrom<Request> for wire::forward::Call {
                 basic_quorum: needs.basic_quorum,
                 local: false,
             }),
+            Call::Scan(scan) => Self::Scan(scan.into_wire(key, timeout_ms, operation)),
+            Call::Watch(_) => return Err(Refusal::invalid(STREAMED)),
             Call::Probe => Self::Get(wire::GetRequest {
                 key,
                 timeout_ms,
@@ -380,6 +388,8 @@ impl From<Reply> for wire::forward_reply::Result {
             Reply::Written(answer) => Self::Put(answer.into()),
             Reply::Updated(updated) => Self::Update((*updated).into()),
             Reply::Changes(changes) => Self::Changes((*changes).into()),
+            Reply::Scanned(page) => Self::Scan(page.into()),
+            Reply::Watched(_) => Self::Refusal(Refusal::invalid(STREAMED).into()),
             Reply::Refused(refusal) => Self::Refusal(refusal.into()),
         }
     }
@@ -392,6 +402,7 @@ impl From<wire::forward_reply::Result> for Reply {
             wire::forward_reply::Result::Put(reply) => Self::Written(reply.into()),
             wire::forward_reply::Result::Update(reply) => Self::Updated(Box::new(reply.into())),
             wire::forward_reply::Result::Changes(reply) => Self::Changes(Box::new(reply.into())),
+            wire::forward_reply::Result::Scan(page) => Self::Scanned(page.into()),
             wire::forward_reply::Result::Refusal(refusal) => Self::Refused(refusal.into()),
         }
     }

@@ -4,6 +4,7 @@
 
 pub(crate) mod forest;
 pub mod hints;
+mod index;
 pub mod merkle;
 
 use crate::storage::{Damage, Full, Storage};
@@ -12,6 +13,7 @@ use crate::view::View;
 use bytes::Bytes;
 use forest::Forest;
 use hints::{Hint, Hints};
+use index::KeyIndex;
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
@@ -24,6 +26,17 @@ pub struct Shelf {
     pub(crate) hints: Hints,
     /// `None` if no repair compares hash trees.
     pub(crate) forest: Option<Forest>,
+    pub(crate) index: KeyIndex,
+    /// The writes of the current input; `None` if no watch is interested in them.
+    pub(crate) written: Option<Vec<Written>>,
+}
+
+/// What a node holds of a key after a write.
+pub(crate) struct Written {
+    pub(crate) key: Bytes,
+    pub(crate) versions: Versions,
+    pub(crate) operation: OperationId,
+    pub(crate) by: Method,
 }
 
 impl Shelf {
@@ -56,12 +69,18 @@ impl Shelf {
         key: &Bytes,
         versions: Versions,
     ) -> Result<(), Full> {
-        let Some(forest) = &mut self.forest else {
-            return self.storage.store(key, versions);
-        };
-        let before = self.storage.load(key).unwrap_or_default();
-        self.storage.store(key, versions.clone())?;
-        forest.follow(view, key, &before, &versions);
+        let is_removed = versions.is_empty();
+        if let Some(forest) = &mut self.forest {
+            let before = self.storage.load(key).unwrap_or_default();
+            self.storage.store(key, versions.clone())?;
+            forest.follow(view, key, &before, &versions);
+        } else {
+            self.storage.store(key, versions)?;
+        }
+        match is_removed {
+            true => self.index.remove(key),
+            false => self.index.insert(key),
+        }
         Ok(())
     }
 

@@ -80,6 +80,11 @@ impl Damage {
             Message::FetchReply(reply) => &mut reply.versions,
             Message::Repair(repair) => &mut repair.versions,
             Message::Handoff(hint) => &mut hint.versions,
+            Message::Notice(notice) => &mut notice.versions,
+            Message::RangeReply(page) => match page.keys.first_mut() {
+                Some(key) => &mut key.versions,
+                None => return,
+            },
             Message::Move(page) => match page.keys.first_mut() {
                 Some(key) => &mut key.versions,
                 None => return,
@@ -101,6 +106,8 @@ impl Damage {
             | Message::Members(_)
             | Message::MembersReply(_)
             | Message::MoveReply(_)
+            | Message::Range(_)
+            | Message::Interest(_)
             | Message::Forward(_)
             | Message::ForwardReply(_) => return,
         };

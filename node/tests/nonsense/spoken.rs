@@ -11,7 +11,7 @@ use std::time::Duration;
 use tidemark_node::config::Config;
 use tidemark_node::input::{Input, Output};
 use tidemark_node::partitioner::{Change, Roster};
-use tidemark_node::request::{Reply, Ticket};
+use tidemark_node::request::{Call, Reply, Request, Scan, ScanFrom, ScanValues, Ticket, Watch};
 use tidemark_node::roll::{Roll, Step, UnderWay};
 use tidemark_node::versioning::Versions;
 use tidemark_proto::id::{NodeId, OperationId};
@@ -99,6 +99,25 @@ fn recorded(config: &Config) -> (Vec<Message>, Vec<Bytes>) {
         if round == 1 {
             story.cluster.crash(NodeId::node(2));
             story.wait(40);
+        }
+        let from = ScanFrom::Key {
+            from: "g".into(),
+            until: None,
+        };
+        let scans = [from, ScanFrom::Hash(round)].map(|from| {
+            Call::Scan(Scan {
+                from,
+                limit: 2,
+                values: ScanValues::Returned,
+                quorum: Some(1),
+            })
+        });
+        for call in scans.into_iter().chain([Call::Watch(Watch::Prefix)]) {
+            let request = Request {
+                call,
+                ..get(OperationId::NONE, "", None)
+            };
+            drop(story.cluster.ask(NodeId::node(1), request));
         }
         for number in 0..12_u64 {
             story.ask(round, number);

@@ -282,6 +282,10 @@ takes_no!(
     collect,
     members,
     members_reply,
+    range,
+    range_reply,
+    interest,
+    notice,
     r#move,
     move_reply
 );

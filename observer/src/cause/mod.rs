@@ -187,6 +187,13 @@ impl Cure {
             Method::Get
             | Method::Update
             | Method::Changes
+            | Method::Scan
+            | Method::Watch
+            | Method::Subscribe
+            | Method::Range
+            | Method::RangeReply
+            | Method::Interest
+            | Method::Notice
             | Method::StoreReply
             | Method::Fetch
             | Method::FetchReply

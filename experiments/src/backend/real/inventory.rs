@@ -176,7 +176,12 @@ fn held(reply: Reply) -> Option<Option<OperationId>> {
             let value = answer.versions.first();
             Some(value.and_then(|version| writer_of(&version.value)))
         }
-        Reply::Written(_) | Reply::Updated(_) | Reply::Changes(_) | Reply::Refused(_) => None,
+        Reply::Written(_)
+        | Reply::Updated(_)
+        | Reply::Changes(_)
+        | Reply::Scanned(_)
+        | Reply::Watched(_)
+        | Reply::Refused(_) => None,
     }
 }
 

@@ -113,7 +113,9 @@ impl World<'_> {
             Reply::Got(answer) | Reply::Written(answer) => {
                 answer.versions.iter().map(|v| v.value.len()).sum::<usize>() + answer.context.len()
             }
-            Reply::Updated(_) | Reply::Changes(_) => reply.clone().encode().len(),
+            Reply::Updated(_) | Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
+                reply.clone().encode().len()
+            }
             Reply::Refused(refusal) => refusal.message.len(),
         };
         let fate = self.fate(lane, call.k, 0, content, || reply.clone().encode().len());
@@ -175,7 +177,7 @@ fn garbled(method: Method, reply: Reply, corruption: Option<Corruption>) -> Repl
 
 fn value_size(call: &Call) -> usize {
     match call {
-        Call::Get { .. } | Call::Probe | Call::Changes { .. } => 0,
+        Call::Get { .. } | Call::Probe | Call::Changes { .. } | Call::Scan(_) | Call::Watch(_) => 0,
         Call::Update { update, .. } => wire::Update::from(update.clone()).encoded_len(),
         Call::Put { value, context, .. } => value.len() + context.len(),
         Call::Delete { context, .. } => context.as_ref().map_or(0, Bytes::len),

@@ -5,7 +5,7 @@
 //! - The load is open: `client.rate` says how often operations begin, and the plan's `duration` when they end.
 //! - Updates are written as `client.update` says: by default after a read, so that siblings are resolved. YCSB overwrites blindly;
 //!   for that, set `update = "blind"`. A read-modify-write always reads first.
-//! - A record is one value, read and written whole. A scan reads consecutive records by number, all at once.
+//! - A record is one value, read and written whole. The history records a scan as one read of each key in its range.
 //! - An inserted record can be requested as soon as its insert begins, because reads that come too early are to be measured.
 //!
 //! Reference: Cooper et al., "Benchmarking cloud serving systems with YCSB", SoCC 2010, §4 and §5.
@@ -23,6 +23,7 @@ use preset::Preset;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, from_value};
+use std::collections::BTreeSet;
 use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
 
 pub(super) const ENTRY: Entry<Build> = Entry {
@@ -60,7 +61,7 @@ struct YcsbOptions {
     /// The share of operations that write a new record.
     #[serde(default)]
     insert: f64,
-    /// The share of operations that scan consecutive records. One scan is many reads, which multiplies the load.
+    /// The share of operations that scan a range of records. The history counts one read for each record.
     #[serde(default)]
     scan: f64,
     /// The share of operations that read a record, then write it.
@@ -72,6 +73,9 @@ struct YcsbOptions {
     /// Records per scan. A scan stops early if it runs out of records.
     #[serde(default = "scan_length")]
     scan_length: Length,
+    /// How a scan reads its records.
+    #[serde(default)]
+    scan_by: ScanBy,
     /// Length of a value in bytes: all fields of a record together.
     #[serde(default = "record_length")]
     value_bytes: Length,
@@ -114,6 +118,16 @@ enum RequestDistribution {
     Sequential,
     /// Popularity decays exponentially with a record's age.
     Exponential,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum ScanBy {
+    /// One range scan in key order, as in YCSB. Other stores than Tidemark's own read the same keys one by one.
+    #[default]
+    Range,
+    /// One read for each of several records with consecutive numbers.
+    Reads,
 }
 
 /// Puts the options on top of those of their preset or file, and removes its name.
@@ -213,6 +227,7 @@ impl YcsbOptions {
                 delete: 0.0,
             },
             scan_length: self.scan_length,
+            ordered: (self.scan_by == ScanBy::Range).then(BTreeSet::new),
             value_bytes: self.value_bytes,
         })
     }

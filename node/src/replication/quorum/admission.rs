@@ -32,7 +32,12 @@ pub(super) fn check(
         return refuse(Code::InvalidArgument, message);
     }
     let sent = match &request.call {
-        Call::Get { .. } | Call::Probe | Call::Update { .. } | Call::Changes { .. } => {
+        Call::Get { .. }
+        | Call::Probe
+        | Call::Update { .. }
+        | Call::Changes { .. }
+        | Call::Scan(_)
+        | Call::Watch(_) => {
             return Ok(());
         }
         Call::Put {

@@ -4,7 +4,7 @@
 //! shared.
 
 mod admission;
-mod answer;
+
 mod counters;
 mod flights;
 mod header;
@@ -19,6 +19,7 @@ mod writes;
 
 use crate::context::Context;
 use crate::replication::Replication;
+use crate::replication::answer;
 use crate::request::{Call, Code, ReadNeeds, Refusal, Reply, Request, Siblings, Ticket};
 use crate::seat::Seat;
 use crate::versioning::Versions;
@@ -255,6 +256,7 @@ impl Coordinator {
                 let then = Then::Write(writing, Some(Box::new(update)));
                 self.read(context, header, reading, then);
             }
+            Call::Scan(_) | Call::Watch(_) => return Err(Refusal::not_forwarded()),
             Call::Changes { .. } => {
                 return Err(Refusal::new(Code::FailedPrecondition, admission::NO_LOG));
             }
@@ -328,7 +330,7 @@ impl Replication for Coordinator {
         self.name(context, &mut request);
         let route = (self.routing)(context.view, &request.key, self.quorums.n);
         let place = match request.call {
-            Call::Probe | Call::Changes { .. } => Place::Any,
+            Call::Probe | Call::Changes { .. } | Call::Scan(_) | Call::Watch(_) => Place::Any,
             // Only a replica is sure to see its own earlier updates.
             Call::Update { .. }
                 if self.quorums.coordinator == Place::Any

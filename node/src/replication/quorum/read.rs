@@ -3,13 +3,13 @@
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Digests, speculation and blocking read repair come from Cassandra; the option
 //! not to count not-found answers comes from Riak.
 
-use super::answer::answer;
 use super::header::Header;
 use super::quorums::{Quorums, ReadSet, Reading, Writing};
 use super::route::{Route, Target};
 use super::votes::Votes;
 use crate::context::Context;
 use crate::news::FinishedRead;
+use crate::replication::answer::answer;
 use crate::request::{Refusal, Reply, Update};
 use crate::versioning::{Versions, digest};
 use bytes::Bytes;

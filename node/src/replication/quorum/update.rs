@@ -7,12 +7,12 @@
 //! Reference: Brown, Cribbs, Meiklejohn, Elliott, Riak DT map, PaPEC 2014, where a replica also applies each operation.
 
 use super::Coordinator;
-use super::answer::answer;
 use super::header::Header;
 use super::quorums::Writing;
 use super::write::{self, Replying, Written};
 use crate::context::Context;
 use crate::datatype::{self, Write};
+use crate::replication::answer::answer;
 use crate::request::{Outcome, Refusal, Reply, Update, Updated};
 use crate::versioning::{self, Versions, operations};
 use std::collections::{BTreeMap, VecDeque};

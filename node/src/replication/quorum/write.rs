@@ -3,13 +3,13 @@
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §4.6.
 
 use super::NOBODY_WAITS;
-use super::answer::answer;
 use super::counters::Counters;
 use super::header::Header;
 use super::quorums::Writing;
 use super::route::Route;
 use super::votes::Votes;
 use crate::context::Context;
+use crate::replication::answer::answer;
 use crate::request::{self, Answer, Code, Refusal, Reply, Siblings};
 use crate::versioning::{Stamp, Updated, Versions, Write as Stamped};
 use bytes::Bytes;

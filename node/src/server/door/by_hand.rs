@@ -50,7 +50,11 @@ impl ByHand {
             _ => unmark(request),
         };
         let (kind, bytes) = match &request.call {
-            Call::Get { .. } | Call::Probe | Call::Changes { .. } => (Kind::Get, 0),
+            Call::Get { .. }
+            | Call::Probe
+            | Call::Changes { .. }
+            | Call::Scan(_)
+            | Call::Watch(_) => (Kind::Get, 0),
             Call::Put { value, .. } => (Kind::Put, value.len()),
             Call::Delete { .. } => (Kind::Delete, 0),
             Call::Update { update, .. } if update.deletes() => (Kind::Delete, 0),
@@ -115,7 +119,9 @@ impl ByHand {
                 updated.record(&mut operation);
                 mark(&mut updated.answer.context, operation.id);
             }
-            Reply::Changes(_) => operation.outcome = Outcome::Ok,
+            Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
+                operation.outcome = Outcome::Ok
+            }
             Reply::Refused(refusal) => {
                 operation.status = Cow::Borrowed(refusal.code.name());
                 if operation.kind == Kind::Get || !refusal.code.leaves_unknown() {
@@ -150,7 +156,12 @@ fn mark(context: &mut Bytes, operation: OperationId) {
 /// Strips the suffix added by [`mark`] from a request's context, and returns the operation id in it.
 pub(super) fn unmark(request: &mut Request) -> Option<OperationId> {
     match &mut request.call {
-        Call::Get { .. } | Call::Probe | Call::Update { .. } | Call::Changes { .. } => None,
+        Call::Get { .. }
+        | Call::Probe
+        | Call::Update { .. }
+        | Call::Changes { .. }
+        | Call::Scan(_)
+        | Call::Watch(_) => None,
         Call::Put { context, .. } => unmark_context(context),
         Call::Delete { context, .. } => context.as_mut().and_then(unmark_context),
     }

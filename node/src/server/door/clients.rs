@@ -39,9 +39,10 @@ impl Clients {
             "Delete" => Method::Delete,
             "Update" => Method::Update,
             "Changes" => Method::Changes,
+            "Scan" => Method::Scan,
             _ => {
                 return Err(Status::unimplemented(
-                    "choose one of: Get, Put, Delete, Update, Changes",
+                    "choose one of: Get, Put, Delete, Update, Changes, Scan",
                 ));
             }
         };
@@ -57,17 +58,14 @@ impl Clients {
             request::Call::Put { value, .. } => self.sizes.learn(&key, value.len()),
             request::Call::Delete { .. }
             | request::Call::Update { .. }
-            | request::Call::Changes { .. } => {}
+            | request::Call::Changes { .. }
+            | request::Call::Scan(_)
+            | request::Call::Watch(_) => {}
         }
         match self.reception.ask(request, call.room()).await {
             Reply::Got(got) => {
                 let mut got = wire::GetReply::from(got);
-                let values = got.versions.iter().map(|version| &version.value);
-                if values.clone().any(|value| datatype::is_encoded(value)) {
-                    // The coordinator has already dropped what expired.
-                    let held = datatype::read(values, Timestamp(0));
-                    got.held = held.into_iter().map(Into::into).collect();
-                }
+                decode_values(&mut got);
                 self.sizes.learn(&key, got.encoded_len());
                 answer(call, &got).map_err(exhausted)
             }
@@ -78,8 +76,24 @@ impl Clients {
             Reply::Changes(changes) => {
                 answer(call, &wire::ChangesReply::from(*changes)).map_err(exhausted)
             }
+            Reply::Scanned(page) => {
+                let mut page = wire::ScanReply::from(page);
+                (page.entries.iter_mut().flat_map(|entry| &mut entry.read)).for_each(decode_values);
+                answer(call, &page).map_err(exhausted)
+            }
+            Reply::Watched(_) => Err(Status::internal("the reply is for another method")),
             Reply::Refused(refusal) => Err(refused(refusal)),
         }
+    }
+}
+
+/// Adds the decoded values to a reply, if any of them has a data type or an expiry.
+fn decode_values(got: &mut wire::GetReply) {
+    let values = got.versions.iter().map(|version| &version.value);
+    if values.clone().any(|value| datatype::is_encoded(value)) {
+        // The coordinator has already dropped what expired.
+        let held = datatype::read(values, Timestamp(0));
+        got.held = held.into_iter().map(Into::into).collect();
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::Reception;
 use super::clients::{Clients, refused};
+use super::feed::Streams;
 use super::messages::{exhausted, read_ahead};
 use super::peer::Peers;
 use crate::limits::Limits;
@@ -15,9 +16,9 @@ use tidemark_proto::routes::Routes;
 use tidemark_proto::socket::Socket;
 use tidemark_proto::status::status;
 use tidemark_proto::wire;
-use tidemark_proto::wire::kv_server;
 use tidemark_proto::wire::membership_server::{self, Membership, MembershipServer};
 use tidemark_proto::wire::peer_server;
+use tidemark_proto::wire::{feed_server, kv_server};
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 use tokio_stream::StreamExt as _;
@@ -45,6 +46,7 @@ pub(in crate::server) async fn open(
             .register_encoded_file_descriptor_set(wire::DESCRIPTORS)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
             .with_service_name(kv_server::SERVICE_NAME)
+            .with_service_name(feed_server::SERVICE_NAME)
             .with_service_name(membership_server::SERVICE_NAME)
             .with_service_name(peer_server::SERVICE_NAME)
             .with_service_name(health_server::SERVICE_NAME)
@@ -78,6 +80,13 @@ pub(in crate::server) async fn open(
             reception: reception.clone(),
             sizes: Arc::clone(&peers.sizes),
             most: request_bytes(&peers.limits),
+        }),
+        streams: Arc::new(Streams {
+            inbox: peers.inbox.clone(),
+            stopping: peers.stopping.clone(),
+            clock: peers.reporter.clock,
+            limits: peers.limits.feed.clone(),
+            most: peers.limits.key_bytes as usize + CONTEXT_BYTES,
         }),
         peers: Arc::new(peers),
         rest,
@@ -114,6 +123,7 @@ async fn look_after(connections: &Connections) -> Infallible {
 #[derive(Clone)]
 struct Services {
     clients: Arc<Clients>,
+    streams: Arc<Streams>,
     peers: Arc<Peers>,
     rest: Routes,
 }
@@ -142,6 +152,13 @@ impl Service<http::Request<Body>> for Services {
                 let clients = Arc::clone(&self.clients);
                 Box::pin(async move {
                     let answer = clients.answer(&mut call, request).await;
+                    Ok(answered(call, answer))
+                })
+            }
+            feed_server::SERVICE_NAME => {
+                let streams = Streams::clone(&self.streams);
+                Box::pin(async move {
+                    let answer = streams.answer(&call, request).await;
                     Ok(answered(call, answer))
                 })
             }

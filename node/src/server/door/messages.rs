@@ -8,7 +8,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use tidemark_proto::connection::{Call, Connection};
+use tidemark_proto::connection::{Call, Connection, Full, Owed, PIECE_BYTES};
 use tidemark_proto::frames::{Frames, PREFIX, Refused};
 use tokio::sync::mpsc;
 use tonic::Status;
@@ -104,17 +104,85 @@ impl http_body::Body for Waiting {
 
 /// Answers a call with one message, or fails if there is no room for it.
 pub(super) fn answer(call: &mut Call, message: &impl Message) -> Result<Response<Body>, Refused> {
+    let frame = framed(message, |length| call.answer(length))?;
+    Ok(response(Body::new(Answer::Message(frame))))
+}
+
+/// Answers a call with a stream of messages.
+pub(super) fn stream(connection: &Arc<Connection>) -> (Outgoing, Response<Body>) {
+    let (frames, waiting) = mpsc::channel(1);
+    let connection = Arc::clone(connection);
+    (
+        Outgoing { connection, frames },
+        response(Body::new(Streamed(waiting))),
+    )
+}
+
+/// The sending end of a stream of messages.
+pub(super) struct Outgoing {
+    connection: Arc<Connection>,
+    frames: mpsc::Sender<Frame<Bytes>>,
+}
+
+impl Outgoing {
+    /// Sends a message once the client has taken the previous one. Fails if the connection has no room for it.
+    pub(super) async fn send(&self, message: &impl Message) -> Result<(), Status> {
+        let frame = framed(message, |length| self.connection.owe(length + PIECE_BYTES));
+        let sent = self.frames.send(Frame::data(frame.map_err(exhausted)?));
+        sent.await
+            .map_err(|_| Status::cancelled("the client has gone away"))
+    }
+
+    /// Ends the stream with a status.
+    pub(super) async fn end(&self, status: &Status) {
+        let mut trailers = HeaderMap::new();
+        if status.add_header(&mut trailers).is_ok() {
+            // The client may have gone away.
+            let _ = self.frames.send(Frame::trailers(trailers)).await;
+        }
+    }
+
+    /// Completes when the client has gone away.
+    pub(super) async fn closed(&self) {
+        self.frames.closed().await;
+    }
+}
+
+/// The receiving end of a stream of messages.
+struct Streamed(mpsc::Receiver<Frame<Bytes>>);
+
+impl http_body::Body for Streamed {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        self.0.poll_recv(context).map(|frame| frame.map(Ok))
+    }
+}
+
+/// Encodes a message with its prefix, in memory that `reserve` has granted.
+fn framed(
+    message: &impl Message,
+    reserve: impl FnOnce(usize) -> Result<Owed, Full>,
+) -> Result<Bytes, Refused> {
     let (length, most) = (message.encoded_len(), u32::MAX as usize);
     let announced = u32::try_from(length).map_err(|_| Refused::TooLong { length, most })?;
-    let room = call.answer(length)?;
+    let room = reserve(length)?;
     let mut bytes = Vec::with_capacity(PREFIX + length);
     bytes.put_u8(0);
     bytes.put_u32(announced);
     message.encode_raw(&mut bytes);
-    let mut response = Response::new(Body::new(Answer::Message(room.keep(bytes.into()))));
+    Ok(room.keep(bytes.into()))
+}
+
+fn response(body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
     let kind = HeaderValue::from_static("application/grpc");
     response.headers_mut().insert(header::CONTENT_TYPE, kind);
-    Ok(response)
+    response
 }
 
 /// The part of an answer that is still to be sent.

@@ -2,6 +2,7 @@
 
 mod by_hand;
 mod clients;
+mod feed;
 pub(super) mod grpc;
 mod messages;
 pub(super) mod peer;
@@ -39,7 +40,9 @@ impl Reception {
     /// Sends a request to the node and waits for the reply. A request without an operation id is a manual one: if events are being
     /// recorded, it gets its id and is recorded here.
     async fn ask(&self, mut request: Request, room: Option<Room>) -> Reply {
-        if !request.operation.is_none() || request.method() == Method::Changes {
+        if !request.operation.is_none()
+            || matches!(request.method(), Method::Changes | Method::Scan)
+        {
             return self.pass(request, room).await;
         }
         if !self.by_hand.is_heard() {

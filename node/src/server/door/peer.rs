@@ -132,6 +132,8 @@ fn unknown(message: &Message) -> Option<u64> {
         Message::Handoff(body) => stored(&body.versions),
         Message::BulkReply(body) => body.keys.iter().find_map(|key| stored(&key.versions)),
         Message::Move(body) => body.keys.iter().find_map(|key| stored(&key.versions)),
+        Message::RangeReply(body) => body.keys.iter().find_map(|key| stored(&key.versions)),
+        Message::Notice(body) => stored(&body.versions).or(Some(body.operation).filter(is_unknown)),
         Message::Sweep(body) => match &body.body {
             Some(sweep::Body::Value(value)) => stored(&value.versions),
             Some(
@@ -154,7 +156,7 @@ fn unknown(message: &Message) -> Option<u64> {
                 let mut operations = reply.changes.iter().map(|change| change.operation);
                 operations.find(is_unknown)
             }
-            Some(forward_reply::Result::Refusal(_)) | None => None,
+            Some(forward_reply::Result::Scan(_) | forward_reply::Result::Refusal(_)) | None => None,
         },
         Message::StoreReply(_)
         | Message::Fetch(_)
@@ -165,7 +167,9 @@ fn unknown(message: &Message) -> Option<u64> {
         | Message::Collect(_)
         | Message::Members(_)
         | Message::MembersReply(_)
-        | Message::MoveReply(_) => None,
+        | Message::MoveReply(_)
+        | Message::Range(_)
+        | Message::Interest(_) => None,
     };
     Some(message.operation().bits())
         .filter(is_unknown)

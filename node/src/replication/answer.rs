@@ -10,7 +10,7 @@ use tidemark_proto::wire::StoredVersion;
 
 /// Builds an answer that lists `versions` with the context `covered`. A retried write that was stamped twice is listed once, and an
 /// expired value not at all.
-pub(super) fn answer(
+pub(crate) fn answer(
     context: &Context<'_>,
     key: &[u8],
     versions: &Versions,
@@ -50,7 +50,7 @@ pub(super) fn answer(
 }
 
 /// Answers from this node's local data only.
-pub(super) fn known_here(
+pub(crate) fn known_here(
     context: &mut Context<'_>,
     key: &Bytes,
     operation: OperationId,

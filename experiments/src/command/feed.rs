@@ -1,0 +1,283 @@
+//! `tidemark scan`, `watch` and `subscribe`: list keys and follow their changes, from the command line or the shell.
+
+use super::exit::{Class, Classed as _};
+use crate::hand::answer::{Length, encode, listed, shown};
+use crate::hand::feed::{Subscriber, Watcher};
+use crate::hand::line::Line;
+use crate::hand::place::Place;
+use crate::run::print;
+use crate::terminal::escaped;
+use anyhow::anyhow;
+use bytes::Bytes;
+use serde_json::{Value, json};
+use std::io::{ErrorKind, Write as _};
+use std::process::ExitCode;
+use tidemark_node::datatype;
+use tidemark_node::feed::cursor::Start;
+use tidemark_node::request::{self, Refusal, ScanFrom, ScanValues, ScannedKey};
+use tidemark_proto::id::OperationId;
+use tidemark_proto::span::Span;
+use tidemark_proto::time::Timestamp;
+use tidemark_proto::wire::{FeedChange, SubscribeRequest, WatchRequest};
+
+/// A command with the node that it asks.
+#[derive(clap::Args)]
+pub(super) struct Placed<T: clap::Args> {
+    #[command(flatten)]
+    command: T,
+    #[command(flatten)]
+    place: Place,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Scan {
+    /// Only keys that begin with this.
+    prefix: Option<String>,
+    /// The first key.
+    #[arg(long, value_name = "KEY")]
+    from: Option<String>,
+    /// Only keys before this one.
+    #[arg(long, value_name = "KEY")]
+    until: Option<String>,
+    /// Stop after this many keys.
+    #[arg(long, value_name = "KEYS", value_parser = clap::value_parser!(u32).range(1..))]
+    limit: Option<u32>,
+    /// Leave out the values.
+    #[arg(long)]
+    keys: bool,
+    /// How many replicas of every key must answer; by default a majority of N.
+    #[arg(long, value_name = "REPLICAS")]
+    r: Option<u32>,
+    #[command(flatten)]
+    format: Format,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Watch {
+    /// The key.
+    key: String,
+    /// Watch all keys that begin with it.
+    #[arg(long)]
+    prefix: bool,
+    #[command(flatten)]
+    following: Following,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Subscribe {
+    /// Only keys that begin with this.
+    prefix: Option<String>,
+    /// Where to begin: `start`, `now`, or after a position that was printed with a change.
+    #[arg(long, value_name = "POSITION", default_value = "now")]
+    from: String,
+    #[command(flatten)]
+    following: Following,
+}
+
+#[derive(clap::Args)]
+struct Following {
+    /// Stop after this many changes; by default at Ctrl-C.
+    #[arg(long, value_name = "CHANGES", value_parser = clap::value_parser!(u64).range(1..))]
+    count: Option<u64>,
+    /// Stop after this long, like 10s.
+    #[arg(long = "for", value_name = "TIME")]
+    length: Option<Span>,
+    #[command(flatten)]
+    format: Format,
+}
+
+#[derive(clap::Args)]
+struct Format {
+    /// Print one JSON object per line, with values in base64.
+    #[arg(long)]
+    json: bool,
+    /// Print long values in full.
+    #[arg(long)]
+    full: bool,
+}
+
+/// Connects to the chosen node, and runs a command there.
+pub(super) fn execute<T: clap::Args>(
+    Placed { command, place }: Placed<T>,
+    run: impl AsyncFnOnce(T, &Line) -> anyhow::Result<()>,
+) -> anyhow::Result<ExitCode> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let done = runtime.block_on(async { run(command, &place.dial().await?).await });
+    done.class(Class::Cluster).map(|()| ExitCode::SUCCESS)
+}
+
+impl Scan {
+    pub(super) async fn run(self, line: &Line) -> anyhow::Result<()> {
+        let until = self.until.map(Bytes::from);
+        let prefix = Bytes::from(self.prefix.unwrap_or_default());
+        let (mut from, mut left) = (Bytes::from(self.from.unwrap_or_default()), self.limit);
+        let mut missing = Vec::new();
+        loop {
+            let until = until.clone();
+            let scan = request::Scan {
+                from: ScanFrom::Key { from, until },
+                limit: left.unwrap_or_default(),
+                values: match self.keys {
+                    true => ScanValues::Omitted,
+                    false => ScanValues::Returned,
+                },
+                quorum: self.r,
+            };
+            let page = line.scan(prefix.clone(), scan).await.map_err(failure)?;
+            let lines = page.entries.iter().map(|entry| self.format.entry(entry));
+            print(&lines.collect::<String>())?;
+            if page.missing != missing && !page.missing.is_empty() {
+                let nodes = listed(&page.missing);
+                eprintln!("no answer from {nodes}; the keys come from the other replicas");
+            }
+            missing = page.missing;
+            let count = u32::try_from(page.entries.len()).unwrap_or(u32::MAX);
+            left = left.map(|left| left.saturating_sub(count));
+            match page.next {
+                Some(ScanFrom::Key { from: next, .. }) if left != Some(0) => from = next,
+                Some(_) | None => return Ok(()),
+            }
+        }
+    }
+}
+
+impl Watch {
+    pub(super) async fn run(self, line: &Line) -> anyhow::Result<()> {
+        let (key, prefix) = (self.key, self.prefix);
+        let opened = Watcher::open(line.feeds()?.remove(0), WatchRequest { key, prefix }).await;
+        let mut watcher = opened.map_err(failure)?;
+        let next = async || {
+            let message = watcher.next().await?;
+            if message.sequence == 1 {
+                eprintln!("watching through {}", line.name());
+            }
+            if message.dropped > 0 {
+                let dropped = message.dropped;
+                eprintln!("{dropped} changes were dropped because they were not read in time");
+            }
+            Ok(message.changes)
+        };
+        self.following.follow(next).await
+    }
+}
+
+impl Subscribe {
+    pub(super) async fn run(self, line: &Line) -> anyhow::Result<()> {
+        self.from.parse::<Start>().class(Class::Usage)?;
+        let (prefix, from) = (self.prefix.unwrap_or_default(), self.from);
+        let mut subscriber = Subscriber::new(line.feeds()?, SubscribeRequest { prefix, from });
+        let mut has_begun = false;
+        let next = async || {
+            let message = subscriber.next().await?;
+            if !std::mem::replace(&mut has_begun, true) {
+                eprintln!(
+                    "subscribed; each line begins with the position that --from resumes after"
+                );
+            }
+            Ok(message.changes)
+        };
+        self.following.follow(next).await
+    }
+}
+
+impl Following {
+    /// Prints changes until there are enough, the time is over, Ctrl-C is pressed, or standard output is closed.
+    async fn follow(
+        &self,
+        mut next: impl AsyncFnMut() -> Result<Vec<FeedChange>, Refusal>,
+    ) -> anyhow::Result<()> {
+        let printing = async {
+            let mut left = self.count.unwrap_or(u64::MAX);
+            while left > 0 {
+                let mut changes = next().await.map_err(failure)?;
+                changes.truncate(usize::try_from(left).unwrap_or(usize::MAX));
+                left -= changes.len() as u64;
+                let lines = changes.iter().map(|change| self.format.change(change));
+                // `print` would hide a closed pipe, and the command would never end.
+                match std::io::stdout().write_all(lines.collect::<String>().as_bytes()) {
+                    Err(error) if error.kind() == ErrorKind::BrokenPipe => break,
+                    written => written.class(Class::File)?,
+                }
+            }
+            Ok(())
+        };
+        let length = self.length.map(|length| length.0);
+        tokio::select! {
+            printed = printing => printed,
+            () = tokio::time::sleep(length.unwrap_or_default()), if length.is_some() => Ok(()),
+            _ = tokio::signal::ctrl_c() => Ok(()),
+        }
+    }
+}
+
+impl Format {
+    fn entry(&self, entry: &ScannedKey) -> String {
+        let values = entry.answer.versions.iter().map(|version| &version.value);
+        if self.json {
+            let values: Vec<_> = values.map(value_json).collect();
+            let key = String::from_utf8_lossy(&entry.key);
+            return format!("{}\n", json!({ "key": key, "versions": values }));
+        }
+        let key = shown(&entry.key, Length::Full);
+        let values = self.values(values);
+        match values.len() {
+            0 => format!("{key}\n"),
+            1 => format!("{key} = {}\n", values[0]),
+            count => format!("{key} = {} ({count} siblings)\n", values.join(" | ")),
+        }
+    }
+
+    fn change(&self, change: &FeedChange) -> String {
+        let position = Some(&change.position).filter(|position| !position.is_empty());
+        if self.json {
+            let mut fields = change.value.as_ref().map_or(json!({}), value_json);
+            fields["key"] = json!(change.key);
+            fields["deleted"] = json!(change.value.is_none());
+            fields["operation"] = json!(OperationId::from_bits(change.operation).to_string());
+            if let Some(position) = position {
+                fields["position"] = json!(position);
+            }
+            return format!("{fields}\n");
+        }
+        let position = position.map_or_else(String::new, |it| format!("{}  ", escaped(it)));
+        let key = shown(change.key.as_bytes(), Length::Full);
+        // Quorums store an emptied collection instead of a tombstone.
+        match self.values(&change.value).first() {
+            Some(value) => format!("{position}{key} = {value}\n"),
+            None => format!("{position}{key} was deleted\n"),
+        }
+    }
+
+    /// Decodes siblings, and formats each that remains. The node has already dropped what expired.
+    fn values<'a>(&self, values: impl IntoIterator<Item = &'a Bytes>) -> Vec<String> {
+        let length = if self.full { Length::Full } else { Length::Cut };
+        let one = |value: &Bytes| shown(value, length);
+        let all = |items: Vec<String>| items.join(", ");
+        let held = datatype::read(values, Timestamp(0)).into_iter();
+        held.map(|held| match held.value {
+            datatype::Value::String(value) => one(&value),
+            datatype::Value::Set(members) => {
+                format!("{{{}}}", all(members.iter().map(one).collect()))
+            }
+            datatype::Value::List(elements) => {
+                format!("[{}]", all(elements.iter().map(one).collect()))
+            }
+            datatype::Value::Map(fields) => {
+                let field =
+                    |(name, value): &(Bytes, Bytes)| format!("{}: {}", one(name), one(value));
+                format!("{{{}}}", all(fields.iter().map(field).collect()))
+            }
+        })
+        .collect()
+    }
+}
+
+fn value_json(value: &Bytes) -> Value {
+    json!({ "value": encode(value), "text": std::str::from_utf8(value).ok() })
+}
+
+fn failure(refusal: Refusal) -> anyhow::Error {
+    anyhow!("{}: {}", refusal.code.name(), refusal.message)
+}
