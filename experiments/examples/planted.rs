@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use std::{env, fs};
 use tidemark::fuzz::{Drawn, broken};
 use tidemark::plan::Plan;
-use tidemark_node::planted::{BUGS, Bug, plant};
+use tidemark_node::planted::{BUGS, Bug, OF_LOGS, plant};
 use tidemark_observer::report::table::table;
 use tidemark_proto::registry::Promise;
 
@@ -37,14 +37,18 @@ fn main() -> anyhow::Result<ExitCode> {
     fs::create_dir_all(folder)?;
     let watchful = watchful();
     let (mut rows, mut sizes, mut mistakes) = (Vec::new(), Vec::new(), Vec::new());
-    // The last seeds that were tried without a bug: of random plans, and of random faults.
-    let mut sound = [0, 0];
+    // The last seeds that were tried without a bug: of each kind of plans.
+    let mut sound = [0, 0, 0];
     for bug in BUGS {
         if !wanted.is_empty() && !wanted.iter().any(|name| name == bug.name) {
             continue;
         }
         let is_rare = [Promise::DeliversHints, Promise::DetectsCrashes].contains(&bug.breaks);
-        let base = is_rare.then_some(&watchful);
+        let (kind, base) = match is_rare {
+            true => (0, Plans::Like(&watchful)),
+            false if bug.follows == OF_LOGS => (1, Plans::WithLog),
+            false => (2, Plans::Any),
+        };
         let Some(found) = Found::new(bug, base) else {
             mistakes.push(format!("{}: not found in {MOST_SEEDS} seeds", bug.name));
             continue;
@@ -52,7 +56,7 @@ fn main() -> anyhow::Result<ExitCode> {
         eprintln!("{}: found with seed {}", bug.name, found.seed);
         fs::write(folder.join(format!("{}.toml", bug.name)), found.text(bug))?;
         mistakes.extend(found.mistakes(bug));
-        let sound = &mut sound[usize::from(is_rare)];
+        let sound = &mut sound[kind];
         if let Some((seed, _)) = search(*sound + 1..=found.seed, base, None) {
             mistakes.push(format!("seed {seed} breaks a promise without any bug"));
         }
@@ -72,6 +76,15 @@ fn main() -> anyhow::Result<ExitCode> {
     Ok(ExitCode::from(u8::from(!mistakes.is_empty())))
 }
 
+/// The plans that a search draws.
+#[derive(Clone, Copy)]
+enum Plans<'a> {
+    Any,
+    /// This plan, with random faults.
+    Like(&'a Plan),
+    WithLog,
+}
+
 /// A plan that shows a bug.
 struct Found {
     seed: u64,
@@ -82,7 +95,7 @@ struct Found {
 }
 
 impl Found {
-    fn new(bug: &Bug, base: Option<&Plan>) -> Option<Self> {
+    fn new(bug: &Bug, base: Plans<'_>) -> Option<Self> {
         let start = Instant::now();
         let (seed, drawn) = search(1..=MOST_SEEDS, base, Some(bug))?;
         let searched = start.elapsed();
@@ -148,13 +161,17 @@ impl Found {
 /// Finds the first seed whose plan breaks the promise that a bug breaks or, without a bug, any promise. The bug stays switched on.
 fn search(
     mut seeds: RangeInclusive<u64>,
-    base: Option<&Plan>,
+    base: Plans<'_>,
     bug: Option<&Bug>,
 ) -> Option<(u64, Drawn)> {
     seeds.find_map(|seed| {
         // Plans must not depend on the bug.
         plant(None);
-        let drawn = Drawn::new(seed, base)?;
+        let drawn = match base {
+            Plans::Any => Drawn::new(seed, None),
+            Plans::Like(plan) => Drawn::new(seed, Some(plan)),
+            Plans::WithLog => Drawn::with_log(seed),
+        }?;
         plant(bug.map(|bug| bug.name));
         let broken = broken(&drawn.plan, |_| {});
         let is_found = match bug {

@@ -175,6 +175,7 @@ fn search(request: &Request) -> (Corpus, Vec<Found>) {
 fn request(out: &Path, seeds: u64, plant: Plant) -> Request {
     Request {
         plan: None,
+        logs: false,
         seeds,
         from: None,
         jobs: None,

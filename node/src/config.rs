@@ -6,12 +6,14 @@ use crate::handover::HandoverOptions;
 use crate::limits::Limits;
 use crate::negative;
 use crate::partitioner::{self, Partitioner, Roster};
+use crate::replication;
+use crate::replication::log::{LogOptions, Placement};
 use crate::storage::{self, Storage, modelled};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use tidemark_proto::event::Detail;
 use tidemark_proto::id::NodeId;
-use tidemark_proto::registry::{Entry, OptionError, Options, Promise, UnknownKind, find};
+use tidemark_proto::registry::{Entry, OptionError, Options, Promise, UnknownKind, find, parse};
 
 /// A strategy, chosen by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +31,14 @@ impl Choice {
     pub fn replicas(&self) -> Option<usize> {
         let n = self.options.get("n")?.as_u64()?;
         usize::try_from(n).ok()
+    }
+
+    /// The options of a replication strategy that keeps a log; `None` for any other.
+    #[must_use]
+    pub fn log(&self) -> Option<LogOptions> {
+        let entry = find("replication", replication::ENTRIES, &self.kind).ok()?;
+        let has_log = entry.promises.contains(&Promise::OneLog);
+        has_log.then(|| parse(&self.options).ok()).flatten()
     }
 }
 
@@ -98,7 +108,7 @@ pub fn partitioner(config: &Config) -> Result<Box<dyn Partitioner>, ConfigError>
     partitioner_of(config, &Roster::of(config.nodes.iter().copied()))
 }
 
-/// Builds the partitioner for the members in `roster`.
+/// Builds the partitioner for the members in `roster`. A log strategy places its keys itself.
 ///
 /// # Errors
 /// As [`Replica::new`](crate::replica::Replica::new).
@@ -106,6 +116,9 @@ pub fn partitioner_of(
     config: &Config,
     roster: &Roster,
 ) -> Result<Box<dyn Partitioner>, ConfigError> {
+    if let Some(log) = config.replication.log() {
+        return Ok(Box::new(Placement::new(&log, roster.nodes())));
+    }
     let choice = &config.partitioner;
     build("partitioner", partitioner::ENTRIES, choice, |build| {
         build(&choice.options, config.seed, roster)

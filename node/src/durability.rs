@@ -7,6 +7,7 @@ use crate::input::Output;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+use tidemark_proto::message::Message;
 use tidemark_proto::registry::OptionError;
 use tidemark_proto::span::Span;
 
@@ -74,6 +75,15 @@ pub(crate) fn claims_durability(output: &Output) -> bool {
         Output::Note(_) => false,
         Output::Send(_, message) => message.method().claims_durability(),
     }
+}
+
+/// Whether an output is the reply to a client, or carries one.
+#[must_use]
+pub(crate) fn is_reply(output: &Output) -> bool {
+    matches!(
+        output,
+        Output::Reply(..) | Output::Send(_, Message::ForwardReply(_))
+    )
 }
 
 /// The maximum number of inputs between two syncs. A smaller batch means more syncs; a larger one delays its first input longer.

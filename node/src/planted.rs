@@ -237,7 +237,82 @@ pub const BUGS: &[Bug] = &[
         breaks: Promise::ReplacesInPlace,
         follows: &[],
     },
+    Bug {
+        name: "two-votes-in-a-term",
+        about: "a host votes for every candidate of a term",
+        breaks: Promise::OneLog,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "vote-not-durable",
+        about: "a host forgets its vote when it restarts",
+        breaks: Promise::OneLog,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "vote-for-stale-log",
+        about: "a host votes for a candidate whose log is behind its own",
+        breaks: Promise::OneLog,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "commit-from-an-older-term",
+        about: "a leader commits an entry of an earlier term as soon as most hosts have it",
+        breaks: Promise::OneLog,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "leader-skips-its-disk",
+        about: "a leader counts itself towards a majority before its own disk has the entry",
+        breaks: Promise::Linearizable,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "append-without-match",
+        about: "a follower appends entries without comparing the term of the one before them",
+        breaks: Promise::Linearizable,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "read-without-quorum",
+        about: "a leader answers reads without checking that it still leads",
+        breaks: Promise::Linearizable,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "read-before-first-commit",
+        about: "a new leader answers reads before it has committed an entry of its term",
+        breaks: Promise::Linearizable,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "lease-ignores-drift",
+        about: "a lease allows for no clock drift, so every drift is beyond its bound",
+        breaks: Promise::Linearizable,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "lease-forgotten",
+        about: "a host that restarts forgets the lease that it granted",
+        breaks: Promise::Linearizable,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "retry-applied-again",
+        about: "a leader appends a write again although its log has it",
+        breaks: Promise::Linearizable,
+        follows: OF_LOGS,
+    },
+    Bug {
+        name: "snapshot-without-deletes",
+        about: "a snapshot leaves out deleted keys",
+        breaks: Promise::Converges,
+        follows: OF_LOGS,
+    },
 ];
+
+/// The promises that break if the hosts of a partition disagree about its log.
+pub const OF_LOGS: &[Promise] = &[Promise::OneLog, Promise::Linearizable, Promise::Converges];
 
 /// Other promises that break if replicas drop a version that was not superseded.
 const AFTER_LOST_VERSIONS: &[Promise] = &[

@@ -9,12 +9,17 @@ use tidemark_proto::registry::{Entry, Promise};
 #[must_use]
 pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
     let mut promises = BTreeSet::new();
-    promises.extend(of(partitioner::ENTRIES, &config.partitioner));
-    promises.extend(of(versioning::ENTRIES, &config.versioning));
     promises.extend(of(membership::ENTRIES, &config.membership));
     promises.extend(of(replication::ENTRIES, &config.replication));
-    promises.extend(of(deletion::ENTRIES, &config.deletion));
     promises.extend(of(storage::ENTRIES, &config.storage));
+    // A log places, orders and repairs its keys itself.
+    if let Some(log) = config.replication.log() {
+        promises.retain(|promise| *promise != Promise::Linearizable || log.is_linearizable());
+        return promises;
+    }
+    promises.extend(of(partitioner::ENTRIES, &config.partitioner));
+    promises.extend(of(versioning::ENTRIES, &config.versioning));
+    promises.extend(of(deletion::ENTRIES, &config.deletion));
     for choice in &config.repair {
         promises.extend(of(repair::ENTRIES, choice));
     }

@@ -4,9 +4,9 @@ use crate::admission::Admission;
 use crate::config::{Config, ConfigError, build, partitioner, partitioner_of};
 use crate::context::Context;
 use crate::deletion::{self, Deletion};
-use crate::durability::{Due, Durability, Sync, claims_durability};
+use crate::durability::{Due, Durability, Sync, claims_durability, is_reply};
 use crate::feed::Feed;
-use crate::handover::Handover;
+use crate::handover::{Handover, Mover};
 use crate::holding;
 use crate::input::{Input, Output};
 use crate::limits::Limits;
@@ -97,7 +97,7 @@ impl Replica {
         });
         let repairs: Vec<_> = repairs.collect::<Result<_, _>>()?;
         let view = view(config, &*storage)?;
-        let versioning = build(
+        let chosen = build(
             "versioning",
             versioning::ENTRIES,
             &config.versioning,
@@ -109,7 +109,7 @@ impl Replica {
             &config.membership,
             |build| build(&config.membership.options, seat),
         )?;
-        let replication = build(
+        let mut replication = build(
             "replication",
             negative::among(
                 replication::ENTRIES,
@@ -122,7 +122,13 @@ impl Replica {
         let deletion = build("deletion", deletion::ENTRIES, &config.deletion, |build| {
             build(&config.deletion.options, seat)
         })?;
+        replication.start(&config.nodes);
+        let versioning = replication.versioning().unwrap_or(chosen);
         let replicas = replication.replicas();
+        let mover = match replication.has_moved(&view) {
+            Some(_) => Mover::Strategy,
+            None => Mover::Handover,
+        };
         let hint_limits = repairs.iter().find_map(|repair| repair.hint_limits());
         let trees = repairs.iter().find_map(|repair| repair.trees());
         let shelf = Shelf {
@@ -140,8 +146,8 @@ impl Replica {
             limits: config.limits.clone(),
             admission: Admission::new(config.admission.clone()),
             detail: config.detail,
+            handover: Handover::new(config.handover.clone(), view.roll(), life, mover),
             feed: Feed::new(seat),
-            handover: Handover::new(config.handover.clone(), view.roll(), life),
             view,
             membership,
             replicas,
@@ -217,6 +223,7 @@ impl Replica {
         let oldest_write = is_changing
             .then(|| self.replication.oldest_write())
             .flatten();
+        let has_moved = is_changing && self.replication.has_moved(&self.view) == Some(true);
         let mut context = Context {
             now,
             at,
@@ -234,6 +241,7 @@ impl Replica {
             keeps_tombstones: self.keeps_tombstones,
             replicas: self.replicas,
             oldest_write,
+            has_moved,
             may_leave_behind: self.may_leave_behind,
         };
         match input {
@@ -253,7 +261,13 @@ impl Replica {
                 Message::StoreReply(_)
                 | Message::FetchReply(_)
                 | Message::Forward(_)
-                | Message::ForwardReply(_) => self.replication.message(&mut context, from, message),
+                | Message::ForwardReply(_)
+                | Message::Append(_)
+                | Message::AppendReply(_)
+                | Message::Snapshot(_)
+                | Message::Vote(_)
+                | Message::VoteReply(_)
+                | Message::Leader(_) => self.replication.message(&mut context, from, message),
                 Message::Range(_)
                 | Message::RangeReply(_)
                 | Message::Interest(_)
@@ -331,8 +345,10 @@ impl Replica {
     /// Removes the outputs that must wait for the disk from `out`, and keeps them until [`Replica::end_batch`].
     pub fn hold_back(&mut self, out: &mut Vec<Output>) {
         if self.durability.sync != Sync::Off && self.shelf.storage.is_dirty() {
-            self.held
-                .extend(out.extract_if(.., |output| claims_durability(output)));
+            let all_wait = self.replication.waits_for_disk();
+            let waits =
+                |output: &mut Output| claims_durability(output) && (all_wait || !is_reply(output));
+            self.held.extend(out.extract_if(.., waits));
         }
     }
 
@@ -367,6 +383,14 @@ impl Replica {
                 self.shelf.storage.commit()?;
             }
             Due::Sync => self.sync()?,
+        }
+        if due != Due::Nothing {
+            self.replication.synced();
+            self.alarm = self
+                .alarm
+                .into_iter()
+                .chain(self.replication.next_timeout())
+                .min();
         }
         out.append(&mut self.held);
         Ok(due)

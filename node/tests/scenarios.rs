@@ -483,6 +483,13 @@ impl Stage {
                 let wanted = m.wanted.iter().map(|key| String::from_utf8_lossy(key));
                 (0, format!("wants {}", wanted.collect::<Vec<_>>().join(" ")))
             }
+            // `tests/log/` covers these.
+            Message::Append(_)
+            | Message::AppendReply(_)
+            | Message::Snapshot(_)
+            | Message::Vote(_)
+            | Message::VoteReply(_)
+            | Message::Leader(_) => (0, String::new()),
         };
         // A request's number: its slot, and how often that has been used.
         let number = match request {

@@ -2662,6 +2662,123 @@ pub mod peer_client {
             req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Notice"));
             self.inner.client_streaming(req, path, codec).await
         }
+        /// The messages of these methods are in `log.proto`.
+        pub async fn append(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Peer/Append");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Append"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn append_reply(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Peer/AppendReply",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidemark.v1.Peer", "AppendReply"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn snapshot(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Peer/Snapshot",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Snapshot"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn vote(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Peer/Vote");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Vote"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn vote_reply(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Peer/VoteReply",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidemark.v1.Peer", "VoteReply"));
+            self.inner.client_streaming(req, path, codec).await
+        }
+        pub async fn leader(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Envelope>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Peer/Leader");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Peer", "Leader"));
+            self.inner.client_streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2763,6 +2880,31 @@ pub mod peer_server {
             request: tonic::Request<tonic::Streaming<super::Envelope>>,
         ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
         async fn notice(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        /// The messages of these methods are in `log.proto`.
+        async fn append(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn append_reply(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn snapshot(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn vote(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn vote_reply(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+        ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
+        async fn leader(
             &self,
             request: tonic::Request<tonic::Streaming<super::Envelope>>,
         ) -> std::result::Result<tonic::Response<super::Closed>, tonic::Status>;
@@ -3774,6 +3916,264 @@ pub mod peer_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = NoticeSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/Append" => {
+                    #[allow(non_camel_case_types)]
+                    struct AppendSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for AppendSvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::append(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AppendSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/AppendReply" => {
+                    #[allow(non_camel_case_types)]
+                    struct AppendReplySvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for AppendReplySvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::append_reply(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AppendReplySvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/Snapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct SnapshotSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for SnapshotSvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::snapshot(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SnapshotSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/Vote" => {
+                    #[allow(non_camel_case_types)]
+                    struct VoteSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for VoteSvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::vote(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = VoteSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/VoteReply" => {
+                    #[allow(non_camel_case_types)]
+                    struct VoteReplySvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for VoteReplySvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::vote_reply(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = VoteReplySvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Peer/Leader" => {
+                    #[allow(non_camel_case_types)]
+                    struct LeaderSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::Envelope>
+                    for LeaderSvc<T> {
+                        type Response = super::Closed;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::Envelope>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::leader(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LeaderSvc(inner);
                         let codec = crate::codec::Codec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -6388,4 +6788,264 @@ pub mod cluster_server {
     impl<T> tonic::server::NamedService for ClusterServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
+}
+/// One entry of a log. Without a body, it only marks the start of a term or a read.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogEntry {
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    #[prost(oneof = "log_entry::Body", tags = "2, 3")]
+    pub body: ::core::option::Option<log_entry::Body>,
+}
+/// Nested message and enum types in `LogEntry`.
+pub mod log_entry {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Body {
+        #[prost(message, tag = "2")]
+        Write(super::LogWrite),
+        #[prost(message, tag = "3")]
+        Shape(super::LogShape),
+    }
+}
+/// The effect of a client's write, as the leader worked it out.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogWrite {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(fixed64, tag = "2")]
+    pub operation: u64,
+    /// Whether the key changes. It does not if a condition failed.
+    #[prost(bool, tag = "3")]
+    pub changes: bool,
+    /// Absent: the key is deleted.
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    pub value: ::core::option::Option<::prost::bytes::Bytes>,
+    /// What an update returns.
+    #[prost(message, optional, tag = "5")]
+    pub outcome: ::core::option::Option<Outcome>,
+    /// The write whose version an update read; 0 if there was none.
+    #[prost(fixed64, tag = "6")]
+    pub read: u64,
+    /// Not empty: the write is refused for this reason.
+    #[prost(string, tag = "7")]
+    pub refusal: ::prost::alloc::string::String,
+    /// The gRPC status code of the refusal.
+    #[prost(uint32, tag = "8")]
+    pub code: u32,
+}
+/// The keys and hosts of a partition. An entry with a lower `end` than before splits the partition.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogShape {
+    /// The last key hash.
+    #[prost(fixed64, tag = "1")]
+    pub end: u64,
+    #[prost(uint32, repeated, tag = "2")]
+    pub hosts: ::prost::alloc::vec::Vec<u32>,
+    /// The position of the entry that set this shape; both are 0 for the initial one.
+    #[prost(uint64, tag = "3")]
+    pub term: u64,
+    #[prost(uint64, tag = "4")]
+    pub index: u64,
+}
+/// What replaces the compacted part of a log, besides the keys.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogBase {
+    /// The position of the last compacted entry.
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    #[prost(uint64, tag = "2")]
+    pub index: u64,
+    /// The shape at that position.
+    #[prost(message, optional, tag = "3")]
+    pub shape: ::core::option::Option<LogShape>,
+    /// The last key hash that the partition still has. A split after `index` may have lowered it.
+    #[prost(fixed64, tag = "4")]
+    pub end: u64,
+}
+/// What a node must remember of a partition, besides its entries.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogState {
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    /// The node that it voted for in this term.
+    #[prost(uint32, optional, tag = "2")]
+    pub vote: ::core::option::Option<u32>,
+    /// Absent: the node has no copy of the partition.
+    #[prost(message, optional, tag = "3")]
+    pub base: ::core::option::Option<LogBase>,
+    /// The committed shape that made the node discard its copy. It votes only for logs that reach this far.
+    #[prost(message, optional, tag = "4")]
+    pub removal: ::core::option::Option<LogShape>,
+}
+/// The latest operations among the compacted entries, oldest first. Retries of them are recognized.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogOperations {
+    #[prost(fixed64, repeated, tag = "1")]
+    pub operations: ::prost::alloc::vec::Vec<u64>,
+}
+/// Raft's AppendEntries.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Append {
+    #[prost(fixed64, tag = "1")]
+    pub partition: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    /// The leader's clock in nanoseconds. It grows with every round of messages, and the reply repeats it.
+    #[prost(uint64, tag = "3")]
+    pub stamp: u64,
+    #[prost(uint64, tag = "4")]
+    pub previous_term: u64,
+    #[prost(uint64, tag = "5")]
+    pub previous_index: u64,
+    #[prost(message, repeated, tag = "6")]
+    pub entries: ::prost::alloc::vec::Vec<LogEntry>,
+    #[prost(uint64, tag = "7")]
+    pub commit: u64,
+    /// The leader has stepped down, and asks the receiver to start an election at once.
+    #[prost(bool, tag = "8")]
+    pub take_over: bool,
+}
+/// Answers an Append or a Snapshot.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AppendReply {
+    #[prost(fixed64, tag = "1")]
+    pub partition: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    #[prost(uint64, tag = "3")]
+    pub stamp: u64,
+    #[prost(enumeration = "append_reply::Verdict", tag = "4")]
+    pub verdict: i32,
+    #[prost(uint64, tag = "5")]
+    pub index: u64,
+}
+/// Nested message and enum types in `AppendReply`.
+pub mod append_reply {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Verdict {
+        /// The sender's log equals the leader's up to `index`.
+        Matches = 0,
+        /// The logs differ after `index`, or earlier.
+        Differs = 1,
+        /// The sender needs a snapshot from its first page.
+        NeedsSnapshot = 2,
+        /// The sender has stored the page with this stamp.
+        PageStored = 3,
+        /// The sender's disk is full.
+        Full = 4,
+    }
+    impl Verdict {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Matches => "MATCHES",
+                Self::Differs => "DIFFERS",
+                Self::NeedsSnapshot => "NEEDS_SNAPSHOT",
+                Self::PageStored => "PAGE_STORED",
+                Self::Full => "FULL",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "MATCHES" => Some(Self::Matches),
+                "DIFFERS" => Some(Self::Differs),
+                "NEEDS_SNAPSHOT" => Some(Self::NeedsSnapshot),
+                "PAGE_STORED" => Some(Self::PageStored),
+                "FULL" => Some(Self::Full),
+                _ => None,
+            }
+        }
+    }
+}
+/// One page of Raft's InstallSnapshot.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Snapshot {
+    #[prost(fixed64, tag = "1")]
+    pub partition: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    #[prost(uint64, tag = "3")]
+    pub stamp: u64,
+    #[prost(message, optional, tag = "4")]
+    pub base: ::core::option::Option<LogBase>,
+    /// The last key of the previous page; absent on the first page.
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    pub after: ::core::option::Option<::prost::bytes::Bytes>,
+    #[prost(message, repeated, tag = "6")]
+    pub keys: ::prost::alloc::vec::Vec<SnapshotKey>,
+    /// Present on the last page.
+    #[prost(message, optional, tag = "7")]
+    pub operations: ::core::option::Option<LogOperations>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SnapshotKey {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: ::prost::bytes::Bytes,
+    /// The position of the entry that wrote it.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub clock: ::prost::bytes::Bytes,
+    /// Absent: a tombstone.
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub value: ::core::option::Option<::prost::bytes::Bytes>,
+    #[prost(fixed64, tag = "4")]
+    pub operation: u64,
+}
+/// Raft's RequestVote.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Vote {
+    #[prost(fixed64, tag = "1")]
+    pub partition: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    #[prost(uint64, tag = "3")]
+    pub last_term: u64,
+    #[prost(uint64, tag = "4")]
+    pub last_index: u64,
+    /// Only asks whether the receiver would vote. It changes nothing.
+    #[prost(bool, tag = "5")]
+    pub pre_vote: bool,
+    /// The previous leader asked for this election.
+    #[prost(bool, tag = "6")]
+    pub take_over: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct VoteReply {
+    #[prost(fixed64, tag = "1")]
+    pub partition: u64,
+    /// The sender's term or, for a granted pre-vote, the term that was asked for.
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    #[prost(bool, tag = "3")]
+    pub pre_vote: bool,
+    #[prost(bool, tag = "4")]
+    pub granted: bool,
+}
+/// Tells a node where a partition is.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Leader {
+    #[prost(fixed64, tag = "1")]
+    pub partition: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    /// Absent: the sender knows of no leader.
+    #[prost(uint32, optional, tag = "3")]
+    pub leader: ::core::option::Option<u32>,
+    /// A committed shape.
+    #[prost(message, optional, tag = "4")]
+    pub shape: ::core::option::Option<LogShape>,
 }

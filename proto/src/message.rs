@@ -215,6 +215,18 @@ classes! {
     Interest(wire::Interest) serves |_| 0, asks |_| 0, stores false, claims false;
     /// The other node confirms that, or reports a write.
     Notice(Box<wire::Notice>) serves |_| 0, asks |_| 0, stores false, claims true;
+    /// A leader sends log entries to a follower, or a heartbeat.
+    Append(wire::Append) serves |_| 0, asks |_| 0, stores true, claims false;
+    /// The follower reports how much of the log it has.
+    AppendReply(wire::AppendReply) serves |_| 0, asks |_| 0, stores false, claims true;
+    /// A leader sends keys to a follower that is too far behind for the log.
+    Snapshot(Box<wire::Snapshot>) serves |_| 0, asks |_| 0, stores true, claims false;
+    /// A candidate asks for a vote.
+    Vote(wire::Vote) serves |_| 0, asks |_| 0, stores true, claims true;
+    /// A host grants or refuses its vote.
+    VoteReply(wire::VoteReply) serves |_| 0, asks |_| 0, stores true, claims true;
+    /// A node tells another who hosts and leads a partition.
+    Leader(wire::Leader) serves |_| 0, asks |_| 0, stores false, claims false;
 }
 
 impl Method {

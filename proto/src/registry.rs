@@ -64,6 +64,10 @@ pub enum Promise {
     SurvivesCrash,
     /// Once messages get through, every node knows which others are up and which stay down.
     DetectsCrashes,
+    /// Every operation on a key takes effect at one moment between its start and its end, while no host loses its storage.
+    Linearizable,
+    /// A term has at most one leader, and no leader replaces a committed entry, while no host loses its storage.
+    OneLog,
 }
 
 impl Promise {
@@ -105,6 +109,12 @@ impl Promise {
             Self::SurvivesCrash => "what was synced survives a crash of the process",
             Self::DetectsCrashes => {
                 "once messages get through, every node knows which others are up and which are down"
+            }
+            Self::Linearizable => {
+                "every key is linearizable if writes wait and reads go to the leader, unless a host loses its storage"
+            }
+            Self::OneLog => {
+                "a term has one leader and committed entries stay, unless a host loses its storage"
             }
         }
     }
@@ -155,7 +165,9 @@ impl Promise {
             | Self::DeliversHints
             | Self::Converges
             | Self::SurvivesCrash
-            | Self::DetectsCrashes => none,
+            | Self::DetectsCrashes
+            | Self::Linearizable
+            | Self::OneLog => none,
         }
     }
 }

@@ -61,11 +61,19 @@ pub enum Chore {
     Collected,
     /// It adopted a new roll of the members; `count` is the roll's number.
     MembersChanged,
+    /// It became the leader of a partition, which the key names; `count` is the term.
+    Elected,
+    /// As the leader, it committed a change of the partition's hosts or a split; `count` is the number of hosts.
+    Reshaped,
+    /// As the leader, it brought the peer up to index `count` with a snapshot.
+    SnapshotSent,
+    /// The peer, a leader, replaced the committed entry at index `count`. This happens only if hosts lose their storage.
+    CommitUndone,
 }
 
 impl Chore {
     /// All chores.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 19] = [
         Self::BelievesUp,
         Self::Suspects,
         Self::BelievesDown,
@@ -81,6 +89,10 @@ impl Chore {
         Self::Pulled,
         Self::Collected,
         Self::MembersChanged,
+        Self::Elected,
+        Self::Reshaped,
+        Self::SnapshotSent,
+        Self::CommitUndone,
     ];
 
     /// Returns the lowest level of detail at which the chore is kept. Chores about single writes or keys need [`Detail::Arrivals`].
@@ -95,7 +107,11 @@ impl Chore {
             | Self::HandedOver
             | Self::GaveUp
             | Self::Pulled
-            | Self::MembersChanged => Detail::Faults,
+            | Self::MembersChanged
+            | Self::Elected
+            | Self::Reshaped
+            | Self::SnapshotSent
+            | Self::CommitUndone => Detail::Faults,
             Self::HintKept
             | Self::HintDelivered
             | Self::HintExpired

@@ -4,7 +4,7 @@ use prost::Message as _;
 use std::fs;
 use std::path::Path;
 
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
     "kv.proto",
     "feed.proto",
     "peer.proto",
@@ -12,6 +12,7 @@ const FILES: [&str; 7] = [
     "netfuzz.proto",
     "cluster.proto",
     "members.proto",
+    "log.proto",
 ];
 
 /// If this fails, a `.proto` file has changed: `UPDATE=1 cargo test` generates the code again.

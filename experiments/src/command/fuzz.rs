@@ -18,6 +18,9 @@ pub(super) struct Arguments {
     /// Fuzz this plan: use random seeds and replace its faults with random ones. By default, each plan is generated at random.
     #[arg(long, value_parser = PlanName, hide_possible_values = true)]
     plan: Option<String>,
+    /// Generate only plans with a replicated log (raft or harpoon). By default, one plan in five has one.
+    #[arg(long, conflicts_with = "plan")]
+    logs: bool,
     /// Number of seeds to try; by default 1,000, or as many as fit into `--time`.
     #[arg(long)]
     seeds: Option<u64>,
@@ -53,6 +56,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     };
     let request = Request {
         plan: arguments.plan,
+        logs: arguments.logs,
         seeds: arguments.seeds.unwrap_or(seeds),
         from: arguments.from,
         jobs: arguments.jobs,

@@ -6,16 +6,19 @@ use super::candidate::Candidate;
 use super::dice::{Dice, rounded, span};
 use super::faults::{Scene, fault, faults};
 use super::forms::{FAULT, NETWORK, forms};
+use super::logs;
 use super::options::Habit;
 use crate::plan::{Plan, to_toml};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
 
-/// A plan that stays as it is, except for its seed and its faults.
-pub(super) struct Base {
-    table: Value,
-    scene: Scene,
+/// What all drawn plans have in common.
+pub(super) enum Base {
+    /// A plan that stays as it is, except for its seed and its faults.
+    Plan { table: Value, scene: Scene },
+    /// A log strategy.
+    Log,
 }
 
 impl Base {
@@ -27,26 +30,33 @@ impl Base {
         table["events"] = "all".into();
         table["time_scale"] = 1.0.into();
         let scene = Scene::of(plan);
-        Ok(Self { table, scene })
+        Ok(Self::Plan { table, scene })
     }
 }
 
 /// Draws a plan, or only the faults of a given one. Returns why if the seed gives no valid plan.
 pub(super) fn draw(seed: u64, base: Option<&Base>) -> Result<(Candidate, Plan), String> {
     let dice = &mut Dice::new(seed);
-    if let Some(Base { table, scene }) = base {
+    if let Some(Base::Plan { table, scene }) = base {
         let mut table = table.clone();
         table["seed"] = seed.into();
         table[FAULT] = faults(dice, scene);
         return Candidate(table).accepted(dice);
     }
+    let mut attempt = |shares: &[f64]| {
+        let (mut candidate, scene, beat) = whole(seed, dice, shares);
+        if base.is_some() || seed.is_multiple_of(WITH_LOG) {
+            logs::convert(dice, &mut candidate.0, &scene, beat);
+        }
+        candidate.accepted(dice)
+    };
     // If the options do not fit together, none are drawn.
-    let drawn = whole(seed, dice, &[0.0, 0.0, 0.1, 0.3]).accepted(dice);
-    drawn.or_else(|_| whole(seed, dice, &[0.0]).accepted(dice))
+    attempt(&[0.0, 0.0, 0.1, 0.3]).or_else(|_| attempt(&[0.0]))
 }
 
-/// Draws a whole plan. `shares` has the possible shares of options that are drawn.
-fn whole(seed: u64, dice: &mut Dice, shares: &[f64]) -> Candidate {
+/// Draws a whole plan with quorums. `shares` has the possible shares of options that are drawn. Also returns the time for a request
+/// and its answer.
+fn whole(seed: u64, dice: &mut Dice, shares: &[f64]) -> (Candidate, Scene, Duration) {
     let leg = match dice.up_to(20) {
         1..=5 => 0.0,
         6..=18 => dice.between(1e-6, 0.02),
@@ -124,7 +134,7 @@ fn whole(seed: u64, dice: &mut Dice, shares: &[f64]) -> Candidate {
     }
     add(NETWORK, network(dice, &scene, leg));
     add(FAULT, faults(dice, &scene));
-    Candidate(plan.into())
+    (Candidate(plan.into()), scene, beat)
 }
 
 fn strategies(
@@ -150,7 +160,13 @@ fn strategies(
         ..habit
     };
     let mut choose = |seam: &'static str, habit: Habit, known: &Value| {
-        (seam, habit.choice(dice, forms().kinds(seam), known))
+        let mut kinds = forms().kinds(seam);
+        if seam == "replication" {
+            // Log strategies come last, and are drawn later.
+            kinds =
+                &kinds[..kinds.partition_point(|kind| kind.form["properties"].get("w").is_some())];
+        }
+        (seam, habit.choice(dice, kinds, known))
     };
     let mut strategies = vec![
         choose("replication", habit, &quorums),
@@ -257,6 +273,8 @@ fn latency(dice: &mut Dice, mean: Duration) -> Value {
     }
 }
 
+/// One seed in this many draws a log strategy.
+const WITH_LOG: u64 = 5;
 /// The quiet phase of a plan whose messages take no time.
 const SETTLE: Duration = Duration::from_secs(8);
 /// The time allowed for a request if messages take no time.

@@ -3,10 +3,10 @@
 use super::Plant;
 use super::history::Ancestry;
 use super::judged::Seen;
-use super::promised::{comes_to_rest, garbles_calls, promised};
+use super::promised::{comes_to_rest, garbles_calls, loses_writes, promised};
 use super::replicas::Replicas;
 use super::trial::Trial;
-use super::{placing, settled};
+use super::{logs, placing, settled};
 use crate::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -170,6 +170,8 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
             Promise::DeliversHints => Some(settled::hints(trial)),
             Promise::Converges => Some(settled::convergence(trial, &replicas)),
             Promise::DetectsCrashes => Some(settled::beliefs(trial)),
+            Promise::Linearizable => Some(logs::linearizable(trial)),
+            Promise::OneLog => Some(logs::one_log(trial)),
         };
         findings.extend(record.map(|record| (promise.text(), record)));
     }
@@ -177,7 +179,7 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
         findings.extend(seen.never);
     }
     findings.insert(RETURNS, returns(&trial.events));
-    if comes_to_rest(plan) {
+    if comes_to_rest(plan) && (plan.log().is_none() || !loses_writes(trial)) {
         findings.insert(CHANGES, changes(&trial.events));
     }
     findings

@@ -31,6 +31,8 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Request {
     /// A plan that stays as it is, except for its seed and its faults; `None` to draw whole plans.
     pub plan: Option<String>,
+    /// Whether to draw only plans with a log strategy.
+    pub logs: bool,
     /// How many seeds to try.
     pub seeds: u64,
     /// The first seed; `None` to continue after the last one that was tried.
@@ -87,6 +89,8 @@ pub fn hunt(request: &Request, progress: &Progress) -> anyhow::Result<(Corpus, V
         subject += &format!(" {:x}", xxh3_64(to_toml(&plan)?.as_bytes()));
         base = Some(Base::new(&plan)?);
         name = Some(short);
+    } else if request.logs {
+        (base, name) = (Some(Base::Log), Some("logs".to_owned()));
     }
     let folder = Folder::of_fuzz(&request.out, name.as_deref()).class(Class::File)?;
     let corpus = folder.corpus().class(Class::File)?.continued(subject);

@@ -10,6 +10,7 @@ mod forms;
 mod history;
 mod hunt;
 mod judged;
+mod logs;
 mod options;
 mod placing;
 mod promised;
@@ -56,6 +57,13 @@ impl Drawn {
     pub fn new(seed: u64, base: Option<&Plan>) -> Option<Self> {
         let base = base.map(|plan| Base::new(plan).expect("a plan can be written to a file"));
         let (candidate, plan) = draw(seed, base.as_ref()).ok()?;
+        Some(Self { candidate, plan })
+    }
+
+    /// Draws a plan with a log strategy. Returns `None` if the seed gives no valid plan.
+    #[must_use]
+    pub fn with_log(seed: u64) -> Option<Self> {
+        let (candidate, plan) = draw(seed, Some(&Base::Log)).ok()?;
         Some(Self { candidate, plan })
     }
 

@@ -1,5 +1,6 @@
 //! Decides which promises a run must keep: what its strategies promise together, if the run meets the conditions of each promise.
 
+use super::logs::has_good_clocks;
 use super::trial::Trial;
 use crate::plan::{Fault, Plan};
 use serde_json::Value;
@@ -42,6 +43,12 @@ pub(super) fn promised(trial: &Trial<'_>) -> BTreeSet<Promise> {
         // No event says what the writer of a roll-back's tombstone had read, because it is no client.
         Promise::KeepsConcurrent | Promise::SupersedesWhatWasRead | Promise::DeletesForGood => {
             !rolls_back && !is_damaged && !is_garbled
+        }
+        Promise::Linearizable => !loses_writes(trial) && !is_garbled && has_good_clocks(plan),
+        Promise::OneLog => !loses_writes(trial),
+        // A log repairs neither damaged keys nor hosts that disagree about what is committed.
+        Promise::Converges if plan.log().is_some() => {
+            comes_to_rest && !loses_writes(trial) && !is_damaged && !is_garbled
         }
         // This hash misses some differences.
         Promise::Converges => {
@@ -99,7 +106,9 @@ pub(super) fn garbles_calls(plan: &Plan) -> bool {
 
 /// Whether messages between nodes get through fast enough for repairs in the quiet phase, in which only the plan's `network` affects them.
 pub(super) fn comes_to_rest(plan: &Plan) -> bool {
-    let soon = plan.settle.0 / 10;
+    // A leader stays only if messages take much less time than an election.
+    let patience = plan.log().map(|log| log.election.0 / 4);
+    let soon = patience.unwrap_or(Duration::MAX).min(plan.settle.0 / 10);
     plan.network.iter().all(|rule| match rule.kind.as_str() {
         "latency" | "round-trip" => {
             let latency: Result<Distribution, OptionError> = parse(&rule.options);
@@ -158,6 +167,16 @@ fn syncs_late(plan: &Plan) -> bool {
 /// Whether a replica lost data, or left the cluster with it.
 fn loses_storage(trial: &Trial<'_>) -> bool {
     let plan = trial.plan;
+    let is_replaced = plan.fault.iter().any(|fault| match fault {
+        Fault::Members(change) => change.replace.is_some(),
+        Fault::Machine(_) | Fault::Rule(_) => false,
+    });
+    is_replaced || has(plan, &[BIT_ROT]) || loses_writes(trial)
+}
+
+/// Whether a node restarted without some writes that it had counted as durable.
+pub(super) fn loses_writes(trial: &Trial<'_>) -> bool {
+    let plan = trial.plan;
     let promises = promises::promises(&plan.config(), false);
     let survives = promises.contains(&Promise::SurvivesCrash);
     let sync = |value| says(&plan.storage, "sync", value);
@@ -170,11 +189,7 @@ fn loses_storage(trial: &Trial<'_>) -> bool {
         },
         _ => false,
     };
-    let is_replaced = plan.fault.iter().any(|fault| match fault {
-        Fault::Members(change) => change.replace.is_some(),
-        Fault::Machine(_) | Fault::Rule(_) => false,
-    });
-    is_replaced || has(plan, &[BIT_ROT]) || trial.events.iter().any(loses)
+    trial.events.iter().any(loses)
 }
 
 /// Whether the plan has a machine fault of one of these kinds.

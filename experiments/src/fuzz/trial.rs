@@ -53,7 +53,11 @@ pub(super) fn is_checked(event: &Event) -> bool {
     match event {
         Event::Fate(passage) => passage.verdict == Verdict::Lost,
         Event::Sent { method, .. } | Event::Received { method, .. } => {
-            !matches!(method, Method::Gossip | Method::Sweep)
+            let is_of_log = matches!(
+                method,
+                Method::Append | Method::AppendReply | Method::Leader
+            );
+            !is_of_log && !matches!(method, Method::Gossip | Method::Sweep)
         }
         _ => true,
     }

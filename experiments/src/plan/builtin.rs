@@ -29,6 +29,8 @@ const BUILTIN: &[(&str, &str)] = plans![
     "parity",
     "split",
     "split-sloppy",
+    "raft",
+    "partial-partitions",
     "redis",
     "redis-visibility",
     "redis-sentinel",

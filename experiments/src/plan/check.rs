@@ -133,7 +133,7 @@ fn strategies(plan: &Plan) -> Vec<PlanError> {
             errors.push(PlanError::new(path, reason).label("the second"));
         }
     }
-    errors.extend(hints_of_nobody(plan));
+    errors.extend(hints_of_nobody(plan).or_else(|| beside_a_log(plan)));
     match workload::build(plan) {
         Err(error) => errors.push(of_option(&at("workload"), &error)),
         Ok(workload) => {
@@ -169,6 +169,39 @@ fn strategies(plan: &Plan) -> Vec<PlanError> {
         }
     }
     errors
+}
+
+/// Refuses strategies that would change keys behind the back of a replicated log.
+fn beside_a_log(plan: &Plan) -> Option<PlanError> {
+    plan.log()?;
+    let log = &plan.replication.kind;
+    let (path, kind, why, help) = match plan.repair.first() {
+        Some(repair) => {
+            let why = "brings its followers up to date itself";
+            (
+                at("repair").index(0).key("kind"),
+                &repair.kind,
+                why,
+                "write repair = []",
+            )
+        }
+        None if plan.deletion.kind == deletion::DEFAULT => return None,
+        None => {
+            let why = "needs its tombstones";
+            (
+                at("deletion.kind"),
+                &plan.deletion.kind,
+                why,
+                "choose \"keep\"",
+            )
+        }
+    };
+    let reason = format!("{path} is {kind:?}, but {log} {why}");
+    Some(
+        PlanError::new(path, reason)
+            .also(at("replication"))
+            .help(help),
+    )
 }
 
 /// Refuses the repair `hint` if replicas never keep hints: it would seem not to help.

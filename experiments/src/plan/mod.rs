@@ -46,6 +46,7 @@ use tidemark_node::config::{Choice, Config};
 use tidemark_node::handover::HandoverOptions;
 use tidemark_node::limits::Limits;
 use tidemark_node::promises::promises;
+use tidemark_node::replication::log::LogOptions;
 use tidemark_node::replication::quorum::Quorums;
 use tidemark_observer::judge::View;
 use tidemark_proto::event::Detail;
@@ -305,6 +306,12 @@ impl Plan {
     #[must_use]
     pub fn quorums(&self) -> Option<Quorums> {
         parse(&self.replication.options).ok()
+    }
+
+    /// The options of the replicated log; `None` if the replication keeps none.
+    #[must_use]
+    pub fn log(&self) -> Option<LogOptions> {
+        self.replication.log()
     }
 
     /// The nodes that hold keys from the start.

@@ -240,5 +240,11 @@ peer!(
     interest,
     notice,
     r#move,
-    move_reply
+    move_reply,
+    append,
+    append_reply,
+    snapshot,
+    vote,
+    vote_reply,
+    leader
 );

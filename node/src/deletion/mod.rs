@@ -164,7 +164,7 @@ impl Rounds {
 }
 
 /// The default strategy.
-pub(crate) const DEFAULT: &str = keep::ENTRY.name;
+pub const DEFAULT: &str = keep::ENTRY.name;
 
 /// The constructor of an entry.
 pub type Build = fn(&Options, Seat) -> Result<Box<dyn Deletion>, OptionError>;

@@ -57,6 +57,7 @@ impl Default for HandoverOptions {
 /// A node's role in membership changes.
 pub struct Handover {
     options: HandoverOptions,
+    mover: Mover,
     registrar: Registrar,
     /// Set while keys move.
     moving: Option<Moving>,
@@ -68,6 +69,14 @@ pub struct Handover {
     answered: Option<wire::MembersReply>,
     /// Whether this life has checked for unfinished work from an earlier one.
     begun: bool,
+}
+
+/// The component that moves keys to their new holders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mover {
+    Handover,
+    /// The replication strategy, which also removes the old copies.
+    Strategy,
 }
 
 /// Why a change cannot begin.
@@ -92,9 +101,10 @@ pub enum CannotChange {
 
 impl Handover {
     /// The state of a node that starts its `life` with `roll`.
-    pub(crate) fn new(options: HandoverOptions, roll: &Roll, life: u32) -> Self {
+    pub(crate) fn new(options: HandoverOptions, roll: &Roll, life: u32, mover: Mover) -> Self {
         Self {
             options,
+            mover,
             registrar: Registrar::default(),
             moving: None,
             giving_up: None,
@@ -178,7 +188,10 @@ impl Handover {
     pub(crate) fn came(&mut self, context: &Context<'_>, key: &[u8], roll: u64) {
         let (view, now) = (&context.view, context.now.elapsed);
         let is_late = roll < view.roll().number && view.roll().under_way.is_none();
-        if is_late && !view.preference(key, context.replicas).contains(&context.id) {
+        if is_late
+            && self.mover == Mover::Handover
+            && !view.preference(key, context.replicas).contains(&context.id)
+        {
             let giving_up = GivingUp::new(now + self.options.keep.0);
             self.giving_up.get_or_insert(giving_up).start_again();
         }
@@ -237,6 +250,10 @@ impl Handover {
 
     /// Starts this node's work for the current step.
     fn resume(&mut self, context: &mut Context<'_>) {
+        self.registrar.restart(context, false);
+        if self.mover == Mover::Strategy {
+            return;
+        }
         self.moving = match context.view.roll().under_way {
             Some(UnderWay {
                 step: Step::Moving, ..
@@ -246,12 +263,20 @@ impl Handover {
         if context.view.roll().under_way.is_none() {
             self.giving_up = Some(GivingUp::new(context.now.elapsed + self.options.keep.0));
         }
-        self.registrar.restart(context, false);
+    }
+
+    /// Whether this node has no keys left to move in the current step.
+    fn is_moved(&self, context: &Context<'_>) -> bool {
+        let step = context.view.roll().under_way.map(|it| it.step);
+        match self.mover {
+            Mover::Handover => self.moving.as_ref().is_none_or(Moving::is_over),
+            Mover::Strategy => step != Some(Step::Moving) || context.has_moved,
+        }
     }
 
     /// Advances to the next step if all awaited nodes have confirmed this one.
     fn step(&mut self, context: &mut Context<'_>) {
-        let is_moved = self.moving.as_ref().is_none_or(Moving::is_over);
+        let is_moved = self.is_moved(context);
         if is_drained(context) && self.registrar.is_ready(context, is_moved) {
             let next = context.view.roll().next();
             if self.adopt(context, next) {
@@ -276,7 +301,7 @@ impl Handover {
         };
         let reply = wire::MembersReply {
             number: context.view.roll().number,
-            moved: self.moving.as_ref().is_none_or(Moving::is_over),
+            moved: self.is_moved(context),
         };
         if self.answered != Some(reply) {
             self.answered = Some(reply);

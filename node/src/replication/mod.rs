@@ -1,15 +1,20 @@
 //! How a write reaches its replicas and a read finds them: the seam of replication strategies.
 
+mod admission;
 pub(crate) mod answer;
 mod fire_and_forget;
+mod harpoon;
+pub mod log;
 pub mod quorum;
+mod raft;
 mod sloppy;
 mod strict;
 
 use crate::context::Context;
 use crate::request::{Request, Ticket};
 use crate::seat::Seat;
-use crate::view::Belief;
+use crate::versioning::Versioning;
+use crate::view::{Belief, View};
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
@@ -17,8 +22,29 @@ use tidemark_proto::registry::{Entry, OptionError, Options};
 
 /// A way of coordinating requests.
 pub trait Replication: Send {
+    /// Called once, with the cluster's initial members.
+    fn start(&mut self, _founders: &[NodeId]) {}
+
     /// N: how many nodes hold a key.
     fn replicas(&self) -> usize;
+
+    /// How versions are ordered, if the strategy decides that itself.
+    fn versioning(&self) -> Option<Box<dyn Versioning>> {
+        None
+    }
+
+    /// If the strategy moves keys itself: whether it has done so for the membership change in progress.
+    fn has_moved(&self, _view: &View) -> Option<bool> {
+        None
+    }
+
+    /// Whether replies to clients must wait for this node's pending writes.
+    fn waits_for_disk(&self) -> bool {
+        true
+    }
+
+    /// Called when all writes so far are as durable as the storage's options demand.
+    fn synced(&mut self) {}
 
     /// The number of requests in flight.
     fn in_flight(&self) -> usize;
@@ -50,4 +76,10 @@ pub trait Replication: Send {
 pub type Build = fn(&Options, Seat) -> Result<Box<dyn Replication>, OptionError>;
 
 /// Every replication strategy.
-pub const ENTRIES: &[Entry<Build>] = &[strict::ENTRY, sloppy::ENTRY, fire_and_forget::ENTRY];
+pub const ENTRIES: &[Entry<Build>] = &[
+    strict::ENTRY,
+    sloppy::ENTRY,
+    fire_and_forget::ENTRY,
+    raft::ENTRY,
+    harpoon::ENTRY,
+];

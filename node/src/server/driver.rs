@@ -153,6 +153,10 @@ impl Driver {
         for order in batch.drain(..) {
             self.carry_out(began, order);
         }
+        // A leader sends the entries of the whole batch now, so that its followers sync while it does.
+        if self.replica.next_timeout().is_some_and(|due| due <= began) {
+            self.input(Duration::ZERO, Input::Timeout);
+        }
         self.ring();
         let handled = self.reporter.clock.elapsed();
         if self.replica.end_batch(handled, &mut self.outputs)? == Due::Sync {

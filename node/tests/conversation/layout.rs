@@ -9,7 +9,7 @@ use tidemark_node::limits::Limits;
 use tidemark_node::{deletion, membership, partitioner, repair, replication, storage, versioning};
 use tidemark_proto::event::Detail;
 use tidemark_proto::id::NodeId;
-use tidemark_proto::registry::Entry;
+use tidemark_proto::registry::{Entry, Promise};
 
 /// A random choice of strategies. Versioning is not drawn: every versioning strategy is tested.
 #[derive(Clone, Debug)]
@@ -31,7 +31,10 @@ pub(crate) struct Layout {
 
 impl Layout {
     pub(crate) fn configs(&self) -> impl Iterator<Item = Config> + '_ {
-        let replication = self.replication.get(replication::ENTRIES);
+        // A log has its own versioning and repair.
+        let has_quorums = |entry: &&Entry<_>| !entry.promises.contains(&Promise::OneLog);
+        let quorums: Vec<_> = replication::ENTRIES.iter().filter(has_quorums).collect();
+        let replication = *self.replication.get(&quorums);
         let configs = versioning::ENTRIES.iter();
         configs.map(move |versioning| self.config(versioning, replication))
     }

@@ -273,6 +273,7 @@ pub(crate) fn options<B>(entry: &Entry<B>, shape: Shape) -> Options {
         json!({}),
         json!({ "n": n, "r": r, "w": w }),
         json!({ "n": n, "r": r, "w": 0 }),
+        json!({ "n": n }),
     ];
     let mut tables = candidates
         .into_iter()

@@ -108,6 +108,12 @@ impl Damage {
             | Message::MoveReply(_)
             | Message::Range(_)
             | Message::Interest(_)
+            | Message::Append(_)
+            | Message::AppendReply(_)
+            | Message::Snapshot(_)
+            | Message::Vote(_)
+            | Message::VoteReply(_)
+            | Message::Leader(_)
             | Message::Forward(_)
             | Message::ForwardReply(_) => return,
         };

@@ -85,7 +85,7 @@ fn every_class_of_messages_is_among_what_is_said() {
         .collect();
     let never: Vec<_> = Method::PEER
         .iter()
-        .filter(|method| !said.contains(method))
+        .filter(|method| !said.contains(method) && !IS_ABOUT_LOGS.contains(method))
         .collect();
     assert!(
         never.is_empty(),
@@ -340,6 +340,15 @@ const IS_ABOUT_MEMBERS: [Method; 4] = [
     Method::MembersReply,
     Method::Move,
     Method::MoveReply,
+];
+/// `tests/log/` sends nonsense of these classes.
+const IS_ABOUT_LOGS: [Method; 6] = [
+    Method::Append,
+    Method::AppendReply,
+    Method::Snapshot,
+    Method::Vote,
+    Method::VoteReply,
+    Method::Leader,
 ];
 const LARGEST: [u8; 10] = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01];
 const MOST_SAID: usize = 12;

@@ -287,7 +287,13 @@ takes_no!(
     interest,
     notice,
     r#move,
-    move_reply
+    move_reply,
+    append,
+    append_reply,
+    snapshot,
+    vote,
+    vote_reply,
+    leader
 );
 
 pub(crate) fn put(key: &str, value: &str) -> PutRequest {

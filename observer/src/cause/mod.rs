@@ -172,10 +172,12 @@ impl Cure {
     #[must_use]
     pub fn by(stored: &Stored, is_itself: bool) -> Option<Self> {
         match stored.method {
-            Method::Store | Method::Put | Method::Delete | Method::Forward if is_itself => {
+            Method::Store | Method::Put | Method::Delete | Method::Forward | Method::Append
+                if is_itself =>
+            {
                 Some(Self::Write)
             }
-            Method::Store | Method::Put | Method::Delete | Method::Forward => {
+            Method::Store | Method::Put | Method::Delete | Method::Forward | Method::Append => {
                 Some(Self::LaterWrite)
             }
             // A repair that names no read comes from a sweep.
@@ -183,7 +185,7 @@ impl Cure {
             Method::Repair => Some(Self::ReadRepair),
             Method::Handoff => Some(Self::Hint),
             Method::Sweep => Some(Self::Sweep),
-            Method::Move | Method::BulkReply => Some(Self::HandOver),
+            Method::Move | Method::BulkReply | Method::Snapshot => Some(Self::HandOver),
             Method::Get
             | Method::Update
             | Method::Changes
@@ -202,6 +204,10 @@ impl Cure {
             | Method::Gossip
             | Method::Bulk
             | Method::MoveReply
+            | Method::AppendReply
+            | Method::Vote
+            | Method::VoteReply
+            | Method::Leader
             | Method::Collect
             | Method::Members
             | Method::MembersReply => None,

@@ -180,7 +180,11 @@ impl Detection {
                 | Chore::GaveUp
                 | Chore::Pulled
                 | Chore::Collected
-                | Chore::MembersChanged,
+                | Chore::MembersChanged
+                | Chore::Elected
+                | Chore::Reshaped
+                | Chore::SnapshotSent
+                | Chore::CommitUndone,
                 _,
             ) => {}
         }

@@ -23,6 +23,7 @@ mod idle_reads;
 pub(crate) mod lag;
 pub(crate) mod latency;
 pub(crate) mod lateness;
+mod leader_changes;
 pub(crate) mod legs;
 pub(crate) mod lifecycle;
 pub(crate) mod lost_updates;
@@ -103,6 +104,7 @@ pub(crate) enum Section {
 
 pub(crate) const DEFINITIONS: &[Definition] = &[
     outage::DEFINITION,
+    leader_changes::DEFINITION,
     regular::DEFINITION,
     resurrected::DEFINITION,
     seen_then_gone::DEFINITION,

@@ -12,7 +12,7 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_proto::arrange::Arrange as _;
-use tidemark_proto::event::{Invocation, Kind, Operation, Outcome};
+use tidemark_proto::event::{Event, Invocation, Kind, Operation, Outcome};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::time::nanoseconds;
 
@@ -26,6 +26,27 @@ pub struct Run {
 }
 
 impl Run {
+    /// Collects the operations of a complete history.
+    #[must_use]
+    pub fn of(events: &[Event]) -> Self {
+        let mut run = Self {
+            has_all_writes: true,
+            ..Self::default()
+        };
+        for (line, event) in (1..).zip(events) {
+            if let Event::Returned(operation) = event {
+                // An operation that returns twice keeps its first result.
+                let _ = run.add(line, operation);
+            }
+        }
+        for (line, event) in (1..).zip(events) {
+            if let Event::Invoked(invocation) = event {
+                run.begin(line, invocation);
+            }
+        }
+        run
+    }
+
     /// Adds the operations that returned, from a run's `ops.csv`. Drops an incomplete last line, which a killed run may leave.
     /// Fails if an operation occurs twice or returns before it is invoked.
     pub fn returned(&mut self, table: impl Read) -> Result<(), RecordingError> {

@@ -3,8 +3,6 @@
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Each quorum strategy chooses the nodes that a request goes to; the rest is
 //! shared.
 
-mod admission;
-
 mod counters;
 mod flights;
 mod header;
@@ -18,8 +16,7 @@ mod write;
 mod writes;
 
 use crate::context::Context;
-use crate::replication::Replication;
-use crate::replication::answer;
+use crate::replication::{Replication, admission, answer};
 use crate::request::{Call, Code, ReadNeeds, Refusal, Reply, Request, Siblings, Ticket};
 use crate::seat::Seat;
 use crate::versioning::Versions;

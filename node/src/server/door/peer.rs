@@ -170,6 +170,13 @@ fn unknown(message: &Message) -> Option<u64> {
         | Message::MoveReply(_)
         | Message::Range(_)
         | Message::Interest(_) => None,
+        // The log checks its own messages.
+        Message::Append(_)
+        | Message::AppendReply(_)
+        | Message::Snapshot(_)
+        | Message::Vote(_)
+        | Message::VoteReply(_)
+        | Message::Leader(_) => None,
     };
     Some(message.operation().bits())
         .filter(is_unknown)

@@ -20,10 +20,8 @@ pub(super) fn check(
         );
         return refuse(Code::ResourceExhausted, message);
     }
-    if let Call::Changes { .. } = request.call {
-        return Err(Refusal::new(Code::FailedPrecondition, NO_LOG));
-    }
-    if request.key.is_empty() {
+    // The key of a poll is a prefix.
+    if request.key.is_empty() && !matches!(request.call, Call::Changes { .. }) {
         return refuse(Code::InvalidArgument, "the key is empty".to_owned());
     }
     if request.key.len() > limits.key_bytes as usize {

@@ -1,0 +1,186 @@
+//! Plans with a log strategy: how they are drawn, and how their promises are checked.
+//!
+//! Logs break in short windows around elections. So these plans have short timeouts, small batches and logs, and many short faults.
+
+use super::dice::{Dice, span};
+use super::faults::Scene;
+use super::findings::Record;
+use super::forms::FAULT;
+use super::trial::Trial;
+use crate::plan::machine::Harm;
+use crate::plan::{Fault, Plan};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_node::replication::log::Reads;
+use tidemark_observer::checker::{Budget, Model, Verdict, check};
+use tidemark_observer::recording::Run;
+use tidemark_proto::event::Event;
+use tidemark_proto::upkeep::Chore;
+
+/// Turns a drawn plan into one with a log strategy. `beat` is the time for a request and its answer.
+pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Duration) {
+    let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(1) as usize;
+    let election = (scene.load / dice.one_of(&[10, 25, 50])).max(beat / 2);
+    let reads = dice.one_of(&["leader", "read-index", "lease"]);
+    let max_drift = dice.one_of(&[0.1, 0.8]);
+    let mut log = json!({
+        "kind": "raft",
+        "n": dice.one_of(&[1, 2, 3, 3, 3, 3, 4, 5, 5]).min(nodes),
+        "partitions": dice.one_of(&[1, 1, 1, 2, 3]),
+        "reads": reads,
+        "max_drift": max_drift,
+        "timeout": span(election * dice.one_of(&[1, 4, 10])),
+        "election": span(election),
+        "heartbeat": span((election / dice.one_of(&[2, 4])).max(Duration::from_millis(1))),
+        "batch": dice.one_of(&[1, 2, 512]),
+        "pipeline": dice.one_of(&[1, 16]),
+        "keep": dice.one_of(&[1, 5, 10_000]),
+        "max_partitions": 5,
+    });
+    match dice.up_to(4) {
+        1 => log["kind"] = "harpoon".into(),
+        2 => log["pre_vote"] = true.into(),
+        _ => {}
+    }
+    let more = [
+        ("reassign_after", json!(span(2 * election))),
+        ("split_keys", json!(dice.up_to(4))),
+        ("split_rate", json!(1)),
+    ];
+    for (key, value) in more {
+        if dice.happens(0.2) {
+            log[key] = value;
+        }
+    }
+    plan["replication"] = log;
+    plan["repair"] = json!([]);
+    plan["deletion"] = json!({ "kind": "keep" });
+    plan["membership"] = json!({ "kind": "fixed" });
+    if dice.happens(0.9) {
+        plan["storage"] = json!({ "kind": "lsm" });
+    }
+    plan["settle"] = span(15 * election + 10 * beat).into();
+    plan["client"]["timeout"] = span(election * dice.one_of(&[2, 11])).into();
+    let operations = dice.between(40.0, 300.0);
+    plan["client"]["rate"] = (operations / scene.load.as_secs_f64()).ceil().into();
+    if dice.happens(0.3) {
+        plan["sim"]["sync_latency"] = json!({ "exponential": span(election / 20) });
+    }
+    let count = dice.up_to(12) - 1;
+    let faults = (0..count).map(|number| upset(dice, scene, election, max_drift, number));
+    let faults: Vec<Value> = faults.collect();
+    plan[FAULT]
+        .as_array_mut()
+        .into_iter()
+        .for_each(|all| all.extend(faults.clone()));
+}
+
+/// Draws a fault that lasts about as long as an election.
+fn upset(dice: &mut Dice, scene: &Scene, election: Duration, drift: f64, number: usize) -> Value {
+    let at = dice.within(scene.load.mul_f64(0.7));
+    let length = election.mul_f64(dice.one_of(&[0.05, 0.5, 1.5, 3.0, 6.0]));
+    let length = length.min(scene.load / 4);
+    let node = format!("n{}", dice.up_to(scene.nodes));
+    let whom = dice
+        .one_of(&[&node, "any", "any", "some", "all"])
+        .to_owned();
+    let mut fault = match dice.up_to(9) {
+        1 => json!({ "crash": whom, "restart_after": span(length) }),
+        2 => json!({ "power_loss": whom, "restart_after": span(length) }),
+        3 => json!({ "pause": "any" }),
+        4 | 5 => json!({ "partition": { "isolate": node } }),
+        6 => json!({ "partition": { "split": dice.one_of(&["random-halves", "bridge"]) } }),
+        7 => json!({ "loss": dice.one_of(&[0.3, 0.6]), "links": "peers" }),
+        8 => json!({ "latency": { "exponential": span(election / 2) }, "links": "peers" }),
+        _ => {
+            let drift = dice.one_of(&[-drift, drift]);
+            json!({ "clock": { "node": node, "steady_drift": drift }, "for": span(scene.load / 4) })
+        }
+    };
+    let is_killing = fault.get("restart_after").is_some();
+    if is_killing && dice.happens(0.3) {
+        fault["every"] = span(length + election.mul_f64(dice.between(0.5, 3.0))).into();
+    } else if !is_killing && fault.get("for").is_none() {
+        fault["for"] = span(length).into();
+    }
+    fault["name"] = format!("upset {number}").into();
+    fault["at"] = span(at).into();
+    fault
+}
+
+/// Whether all clocks stay within the bound that lease reads depend on.
+pub(super) fn has_good_clocks(plan: &Plan) -> bool {
+    let Some(log) = plan.log().filter(|log| log.reads == Reads::Lease) else {
+        return true;
+    };
+    plan.fault.iter().all(|fault| match fault {
+        Fault::Machine(fault) => match &fault.harm {
+            Harm::Clock(clock) => clock.steady_drift.unwrap_or(0.0).abs() <= log.max_drift,
+            _ => true,
+        },
+        Fault::Members(_) | Fault::Rule(_) => true,
+    })
+}
+
+/// Checks each key's history with the checker of `tidemark check`.
+pub(super) fn linearizable(trial: &Trial<'_>) -> Record {
+    let recording = Run::of(&trial.events).recording();
+    let model = Model::new("register", None).expect("it is a model");
+    let mut steps = 0..MOST_STEPS;
+    let mut is_over = || steps.next().is_none();
+    let report = check(&recording, &model, &mut Budget::new(MEMORY, &mut is_over));
+    let mut record = Record::default();
+    for (key, found) in report.expect("runs only read and write").keys {
+        if let Verdict::Unknown(_) = found.linearizable {
+            continue;
+        }
+        record.add(|| {
+            let failing = found.failing.map(|index| &recording.operations[index]);
+            let name = failing.and_then(|operation| operation.name.as_deref());
+            let told = || {
+                format!(
+                    "no order of {key} explains {}",
+                    name.unwrap_or("its history")
+                )
+            };
+            (found.linearizable == Verdict::False).then(told)
+        });
+    }
+    record
+}
+
+/// Checks that no term has two leaders, and that no leader replaces a committed entry.
+pub(super) fn one_log(trial: &Trial<'_>) -> Record {
+    let mut record = Record::default();
+    let mut leaders = BTreeMap::new();
+    for event in &trial.events {
+        let Event::Upkeep(note) = event else {
+            continue;
+        };
+        let (node, number, partition) =
+            (note.node, note.count, || String::from_utf8_lossy(&note.key));
+        if note.chore == Chore::Elected {
+            let first = *leaders.entry((&note.key, number)).or_insert(node);
+            let told = || {
+                format!(
+                    "{first} and {node} both led term {number} of {}",
+                    partition()
+                )
+            };
+            record.add(|| (first != node).then(told));
+        } else if note.chore == Chore::CommitUndone {
+            record.add(|| {
+                Some(format!(
+                    "{node} lost the committed entry {number} of {}",
+                    partition()
+                ))
+            });
+        }
+    }
+    record
+}
+
+/// The limits of one check. They count steps, not time, so that a seed always gives the same verdict.
+const MOST_STEPS: u32 = 10_000;
+const MEMORY: usize = 256 << 20;

@@ -1,0 +1,235 @@
+//! A cluster with a log strategy, whose messages take a millisecond unless a test drops them.
+
+use crate::harness::{self, Cluster, Parcel, Shape, choice_of};
+use bytes::Bytes;
+use prost::Message as _;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_node::config::Choice;
+use tidemark_node::input::{Input, Output};
+use tidemark_node::partitioner::Change;
+use tidemark_node::request::{Call, Reply, Request, Ticket, Update, WriteNeeds};
+use tidemark_proto::event::Event;
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::upkeep::{Chore, Upkeep};
+use tidemark_proto::wire::LogEntry;
+
+pub(crate) struct Net {
+    pub(crate) cluster: Cluster,
+    /// Decides which messages are lost.
+    pub(crate) drops: Box<dyn FnMut(&Parcel) -> bool>,
+    /// Every message that was delivered.
+    pub(crate) delivered: Vec<Parcel>,
+    chores: Vec<Upkeep>,
+    replies: BTreeMap<Ticket, Reply>,
+    operations: u64,
+}
+
+impl Net {
+    /// Raft on all of `nodes` nodes, unless `options` say otherwise, and two spare nodes. The first leaders are elected.
+    pub(crate) fn new(nodes: u16, options: Value) -> Self {
+        Self::seeded(1, nodes, options)
+    }
+
+    pub(crate) fn seeded(seed: u64, nodes: u16, options: Value) -> Self {
+        let mut all = json!({ "kind": "raft", "n": nodes });
+        for (name, value) in options.as_object().expect("options are a table") {
+            all[name] = value.clone();
+        }
+        let shape = Shape {
+            nodes,
+            gateways: 0,
+            n: 1,
+            r: 1,
+            w: 1,
+        };
+        let mut config = harness::config(shape, json!({}), &[]);
+        config.replication = serde_json::from_value::<Choice>(all).expect("it has a kind");
+        (config.seed, config.storage) = (seed, choice_of("model"));
+        config.spares = vec![n(nodes + 1), n(nodes + 2)];
+        let mut net = Self {
+            cluster: Cluster::new(config),
+            drops: Box::new(|_| false),
+            delivered: Vec::new(),
+            chores: Vec::new(),
+            replies: BTreeMap::new(),
+            operations: 0,
+        };
+        net.run(20);
+        net
+    }
+
+    /// Lets some milliseconds pass.
+    pub(crate) fn run(&mut self, milliseconds: u64) {
+        for _ in 0..milliseconds {
+            self.step();
+        }
+    }
+
+    /// Lets time pass until a condition holds, at most a minute.
+    pub(crate) fn until(&mut self, what: &str, mut holds: impl FnMut(&mut Self) -> bool) {
+        let is_reached = (0..60_000).any(|_| {
+            holds(self) || {
+                self.step();
+                false
+            }
+        });
+        assert!(is_reached, "this never happened: {what}");
+    }
+
+    fn step(&mut self) {
+        for parcel in std::mem::take(&mut self.cluster.bag) {
+            if !(self.drops)(&parcel) {
+                self.delivered.push(parcel.clone());
+                self.handle(parcel.to, Input::Message(parcel.from, parcel.message));
+            }
+        }
+        for (_, outputs) in self.cluster.wait(Duration::from_millis(1)) {
+            self.take(outputs);
+        }
+    }
+
+    pub(crate) fn handle(&mut self, node: NodeId, input: Input) -> Vec<Output> {
+        let outputs = self.cluster.handle(node, input);
+        self.take(outputs.clone());
+        outputs
+    }
+
+    fn take(&mut self, outputs: Vec<Output>) {
+        for output in outputs {
+            match output {
+                Output::Reply(ticket, reply) => drop(self.replies.insert(ticket, reply)),
+                Output::Note(Event::Upkeep(chore)) => self.chores.push(*chore),
+                _ => {}
+            }
+        }
+    }
+
+    /// Cuts these nodes off from the others.
+    pub(crate) fn cut_off(&mut self, numbers: &[u16]) {
+        let side: Vec<NodeId> = numbers.iter().copied().map(n).collect();
+        self.drops = Box::new(move |it| side.contains(&it.from) != side.contains(&it.to));
+    }
+
+    pub(crate) fn heal(&mut self) {
+        self.drops = Box::new(|_| false);
+    }
+
+    pub(crate) fn chores(&self, chore: Chore) -> Vec<&Upkeep> {
+        self.chores.iter().filter(|it| it.chore == chore).collect()
+    }
+
+    /// The winner of each election, with its term.
+    pub(crate) fn leaders(&self) -> Vec<(NodeId, u64)> {
+        let elected = self.chores(Chore::Elected).into_iter();
+        elected.map(|it| (it.node, it.count)).collect()
+    }
+
+    /// The winner of the latest election.
+    pub(crate) fn leader(&self) -> NodeId {
+        self.leaders().last().expect("there was an election").0
+    }
+
+    /// Waits for the next election, and returns its winner.
+    pub(crate) fn next_leader(&mut self) -> NodeId {
+        let before = self.leaders().len();
+        self.until("an election", |net| net.leaders().len() > before);
+        self.leader()
+    }
+
+    /// The entries on a node's disk.
+    pub(crate) fn log(&mut self, node: NodeId) -> Vec<LogEntry> {
+        let records = (self.cluster.disk(node)).records(b"log entry ", None, usize::MAX);
+        let decode = |(_, entry): (Bytes, Bytes)| LogEntry::decode(entry).expect("it is an entry");
+        records.into_iter().map(decode).collect()
+    }
+
+    /// The value that a node has applied.
+    pub(crate) fn held(&self, node: NodeId, key: &str) -> Option<String> {
+        let value = self.cluster.held(node, key).pop()?.value?;
+        Some(String::from_utf8_lossy(&value).into_owned())
+    }
+
+    /// The nodes that hold a key.
+    pub(crate) fn holders(&self, key: &str) -> Vec<u16> {
+        let all = self.cluster.ids().into_iter();
+        let holders = all.filter(|node| self.held(*node, key).is_some());
+        holders.map(NodeId::number).collect()
+    }
+
+    pub(crate) fn operation(&mut self) -> OperationId {
+        self.operations += 1;
+        OperationId::new(NodeId::client(1), self.operations)
+    }
+
+    pub(crate) fn ask(&mut self, node: NodeId, request: Request) -> Ticket {
+        let (ticket, outputs) = self.cluster.ask(node, request);
+        self.take(outputs);
+        ticket
+    }
+
+    pub(crate) fn reply(&self, ticket: Ticket) -> Option<&Reply> {
+        self.replies.get(&ticket)
+    }
+
+    /// Waits for the reply to a request.
+    pub(crate) fn answer(&mut self, ticket: Ticket) -> Reply {
+        self.until("a reply", |net| net.replies.contains_key(&ticket));
+        self.replies[&ticket].clone()
+    }
+
+    pub(crate) fn begin_put(&mut self, node: NodeId, key: &str, value: &str) -> Ticket {
+        let put = harness::put(self.operation(), key, value, Bytes::new());
+        self.ask(node, put)
+    }
+
+    /// Returns whether the write was acknowledged.
+    pub(crate) fn put(&mut self, node: NodeId, key: &str, value: &str) -> bool {
+        let ticket = self.begin_put(node, key, value);
+        matches!(self.answer(ticket), Reply::Written(_))
+    }
+
+    /// Returns the value, `-` if there is none, or the code of the refusal.
+    pub(crate) fn get(&mut self, node: NodeId, key: &str) -> String {
+        let get = harness::get(self.operation(), key, None);
+        let ticket = self.ask(node, get);
+        match self.answer(ticket) {
+            Reply::Got(got) => got.versions.first().map_or_else(
+                || "-".to_owned(),
+                |version| String::from_utf8_lossy(&version.value).into_owned(),
+            ),
+            Reply::Refused(refusal) => refusal.code.name().to_owned(),
+            other => panic!("a get returned {other:?}"),
+        }
+    }
+
+    pub(crate) fn update(&mut self, key: &str, update: Update) -> Request {
+        let needs = WriteNeeds::default();
+        Request {
+            call: Call::Update { update, needs },
+            ..harness::get(self.operation(), key, None)
+        }
+    }
+
+    /// Changes the members, and waits until the change is complete.
+    pub(crate) fn enrol(&mut self, change: Change) {
+        self.begin_change(change);
+        self.until("the change is complete", Self::has_changed);
+    }
+
+    pub(crate) fn begin_change(&mut self, change: Change) {
+        let outputs = self.handle(n(1), Input::Enrol(Ticket(0), Some(change)));
+        let is_begun = |it: &Output| matches!(it, Output::Enrolled(_, Ok(_)));
+        assert!(outputs.iter().any(is_begun), "{outputs:?}");
+    }
+
+    pub(crate) fn has_changed(&mut self) -> bool {
+        let outputs = self.handle(n(2), Input::Enrol(Ticket(0), None));
+        matches!(&outputs[..], [Output::Enrolled(_, Ok(it))] if it.roll.number > 0 && it.roll.under_way.is_none())
+    }
+}
+
+pub(crate) fn n(number: u16) -> NodeId {
+    NodeId::node(number)
+}

@@ -1,0 +1,69 @@
+//! Leader changes: how often a partition elected a leader during the measured time, not counting its first.
+//!
+//! A node that is elected again counts too, because the partition had no leader in between.
+//!
+//! Reference: Jensen, Howard and Mortier, Examining Raft's behaviour during partial network failures, HAOC 2021.
+
+use super::{Definition, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tidemark_proto::event::{Detail, Event};
+use tidemark_proto::upkeep::Chore;
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Service,
+    figures: &[Figure::plain(
+        "leader_changes_per_minute",
+        "leader changes",
+        Unit::PerMinute,
+    )
+    .means("elections won per minute in all partitions, not counting each partition's first; each observation is one second")],
+    needs: Detail::Faults,
+    wants: Wants::Everything,
+    start: || Box::new(LeaderChanges::default()),
+};
+
+#[derive(Default)]
+struct LeaderChanges {
+    /// The partitions that have had a leader.
+    led: BTreeSet<Bytes>,
+    changes: u64,
+    last: Duration,
+}
+
+impl Metric for LeaderChanges {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        self.last = self.last.max(seen.event.at());
+        if let Event::Upkeep(upkeep) = seen.event
+            && upkeep.chore == Chore::Elected
+            && !self.led.insert(upkeep.key.clone())
+        {
+            let is_measured =
+                seen.phases.place(upkeep.at).is_some() && seen.phases.healed().is_none();
+            self.changes += u64::from(is_measured);
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> Vec<Value> {
+        let measured = run
+            .healed
+            .unwrap_or(self.last)
+            .saturating_sub(run.course.started());
+        let seconds = measured.as_secs_f64();
+        if self.led.is_empty() || measured.is_zero() {
+            return vec![Value::Mean { sum: 0, of: 0 }];
+        }
+        // A mean is a ratio of whole numbers, so the count is scaled to whole seconds.
+        let of = seconds.ceil();
+        let sum = (60.0 * self.changes as f64 * of / seconds).round();
+        vec![Value::Mean {
+            sum: sum as u64,
+            of: of as u64,
+        }]
+    }
+}
