@@ -13,10 +13,18 @@ pub(super) struct Lanes {
 }
 
 /// The lanes from one participant to another, by method.
-#[derive(Default)]
 struct Pair {
     requests: [Option<Lane>; METHODS],
     responses: [Option<LaneId>; METHODS],
+}
+
+impl Default for Pair {
+    fn default() -> Self {
+        Self {
+            requests: [None; METHODS],
+            responses: [None; METHODS],
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
