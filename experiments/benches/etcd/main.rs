@@ -13,7 +13,9 @@
 //! flight, and then measures latency in an open loop at half of that rate. Here Tidemark's reads ask only as many replicas as
 //! must answer; at R = 1 that is the node itself, as for a serializable read. A call that fails counts as infinitely slow.
 //!
-//! The third table is about Tidemark alone: the share of its throughput that is left when nodes report to an observer on the same
+//! The table `raft` is like the second, but with equal promises: Tidemark runs Raft, and both read by read index.
+//!
+//! The last table is about Tidemark alone: the share of its throughput that is left when nodes report to an observer on the same
 //! machine, from operations only up to every arrival and every message.
 
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
@@ -37,7 +39,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Dialect, Store, Work};
-use system::System;
+use system::{Setup, System};
 use tidemark_proto::event::Detail;
 use tokio::runtime::Runtime;
 
@@ -52,7 +54,7 @@ struct Options {
         long,
         value_enum,
         value_delimiter = ',',
-        default_value = "memory,disk,observed"
+        default_value = "memory,disk,raft,observed"
     )]
     table: Vec<Table>,
     /// Run one round of short steps, with three nodes and 16 calls in flight; takes about two minutes.
@@ -105,6 +107,8 @@ enum Table {
     Memory,
     /// Throughput from disk within a latency limit.
     Disk,
+    /// The same with Raft.
+    Raft,
     /// Throughput that is left under observation.
     Observed,
 }
@@ -132,7 +136,10 @@ fn main() -> anyhow::Result<()> {
         }
     }
     if options.table.contains(&Table::Disk) {
-        capacities(&options, &runtime)?;
+        capacities(&options, Setup::Disk(&options.disk), &runtime)?;
+    }
+    if options.table.contains(&Table::Raft) {
+        capacities(&options, Setup::Raft(&options.disk), &runtime)?;
     }
     if options.table.contains(&Table::Observed) {
         let sides = observed_sides(&options)?;
@@ -183,8 +190,12 @@ fn drive(
     Ok(seen)
 }
 
-fn capacities(options: &Options, runtime: &Runtime) -> anyhow::Result<()> {
-    let sides = durable_sides(options)?;
+fn capacities(options: &Options, setup: Setup<'_>, runtime: &Runtime) -> anyhow::Result<()> {
+    let sides = durable_sides(options, setup)?;
+    let works = match setup {
+        Setup::Raft(_) => &[Work::Put, Work::QuorumRead][..],
+        Setup::Memory | Setup::Disk(_) => &Work::ALL,
+    };
     fill(&sides, runtime)?;
     let search = Search {
         limit: Duration::from_millis(options.p99_ms),
@@ -193,7 +204,7 @@ fn capacities(options: &Options, runtime: &Runtime) -> anyhow::Result<()> {
     let mut seen: BTreeMap<(Work, usize), Vec<Capacity>> = BTreeMap::new();
     for round in 0..options.rounds.get() {
         eprintln!("on disk: round {} of {}", round + 1, options.rounds);
-        for work in Work::ALL {
+        for &work in works {
             for (place, side) in in_turn(&sides, round) {
                 let found = search.capacity(work, &side.store, &side.system);
                 let found = runtime.block_on(found).context(side.name)?;
@@ -233,7 +244,7 @@ struct Side {
 fn sides(options: &Options, nodes: u16) -> anyhow::Result<Vec<Side>> {
     let mut sides = Vec::new();
     for (name, program) in programs(options) {
-        sides.push(tidemark(name, program, nodes, None, options)?);
+        sides.push(tidemark(name, program, nodes, Setup::Memory, options)?);
     }
     if !options.alone {
         sides.push(etcd("etcd", nodes, &options.disk, true, options)?);
@@ -248,10 +259,15 @@ fn sides(options: &Options, nodes: u16) -> anyhow::Result<Vec<Side>> {
     Ok(sides)
 }
 
-fn durable_sides(options: &Options) -> anyhow::Result<Vec<Side>> {
+fn durable_sides(options: &Options, setup: Setup<'_>) -> anyhow::Result<Vec<Side>> {
     let mut sides = Vec::new();
     for (name, program) in programs(options) {
-        sides.push(tidemark(name, program, 3, Some(&options.disk), options)?);
+        let name = match (setup, name) {
+            (Setup::Raft(_), "tidemark") => "raft",
+            (Setup::Raft(_), _) => "raft (baseline)",
+            (Setup::Memory | Setup::Disk(_), _) => name,
+        };
+        sides.push(tidemark(name, program, 3, setup, options)?);
     }
     if !options.alone {
         sides.push(etcd("etcd", 3, &options.disk, true, options)?);
@@ -270,7 +286,7 @@ fn observed_sides(options: &Options) -> anyhow::Result<Vec<Side>> {
     ];
     let sides = details.map(|(name, detail)| {
         let observed = detail.map(|detail| (detail, below));
-        let (system, addresses) = System::tidemark(program, 3, None, observed)?;
+        let (system, addresses) = System::tidemark(program, 3, Setup::Memory, observed)?;
         let dialect = Dialect::tidemark(options.keys.get());
         Side::new(name, system, &addresses, dialect, options)
     });
@@ -287,10 +303,10 @@ fn tidemark(
     name: &'static str,
     program: &Path,
     nodes: u16,
-    disk: Option<&Path>,
+    setup: Setup<'_>,
     options: &Options,
 ) -> anyhow::Result<Side> {
-    let (system, addresses) = System::tidemark(program, nodes, disk, None)?;
+    let (system, addresses) = System::tidemark(program, nodes, setup, None)?;
     let dialect = Dialect::tidemark(options.keys.get());
     Side::new(name, system, &addresses, dialect, options)
 }

@@ -28,17 +28,30 @@ pub(crate) enum System {
     },
 }
 
+/// Where Tidemark's nodes keep their data, and how they replicate it.
+#[derive(Clone, Copy)]
+pub(crate) enum Setup<'a> {
+    /// Quorums in memory. Reads ask all replicas, and repair those that are behind.
+    Memory,
+    /// Quorums with data below this folder. Reads ask only as many replicas as must answer.
+    Disk(&'a Path),
+    /// One Raft log with data below this folder, as in etcd.
+    Raft(&'a Path),
+}
+
 impl System {
-    /// Starts nodes. N is their number up to 3, R and W are majorities. In memory, reads ask all replicas and repair those that
-    /// are behind; if `disk` names a folder for data, reads ask only as many as must answer. If `observed`, nodes report events
-    /// of that detail to an observer, which writes them below that folder.
+    /// Starts nodes. N is their number up to 3, R and W are majorities. If `observed`, nodes report events of that detail to an
+    /// observer, which writes them below that folder.
     pub(crate) fn tidemark(
         program: &Path,
         nodes: u16,
-        disk: Option<&Path>,
+        setup: Setup<'_>,
         observed: Option<(Detail, &Path)>,
     ) -> anyhow::Result<(Self, Vec<SocketAddr>)> {
-        let folder = disk.map(fresh_folder).transpose()?;
+        let folder = match setup {
+            Setup::Memory => None,
+            Setup::Disk(below) | Setup::Raft(below) => Some(fresh_folder(below)?),
+        };
         let (storage, read_set) = match &folder {
             Some(_) => (json!({ "kind": "lsm", "sync": "batch" }), "quorum"),
             None => (json!({ "kind": "memory" }), "all"),
@@ -46,7 +59,7 @@ impl System {
         let ids: Vec<NodeId> = (1..=nodes).map(NodeId::node).collect();
         let n = nodes.min(3);
         let quorum = n / 2 + 1;
-        let config: Config = serde_json::from_value(json!({
+        let mut config: Config = serde_json::from_value(json!({
             "seed": 7, "nodes": ids, "gateways": [],
             "partitioner": { "kind": "token-ring" }, "versioning": { "kind": "vector" },
             "membership": { "kind": "fixed" }, "storage": storage,
@@ -55,6 +68,13 @@ impl System {
             },
             "repair": [{ "kind": "read", "mode": "asynchronous" }], "limits": {},
         }))?;
+        if let Setup::Raft(_) = setup {
+            // The times are etcd's defaults.
+            config.replication = serde_json::from_value(json!({
+                "kind": "raft", "n": n, "timeout": "10s", "heartbeat": "100ms", "election": "1s",
+            }))?;
+            config.repair.clear();
+        }
         let mut started = Vec::new();
         for id in &ids {
             let mut process = Process::start_program(program, "node", &id.to_string())?;

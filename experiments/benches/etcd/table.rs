@@ -65,7 +65,7 @@ pub(crate) fn print_capacities(
             let times: Vec<_> = halves.map(|seen| of(seen).as_secs_f64() * 1e3).collect();
             median(&times).map_or_else(|| "–".to_owned(), |ms| format!("{ms:.1}"))
         };
-        let side = if *side == 0 { "tidemark" } else { names[*side] };
+        let side = names[*side];
         let each: Vec<_> = ratios.iter().map(|ratio| format!("{ratio:.2}")).collect();
         println!(
             "{:<7}{:<22}{:>9.0} {:<17}{:>10.0}{:>22}{:>17}  {}",
@@ -113,8 +113,9 @@ pub(crate) fn print_observed(names: &[&str], seen: &BTreeMap<Row, Vec<Seen>>) {
 }
 
 fn durable_promise(work: Work, side: &str) -> &'static str {
-    match (work, side.starts_with("etcd")) {
+    match (work, side.starts_with("etcd") || side.starts_with("raft")) {
         (Work::Put, true) => "",
+        (Work::QuorumRead, true) => ", linearizable",
         (Work::Put, false) => ", W = 2",
         (Work::QuorumRead, false) => ", R = 2",
         (_, _) => promise(work, side),
