@@ -8,6 +8,7 @@ use crate::record::ClusterRecord;
 use crate::system::{OWN, SYSTEMS};
 use std::fmt::Write as _;
 use tidemark_node::config::partitioner;
+use tidemark_node::replication::log::Reads;
 use tidemark_proto::id::NodeId;
 
 /// The commands tell a story about one key: a node that holds it is cut off, and a read from that node misses a write.
@@ -81,7 +82,7 @@ fn own(plan: &Plan, up: &ClusterRecord, out: &str) -> anyhow::Result<Story> {
     };
     let (all, program) = (replicas.len(), program());
     let any = up.nodes.values().next().cloned().unwrap_or_default();
-    Ok(Story {
+    let story = Story {
         quorums: quorums.map_or_else(String::new, |quorums| format!(" ({})", quorums.text())),
         victim: last,
         outline: "read a stale value from it, and see why",
@@ -106,7 +107,34 @@ or use any gRPC client (values are in base64):
   buf curl --protocol grpc --http2-prior-knowledge -d '{{\"key\": \"k\"}}' http://{any}/tidemark.v1.Kv/Get
 "
         ),
-    })
+    };
+    let Some(log) = plan.log() else {
+        return Ok(story);
+    };
+    let mut commands = cut_off(last, out);
+    if log.reads != Reads::Any {
+        commands.retain(|command| !command.starts_with("why"));
+        let outline = "see that it refuses to read rather than return a stale value";
+        return Ok(Story {
+            outline,
+            commands,
+            ..story
+        });
+    }
+    Ok(Story { commands, ..story })
+}
+
+/// The commands that cut a node off and read from it, in a store without quorums.
+fn cut_off(node: NodeId, out: &str) -> Vec<String> {
+    vec![
+        format!("put{out} {KEY} apples"),
+        format!("cluster fault{out} 'partition = {{ isolate = \"{node}\" }}'"),
+        format!("put{out} {KEY} pears"),
+        format!("get{out} {KEY} --node {node}"),
+        format!("why{out}"),
+        format!("cluster heal{out}"),
+        format!("get{out} {KEY} --node {node}"),
+    ]
 }
 
 fn foreign(plan: &Plan, up: &ClusterRecord, out: &str) -> Story {
@@ -123,15 +151,7 @@ fn foreign(plan: &Plan, up: &ClusterRecord, out: &str) -> Story {
         quorums: String::new(),
         victim: last,
         outline: "read a stale value from it, and see why",
-        commands: vec![
-            format!("put{out} {KEY} apples"),
-            format!("cluster fault{out} 'partition = {{ isolate = \"{last}\" }}'"),
-            format!("put{out} {KEY} pears"),
-            format!("get{out} {KEY} --node {last}"),
-            format!("why{out}"),
-            format!("cluster heal{out}"),
-            format!("get{out} {KEY} --node {last}"),
-        ],
+        commands: cut_off(last, out),
         clients: format!(
             "\nIf the last answer is still old, ask again later: the longer a partition lasted, the longer TCP waits to send lost data again.\n{}",
             clients.unwrap_or_default()

@@ -130,7 +130,10 @@ pub(crate) fn estimated(plan: &Plan) -> f64 {
     let periods = periods.filter_map(|period| period?.as_str()?.parse::<Period>().ok());
     let rounds: f64 = periods.map(|period| 1.0 / seconds(Span(period.0))).sum();
     let whole = seconds(plan.duration) + seconds(plan.settle);
-    operations + A_ROUND * rounds * whole * plan.members().len() as f64
+    let heartbeats = plan.log().map_or(0.0, |log| {
+        f64::from(log.partitions) * log.n as f64 / seconds(Span(log.heartbeat.0))
+    });
+    operations + A_ROUND * whole * (rounds * plan.members().len() as f64 + heartbeats)
 }
 
 fn count(many: f64) -> String {

@@ -119,7 +119,10 @@ pub fn outline(name: &str, plans: &[&Plan]) -> String {
         rate => format!("{rate} arrivals/s, "),
     };
     let store = each(&|plan| match plan.system.kind == OWN {
-        true => plan.replication.kind.clone(),
+        true => match plan.log() {
+            Some(log) => format!("{}, N = {}", plan.replication.kind, log.n),
+            None => plan.replication.kind.clone(),
+        },
         false => plan.system.kind.clone(),
     });
     format!(

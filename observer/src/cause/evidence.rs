@@ -1,5 +1,6 @@
 //! What is remembered of writes, messages and machines to explain why a replica lacked a write.
 
+use super::log::Appends;
 use super::stream::Streams;
 use super::{Blame, Cause};
 use crate::lookup::{Lookup, Recent, memory};
@@ -16,7 +17,7 @@ use tidemark_proto::upkeep::{Chore, Upkeep};
 /// The writes of a run with their messages, and the state changes of machines. Needs every event. Forgets a write once every node
 /// it was sent to has held it for ten seconds of plan time.
 pub struct Evidence {
-    memory: Duration,
+    pub(super) memory: Duration,
     writes: Lookup<OperationId, Write>,
     sweep_at: usize,
     /// The write that each message belongs to, until the message's fate is known.
@@ -24,10 +25,11 @@ pub struct Evidence {
     /// When a node received the `Fetch` of a read.
     asked: Recent<(OperationId, NodeId), Duration>,
     replicas: Lookup<Bytes, SmallVec<[NodeId; 3]>>,
-    machines: BTreeMap<NodeId, Vec<(Duration, MachineChange)>>,
+    pub(super) machines: BTreeMap<NodeId, Vec<(Duration, MachineChange)>>,
     collected: Lookup<(NodeId, Bytes), Duration>,
-    faults: Vec<FaultSpan>,
+    pub(super) faults: Vec<FaultSpan>,
     streams: Streams,
+    pub(super) appends: Appends,
 }
 
 /// A `Store` message's sender, receiver and number on its lane.
@@ -80,6 +82,7 @@ impl Evidence {
             collected: Lookup::default(),
             faults: Vec::new(),
             streams: Streams::default(),
+            appends: Appends::default(),
         }
     }
 
@@ -127,6 +130,10 @@ impl Evidence {
                 self.asked.insert(*at, self.memory, (*operation, *to), *at);
             }
             Event::Fate(passage) if passage.method == Method::Store.name() => self.pass(passage),
+            Event::Fate(passage) if Appends::carry(passage) => {
+                let way = self.way(passage);
+                self.appends.pass(passage, way);
+            }
             Event::Fate(passage) if passage.faulty && Streams::carry(passage) => {
                 let way = self.way(passage);
                 self.streams.hold_up(passage, way);
@@ -194,6 +201,9 @@ impl Evidence {
         let asked = asked.copied().unwrap_or(read.invoked);
         let write = self.writes.get(&write);
         let likely = || {
+            if self.appends.exist() {
+                return self.behind_the_log(node, write.map_or(finish, |it| it.begun), asked);
+            }
             let missing = self.streams.missing(node, finish, asked);
             let blame = missing.and_then(|way| self.under_way(node, way, None, asked));
             // If no node reported the write, this one may have had it.
@@ -232,14 +242,6 @@ impl Evidence {
         }
     }
 
-    /// Blames the death of a machine between these times.
-    fn restarted_without(&self, node: NodeId, held: Duration, asked: Duration) -> Option<Blame> {
-        let mut changes = self.machines.get(&node)?.iter();
-        let is_between = |at: Duration| held < at && at <= asked;
-        let (at, change) = changes.find(|(at, change)| is_between(*at) && change.is_death())?;
-        Some(self.machine(Cause::RestartedWithout, node, *at, *change))
-    }
-
     /// Why a node that once held the write no longer does.
     fn gone(&self, node: NodeId, key: &Bytes, held: Duration, asked: Duration) -> Option<Blame> {
         let died = self.restarted_without(node, held, asked);
@@ -257,7 +259,7 @@ impl Evidence {
     }
 
     /// Why a node that was sent the write lacks it.
-    fn under_way(
+    pub(super) fn under_way(
         &self,
         node: NodeId,
         way: &Way,
@@ -334,50 +336,6 @@ impl Evidence {
         }
         let (at, change) = state.filter(|(_, change)| *change == MachineChange::Paused)?;
         Some(self.machine(Cause::Paused, node, at, change))
-    }
-
-    fn skewed(&self, asked: Duration) -> Option<Blame> {
-        let skews = self.machines.iter().flat_map(|(node, changes)| {
-            let skews = changes
-                .iter()
-                .filter(|(_, change)| *change == MachineChange::ClockSkewed);
-            skews.map(|(at, change)| (*node, *at, *change))
-        });
-        let last = skews
-            .filter(|(_, at, _)| *at <= asked)
-            .max_by_key(|(_, at, _)| *at);
-        let (node, at, change) = last?;
-        Some(self.machine(Cause::SkewedClock, node, at, change))
-    }
-
-    /// The last change at or before `at` that set whether the machine is up, down or paused.
-    fn state(&self, node: NodeId, at: Duration) -> Option<(Duration, MachineChange)> {
-        let changes = self.machines.get(&node)?.iter();
-        let mut states = changes.filter(|(_, change)| is_state(*change));
-        states.rfind(|(since, _)| *since <= at).copied()
-    }
-
-    /// Blames a machine change, and the fault that caused it if there is one.
-    fn machine(&self, cause: Cause, node: NodeId, at: Duration, change: MachineChange) -> Blame {
-        let name = node.to_string();
-        let mut faults = self.faults.iter().filter(|fault| {
-            Some(fault.kind.as_str()) == change.fault() && fault.from <= at && at <= fault.until
-        });
-        let is_about = |fault: &&FaultSpan| {
-            let mut words = fault.about.split(|c: char| !c.is_alphanumeric());
-            words.any(|word| word == name)
-        };
-        let fault = faults.clone().find(is_about).or_else(|| faults.next());
-        Blame {
-            cause,
-            fault: fault.map(|fault| fault.name.clone()),
-        }
-    }
-
-    fn partition(&self, at: Duration) -> Option<String> {
-        let mut faults = self.faults.iter();
-        let cut = faults.find(|f| f.kind == PARTITION && f.from <= at && at <= f.until);
-        cut.map(|fault| fault.name.clone())
     }
 
     fn write(&mut self, id: OperationId) -> &mut Write {
@@ -480,17 +438,7 @@ impl Write {
     }
 }
 
-/// Whether a change sets the machine up, down or paused.
-fn is_state(change: MachineChange) -> bool {
-    use MachineChange::{Paused, Restarted, RestartedEmpty, Resumed, Started};
-    change.is_death()
-        || matches!(
-            change,
-            Started | Restarted | RestartedEmpty | Paused | Resumed
-        )
-}
-
-const PARTITION: &str = "partition";
+pub(super) const PARTITION: &str = "partition";
 /// A write that reached every node is remembered for this part of the run's memory: a sixth.
 const EVERYWHERE: u32 = 6;
 const LEAST_SWEEP: usize = 1 << 16;

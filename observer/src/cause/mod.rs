@@ -9,6 +9,8 @@
 //! cause it is still stale.
 
 mod evidence;
+mod log;
+mod machines;
 mod stream;
 
 pub use evidence::Evidence;

@@ -1,0 +1,73 @@
+//! What the network held back of a replicated log. One message carries many writes, and a follower needs every earlier entry too, so
+//! any message that a follower missed since a write began may be why it lacks that write.
+
+use super::evidence::{Evidence, Way};
+use super::{Blame, Cause};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use tidemark_proto::event::{MachineChange, Passage};
+use tidemark_proto::id::NodeId;
+use tidemark_proto::message::Method;
+
+/// The latest messages to each follower that were lost or touched by a fault, and when they entered the network.
+#[derive(Default)]
+pub(super) struct Appends(BTreeMap<NodeId, VecDeque<(Duration, Way)>>);
+
+impl Appends {
+    /// Whether a leader sent this to a follower.
+    pub(super) fn carry(passage: &Passage) -> bool {
+        [Method::Append, Method::Snapshot]
+            .iter()
+            .any(|it| passage.method == it.name())
+    }
+
+    /// Whether the run has a log.
+    pub(super) fn exist(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    pub(super) fn pass(&mut self, passage: &Passage, way: Way) {
+        let held_up = self.0.entry(passage.to).or_default();
+        if passage.faulty || way.arrives.is_none() {
+            if held_up.len() == MOST {
+                held_up.pop_front();
+            }
+            held_up.push_back((passage.at, way));
+        }
+    }
+
+    /// The first message since a write began that had not reached a node at this time.
+    pub(super) fn missing(&self, node: NodeId, begun: Duration, at: Duration) -> Option<&Way> {
+        let held_up = self.0.get(&node)?;
+        let since = held_up.range(held_up.partition_point(|(entered, _)| *entered < begun)..);
+        let mut ways = since
+            .take_while(|(entered, _)| *entered <= at)
+            .map(|(_, way)| way);
+        ways.find(|way| way.arrives.is_none_or(|arrives| arrives > at))
+    }
+}
+
+impl Evidence {
+    /// Why a host of a replicated log had not applied a write.
+    pub(super) fn behind_the_log(&self, node: NodeId, begun: Duration, asked: Duration) -> Blame {
+        let missing = self.appends.missing(node, begun, asked);
+        let blame = missing.and_then(|way| self.under_way(node, way, None, asked));
+        let changes = self.machines.get(&node).into_iter().flatten();
+        let mut since = changes.filter(|(at, _)| (begun..=asked).contains(at));
+        let stopped = since.find_map(|(at, change)| match change {
+            MachineChange::Paused => Some(self.machine(Cause::Paused, node, *at, *change)),
+            _ => change
+                .is_death()
+                .then(|| self.machine(Cause::Down, node, *at, *change)),
+        });
+        // A node in a minority may still get every message of its own leader.
+        let cut = self.partition(begun).map(|fault| (Cause::Cut, Some(fault)));
+        let is_long = asked > begun + self.memory / LONG;
+        let (cause, fault) = cut.filter(|_| is_long).unwrap_or((Cause::InFlight, None));
+        blame.or(stopped).unwrap_or(Blame { cause, fault })
+    }
+}
+
+/// A write is not merely in flight after this part of the run's memory: half a second.
+const LONG: u32 = 120;
+const MOST: usize = 1 << 16;

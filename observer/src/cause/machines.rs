@@ -1,0 +1,82 @@
+//! The state of machines and partitions at a given time, and the faults to blame for it.
+
+use super::evidence::{Evidence, PARTITION};
+use super::{Blame, Cause};
+use std::time::Duration;
+use tidemark_proto::event::{FaultSpan, MachineChange};
+use tidemark_proto::id::NodeId;
+
+impl Evidence {
+    /// Blames the death of a machine between these times.
+    pub(super) fn restarted_without(
+        &self,
+        node: NodeId,
+        held: Duration,
+        asked: Duration,
+    ) -> Option<Blame> {
+        let mut changes = self.machines.get(&node)?.iter();
+        let is_between = |at: Duration| held < at && at <= asked;
+        let (at, change) = changes.find(|(at, change)| is_between(*at) && change.is_death())?;
+        Some(self.machine(Cause::RestartedWithout, node, *at, *change))
+    }
+
+    pub(super) fn skewed(&self, asked: Duration) -> Option<Blame> {
+        let skews = self.machines.iter().flat_map(|(node, changes)| {
+            let skews = changes
+                .iter()
+                .filter(|(_, change)| *change == MachineChange::ClockSkewed);
+            skews.map(|(at, change)| (*node, *at, *change))
+        });
+        let last = skews
+            .filter(|(_, at, _)| *at <= asked)
+            .max_by_key(|(_, at, _)| *at);
+        let (node, at, change) = last?;
+        Some(self.machine(Cause::SkewedClock, node, at, change))
+    }
+
+    /// The last change at or before `at` that set whether the machine is up, down or paused.
+    pub(super) fn state(&self, node: NodeId, at: Duration) -> Option<(Duration, MachineChange)> {
+        let changes = self.machines.get(&node)?.iter();
+        let mut states = changes.filter(|(_, change)| is_state(*change));
+        states.rfind(|(since, _)| *since <= at).copied()
+    }
+
+    /// Blames a machine change, and the fault that caused it if there is one.
+    pub(super) fn machine(
+        &self,
+        cause: Cause,
+        node: NodeId,
+        at: Duration,
+        change: MachineChange,
+    ) -> Blame {
+        let name = node.to_string();
+        let mut faults = self.faults.iter().filter(|fault| {
+            Some(fault.kind.as_str()) == change.fault() && fault.from <= at && at <= fault.until
+        });
+        let is_about = |fault: &&FaultSpan| {
+            let mut words = fault.about.split(|c: char| !c.is_alphanumeric());
+            words.any(|word| word == name)
+        };
+        let fault = faults.clone().find(is_about).or_else(|| faults.next());
+        Blame {
+            cause,
+            fault: fault.map(|fault| fault.name.clone()),
+        }
+    }
+
+    pub(super) fn partition(&self, at: Duration) -> Option<String> {
+        let mut faults = self.faults.iter();
+        let cut = faults.find(|f| f.kind == PARTITION && f.from <= at && at <= f.until);
+        cut.map(|fault| fault.name.clone())
+    }
+}
+
+/// Whether a change sets the machine up, down or paused.
+fn is_state(change: MachineChange) -> bool {
+    use MachineChange::{Paused, Restarted, RestartedEmpty, Resumed, Started};
+    change.is_death()
+        || matches!(
+            change,
+            Started | Restarted | RestartedEmpty | Paused | Resumed
+        )
+}
