@@ -23,7 +23,7 @@ fn real_nodes_stay_linearizable_while_they_are_killed() {
     let (out, _) = run("real", "reads-read-index", &sets);
     let checked = tidemark(&["check", &out.path().join("latest").to_string_lossy()]);
     assert!(checked.0, "{}", checked.1);
-    let events = fs::read_to_string(out.path().join("latest/events.csv")).expect("it has events");
+    let events = fs::read_to_string(out.path().join("latest/upkeep.csv")).expect("it has events");
     assert!(
         events.matches("elected").count() >= 2,
         "no leader was killed"
@@ -36,7 +36,7 @@ fn the_report_counts_leader_changes_and_blames_the_partition() {
     let (out, text) = run("sim", "reads-any", &[]);
     let file =
         |name: &str| fs::read_to_string(out.path().join("latest").join(name)).expect("it exists");
-    let elections = file("events.csv").matches("elected").count();
+    let elections = file("upkeep.csv").matches("elected").count();
     let figures: Value = serde_json::from_str(&file("metrics.json")).expect("it is JSON");
     let mut values = figures["values"]
         .as_array()

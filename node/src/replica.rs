@@ -1,10 +1,12 @@
 //! The core of a node or gateway: it turns inputs into outputs, and leaves all I/O to its shell.
 
+mod batch;
+
 use crate::admission::Admission;
 use crate::config::{Config, ConfigError, build, partitioner, partitioner_of};
 use crate::context::Context;
 use crate::deletion::{self, Deletion};
-use crate::durability::{Due, Durability, Sync, claims_durability, is_reply};
+use crate::durability::Durability;
 use crate::feed::Feed;
 use crate::handover::{Handover, Mover};
 use crate::holding;
@@ -22,7 +24,7 @@ use crate::seat::Seat;
 use crate::shelf::Shelf;
 use crate::shelf::forest::Forest;
 use crate::shelf::hints::Hints;
-use crate::storage::{Failed, Kept, Storage};
+use crate::storage::{Kept, Storage};
 use crate::versioning::{self, digest, operations};
 use crate::view::View;
 use bytes::Bytes;
@@ -340,73 +342,6 @@ impl Replica {
         }
         self.feed.report(&mut context);
         self.alarm = self.next_alarm();
-    }
-
-    /// Removes the outputs that must wait for the disk from `out`, and keeps them until [`Replica::end_batch`].
-    pub fn hold_back(&mut self, out: &mut Vec<Output>) {
-        if self.durability.sync != Sync::Off && self.shelf.storage.is_dirty() {
-            let all_wait = self.replication.waits_for_disk();
-            let waits =
-                |output: &mut Output| claims_durability(output) && (all_wait || !is_reply(output));
-            self.held.extend(out.extract_if(.., waits));
-        }
-    }
-
-    /// Returns the action that pending writes need.
-    #[must_use]
-    pub fn due(&self, now: Duration) -> Due {
-        let is_sync_due = |due: Duration| due <= self.clock.read(now);
-        match self.durability.sync {
-            Sync::Interval if self.sync_due.is_some_and(is_sync_due) => Due::Sync,
-            Sync::Batch | Sync::Interval | Sync::Off if !self.shelf.storage.is_dirty() => {
-                Due::Nothing
-            }
-            Sync::Batch => Due::Sync,
-            Sync::Interval => Due::Commit,
-            Sync::Off => Due::WriteBehind,
-        }
-    }
-
-    /// Ends a batch of inputs: performs the action that is [due](Replica::due), and adds the held-back outputs to `out`. Returns
-    /// that action.
-    ///
-    /// # Errors
-    /// The storage has failed. The held-back outputs must never be sent.
-    pub fn end_batch(&mut self, now: Duration, out: &mut Vec<Output>) -> Result<Due, Failed> {
-        let due = self.due(now);
-        match due {
-            Due::Nothing => {}
-            Due::WriteBehind => self.shelf.storage.commit()?,
-            Due::Commit => {
-                let sync_due = self.clock.read(now) + self.durability.interval;
-                self.sync_due.get_or_insert(sync_due);
-                self.shelf.storage.commit()?;
-            }
-            Due::Sync => self.sync()?,
-        }
-        if due != Due::Nothing {
-            self.replication.synced();
-            self.alarm = self
-                .alarm
-                .into_iter()
-                .chain(self.replication.next_timeout())
-                .min();
-        }
-        out.append(&mut self.held);
-        Ok(due)
-    }
-
-    /// Makes all writes durable.
-    ///
-    /// # Errors
-    /// The storage has failed.
-    pub fn sync(&mut self) -> Result<(), Failed> {
-        self.sync_due = None;
-        planted!(
-            "sync-left-out",
-            self.shelf.storage.commit(),
-            self.shelf.storage.sync()
-        )
     }
 
     /// Returns when `Input::Timeout` is due. The shell sets this one alarm and no other.

@@ -14,7 +14,7 @@ use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, sche
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "harpoon",
-    about: "Raft's log, but the leader holds a lease: nobody can depose it, and it abdicates when the lease runs out",
+    about: "Raft's log, but the leader holds a lease: no candidate can depose it, and it abdicates when the lease runs out",
     promises: PROMISES,
     resolve: resolve::<LogOptions>,
     schema: schema::<LogOptions>,
