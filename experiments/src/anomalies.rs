@@ -6,7 +6,7 @@ use crate::command::program::program;
 use crate::plan::{Cell, Draft, Sweep, builtin};
 use crate::record::{History, SweepFolder};
 use crate::run::quoted;
-use crate::sweep::{self, jobs};
+use crate::sweep::{self, Jobs, jobs};
 use anyhow::ensure;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -55,7 +55,7 @@ pub fn carry_out(
     let created = SweepFolder::create(&request.out, &sweep, History::Removed, replay.clone());
     let (folder, record) = created.class(Class::File)?;
     let own = |cell: &Cell, seed| format!("{replay} --cell {} --seed {seed}", quoted(&cell.slug));
-    let jobs = jobs(BACKEND, request.jobs);
+    let jobs = Jobs::simulated(jobs(BACKEND, request.jobs));
     let (samples, ended) = sweep::carry_out(&sweep, (&folder, &record), jobs, progress, &own);
     if ended? == Milestone::Interrupted {
         return Ok(None);

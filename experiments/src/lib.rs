@@ -26,6 +26,7 @@ pub mod ring;
 pub mod run;
 pub mod samples;
 mod scratch;
+pub mod showdown;
 pub mod store;
 pub mod sweep;
 pub mod system;

@@ -9,11 +9,13 @@ mod promises;
 mod recorder;
 mod recordings;
 mod report;
+mod showdown;
 mod stored;
 mod sweep;
 
 pub use ledger::{Begun, Ledger, Unwritable};
 pub use recorder::Recorder;
+pub use showdown::ShowdownFolder;
 pub use stored::{Stored, point_latest};
 pub use sweep::{SweepFolder, SweepRecord};
 

@@ -15,7 +15,7 @@ use crate::measure::RUNNING;
 use crate::plan::{Carrier, Cell, Draft, Plan, Sweep};
 use crate::prediction::quorums;
 use crate::record::{Folder, History, RunRecord, SweepFolder, SweepRecord, point_latest};
-use crate::sweep::{carry_out, jobs};
+use crate::sweep::{Jobs, carry_out, jobs};
 use crate::terminal::{escaped, harmless};
 use crate::workload::unhonoured;
 use anyhow::{Context as _, anyhow, bail};
@@ -244,7 +244,7 @@ fn run_sweep(request: &Request, backends: &[String], sweep: &Sweep) -> anyhow::R
         SweepFolder::create(&request.out, sweep, history, replayed).class(Class::File)?;
     point_latest(&request.out, folder.path());
     let progress = stopped_by_ctrlc()?;
-    let jobs = jobs(PLANNED_FOR, request.jobs);
+    let jobs = Jobs::simulated(jobs(PLANNED_FOR, request.jobs));
     let own = |cell: &Cell, seed| {
         let backend = std::slice::from_ref(&cell.backend);
         replay(request, backend, cell.own.as_deref(), Some(seed))

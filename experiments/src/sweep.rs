@@ -1,7 +1,7 @@
 //! Carries out a plan that varies something: every cell with every seed.
 //!
 //! Simulated runs use all cores, one thread per run; the results depend neither on the number of cores nor on the order. Real
-//! runs would disturb each other, so they run one after another.
+//! runs can disturb each other, so they run one after another, or in small groups that start together.
 
 use crate::backend::{self, Progress, Run};
 use crate::plan::{Cell, Plan, Sweep};
@@ -15,9 +15,27 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 use tidemark_observer::overlay::PREDICT;
+use tidemark_observer::report::words::counted;
 use tidemark_observer::sweep::{Sample, Samples};
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Options, find};
+
+/// How many runs to carry out at a time.
+#[derive(Clone, Copy, Debug)]
+pub struct Jobs {
+    /// Simulated runs.
+    pub simulated: usize,
+    /// Runs on real processes. More than one suits only a light load.
+    pub real: usize,
+}
+
+impl Jobs {
+    /// This many simulated runs at a time, and real ones one by one.
+    #[must_use]
+    pub fn simulated(simulated: usize) -> Self {
+        Self { simulated, real: 1 }
+    }
+}
 
 /// How many runs to carry out at a time: as many as asked for, or one per core, but only one if they run on real processes.
 #[must_use]
@@ -31,14 +49,13 @@ pub fn jobs(backend: &str, asked: Option<NonZeroUsize>) -> usize {
     }
 }
 
-/// Carries out the runs of a sweep; returns the complete ones, and how the sweep ended. Up to `jobs` simulated runs go at a
-/// time; real ones follow, one by one.
+/// Carries out the runs of a sweep; returns the complete ones, and how the sweep ended. Simulated runs come first.
 ///
 /// The first run that fails ends the sweep, as does a request to stop. Runs that are complete by then are kept.
 pub fn carry_out(
     sweep: &Sweep,
     (folder, record): (&SweepFolder, &SweepRecord),
-    jobs: usize,
+    jobs: Jobs,
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
 ) -> (Samples, anyhow::Result<Milestone>) {
@@ -46,8 +63,8 @@ pub fn carry_out(
     let seeds = sweep.seeds.iter();
     let runs = seeds.flat_map(|seed| (0..sweep.cells.len()).map(|cell| (cell, *seed)));
     let is_real = |(cell, _): &(usize, u64)| sweep.cells[*cell].backend == REAL;
-    let (alone, beside): (Vec<_>, Vec<_>) = runs.partition(is_real);
-    let shown = shown(sweep, alone.len() + beside.len());
+    let (real, simulated): (Vec<_>, Vec<_>) = runs.partition(is_real);
+    let shown = shown(sweep, real.len() + simulated.len());
     let done = Mutex::new(Done::new(sweep));
     let work = |runs: &[(usize, u64)], next: &AtomicUsize| {
         while !progress.is_stopped() {
@@ -90,11 +107,19 @@ pub fn carry_out(
         });
         let next = AtomicUsize::new(0);
         thread::scope(|scope| {
-            for _ in 0..jobs.min(beside.len()) {
-                scope.spawn(|| work(&beside, &next));
+            for _ in 0..jobs.simulated.min(simulated.len()) {
+                scope.spawn(|| work(&simulated, &next));
             }
         });
-        work(&alone, &AtomicUsize::new(0));
+        // Starting a cluster takes far more CPU than running it, so none starts while another is being measured.
+        for group in real.chunks(jobs.real) {
+            let next = AtomicUsize::new(0);
+            thread::scope(|scope| {
+                for _ in group {
+                    scope.spawn(|| work(group, &next));
+                }
+            });
+        }
         over.store(true, Ordering::Relaxed);
         watch.thread().unpark();
     });
@@ -175,7 +200,7 @@ fn shown(sweep: &Sweep, runs: usize) -> ProgressBar {
     }
     bar.set_prefix(format!("{} · {}", sweep.name, sweep.backend));
     if bar.is_hidden() {
-        eprintln!("{}: {runs} runs", bar.prefix());
+        eprintln!("{}: {}", bar.prefix(), counted(runs as u64, "runs"));
     }
     bar.tick();
     bar

@@ -197,7 +197,7 @@ fn the_schema_takes_every_plan_and_refuses_what_is_wrong() {
 #[test]
 fn every_plan_file_is_built_in() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("plans");
-    let files = [root.clone(), root.join("anomalies")].map(|folder| fs::read_dir(folder).unwrap());
+    let files = ["", "anomalies", "systems"].map(|folder| fs::read_dir(root.join(folder)).unwrap());
     let files = files.into_iter().flatten().map(|file| file.unwrap().path());
     let mut names: Vec<_> = files
         .filter(|path| path.extension().is_some_and(|end| end == "toml"))

@@ -305,6 +305,7 @@ impl Carried {
         let progress = Arc::new(Progress::default());
         before(&folder, &progress);
         let replay = |cell: &tidemark::plan::Cell, seed| format!("{} {seed}", cell.slug);
+        let jobs = tidemark::sweep::Jobs::simulated(jobs);
         let (samples, ended) = carry_out(sweep, (&folder, &record), jobs, &progress, &replay);
         Self {
             _out: out,

@@ -273,6 +273,13 @@ const OTHERS: &[Figure<'static>] = &[
         "writes-follow-reads violations",
         Unit::Share,
     ),
+    asked(
+        "gamma_positive",
+        "values that break linearizability",
+        Unit::Share,
+    ),
+    asked("reads_available", "successful reads", Unit::Share),
+    asked("writes_available", "successful writes", Unit::Share),
     asked("lost_updates", "lost updates", Unit::Share),
     asked(
         "lost_with_storage",

@@ -28,6 +28,7 @@ pub mod ring;
 pub mod rows;
 #[cfg(feature = "service")]
 pub mod service;
+pub mod showdown;
 mod spread;
 pub mod story;
 pub mod summary;

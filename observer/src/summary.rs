@@ -4,11 +4,13 @@ mod comparison;
 mod matrix;
 mod measured;
 mod oracles;
+mod showdown;
 
 pub use comparison::{comparison, plans};
 pub use matrix::matrix;
 pub use measured::measured;
 pub use oracles::oracles;
+pub use showdown::showdown;
 
 use crate::figures::{Figures, LatencyRow, Measured, PhaseFigures, Rate, TVisibility, WHOLE};
 use crate::report::Manifest;

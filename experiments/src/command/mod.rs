@@ -25,6 +25,7 @@ mod results;
 mod ring;
 mod run;
 mod shell;
+mod showdown;
 mod test;
 mod why;
 
@@ -53,6 +54,8 @@ enum Command {
     Fuzz(fuzz::Arguments),
     /// Run all the anomaly plans in the simulator, and compare the results with theory.
     Anomalies(anomalies::Arguments),
+    /// Run the presets, Redis, etcd and Postgres under the same faults, and test what the originals claimed.
+    Showdown(showdown::Arguments),
     /// Compare runs or sweeps, and optionally fail if a figure got worse.
     Compare(compare::Arguments),
     /// Plot a metric of a run or a sweep, for papers and slides.
@@ -146,6 +149,7 @@ pub fn main() -> ExitCode {
         Command::Test(arguments) => test::execute(arguments),
         Command::Fuzz(arguments) => fuzz::execute(arguments),
         Command::Anomalies(arguments) => anomalies::execute(&arguments),
+        Command::Showdown(arguments) => showdown::execute(arguments),
         Command::Observe(arguments) => observe::execute(&arguments),
         Command::Calibrate(arguments) => calibrate::execute(&arguments),
         Command::Check(arguments) => check::execute(arguments),

@@ -25,6 +25,7 @@ const BUILTIN: &[(&str, &str)] = plans![
     "kill",
     "overload",
     "elastic",
+    "failed-nodes",
     "hard-weather",
     "parity",
     "split",
@@ -49,6 +50,15 @@ const BUILTIN: &[(&str, &str)] = plans![
     "anomalies/failed-write",
     "anomalies/false-not-found",
     "anomalies/slow-not-dead",
+    "systems/dynamo-course",
+    "systems/cassiopeia",
+    "systems/dht-node",
+    "systems/go-fish",
+    "systems/rasputin",
+    "systems/dynamo-2007",
+    "systems/riak",
+    "systems/voldemort",
+    "systems/cassandra",
 ];
 
 /// The names of the built-in plans, each with its question.
@@ -98,7 +108,9 @@ pub(super) fn read(plan: &str) -> Result<(String, Source), NoPlan> {
     if !path.exists() {
         let file = format!("{plan}.toml");
         let file = Path::new(&file).exists().then_some(file);
-        let close = file.or_else(|| meant(plan, names()).map(str::to_owned));
+        let is_in_folder = |name: &&str| name.split_once('/').is_some_and(|(_, it)| it == plan);
+        let close = names().into_iter().find(is_in_folder);
+        let close = file.or_else(|| close.or_else(|| meant(plan, names())).map(str::to_owned));
         return Err(NoPlan::Missing {
             name: plan.to_owned(),
             hint: close.map_or(".".to_owned(), |name| format!("; did you mean {name}?")),

@@ -19,10 +19,6 @@ pub(super) fn in_backend(plan: &Plan, backend: &str) -> Option<PlanError> {
 #[must_use]
 pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String {
     let runs = plans.len() * seeds;
-    let time_of = |plan: &&Plan| match backend {
-        "real" => (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale,
-        _ => A_RUN + estimated(plan) / ANALYSED,
-    };
     let bytes_of = |plan: &&Plan| {
         let happenings = match plan.events {
             Detail::All => estimated(plan),
@@ -31,8 +27,7 @@ pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String
         };
         operations(plan) * OPERATION_BYTES + happenings * HAPPENING_BYTES
     };
-    let all: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
-    let all = all / jobs.clamp(1, runs.max(1)) as f64;
+    let all = duration(plans, backend, seeds, jobs);
     let bytes = plans.iter().map(bytes_of).fold(1e6, f64::max);
     let (time, bytes) = (time(all.max(1.0)), size(bytes as u64));
     match runs {
@@ -41,6 +36,16 @@ pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String
             "{runs} runs in {backend} take about {time}, {jobs} at a time; each uses {bytes} of disk until it is analysed"
         ),
     }
+}
+
+/// How many seconds these plans run with `seeds` seeds each, `jobs` runs at a time.
+pub(crate) fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f64 {
+    let time_of = |plan: &&Plan| match backend {
+        "real" => (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale,
+        _ => A_RUN + estimated(plan) / ANALYSED,
+    };
+    let all: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
+    all / jobs.clamp(1, (plans.len() * seeds).max(1)) as f64
 }
 
 /// The least size in bytes of the values written before the load begins.
@@ -148,7 +153,8 @@ fn seconds(span: Span) -> f64 {
     span.0.as_secs_f64()
 }
 
-fn time(seconds: f64) -> String {
+/// A time in a readable unit, like `3 min`.
+pub(crate) fn time(seconds: f64) -> String {
     let units = [("days", 86_400.0), ("h", 3_600.0), ("min", 60.0)];
     let unit = units
         .into_iter()

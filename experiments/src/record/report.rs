@@ -14,6 +14,11 @@ impl Folder {
     /// Writes the report, and its plots as files of their own.
     pub(super) fn write_report(&self, record: &RunRecord, figures: &Figures) -> anyhow::Result<()> {
         self.write_plots(&render(figures))?;
+        self.write_page(record, figures)
+    }
+
+    /// Writes the report alone.
+    pub(super) fn write_page(&self, record: &RunRecord, figures: &Figures) -> anyhow::Result<()> {
         let events = || anyhow::Ok(Events::new(self.history(record)?)?.map(|event| Ok(event?)));
         let scenes = match figures.causes.known() {
             Some(causes) if !causes.is_likely => scenes(causes, events)?,

@@ -26,6 +26,9 @@ pub struct SweepRecord {
     pub sweep: SweepFacts,
     /// Whether its runs keep their histories.
     pub history: History,
+    /// Whether each run gets a report even if its history is removed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_run_reports: bool,
     /// Its origin, as the report shows it.
     #[serde(flatten)]
     pub manifest: Manifest,
@@ -44,8 +47,13 @@ impl SweepFolder {
         let record = SweepRecord {
             sweep: sweep.facts(),
             history,
+            has_run_reports: false,
             manifest: manifest(&path, started_utc, sweep.to_toml()?, replay),
         };
+        Self::begin(path, record)
+    }
+
+    pub(super) fn begin(path: PathBuf, record: SweepRecord) -> anyhow::Result<(Self, SweepRecord)> {
         let folder = Folder::at(path);
         folder.write_json("manifest.json", &record)?;
         Ok((Self(folder), record))
@@ -116,6 +124,9 @@ impl SweepFolder {
             folder.write_json(SOURCE, &source)?;
         }
         if run.history == History::Removed {
+            if record.has_run_reports {
+                folder.write_page(run, &figures)?;
+            }
             folder.remove_history(run)?;
         }
         folder.sample(run)
@@ -233,7 +244,12 @@ impl SweepFolder {
     }
 
     fn run(&self, cell: &str, seed: u64) -> PathBuf {
-        self.path().join("runs").join(format!("{cell}-{seed}"))
+        self.path().join(Self::run_path(cell, seed))
+    }
+
+    /// The folder of a run, relative to that of its sweep.
+    pub(crate) fn run_path(cell: &str, seed: u64) -> String {
+        format!("runs/{cell}-{seed}")
     }
 }
 

@@ -6,8 +6,10 @@
 use super::judge::Judge;
 use super::link::Link;
 use super::tcp;
+use socket2::{Socket, Type};
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -110,9 +112,51 @@ impl Shared {
     }
 }
 
-/// The inode of the socket that connects the first address to the second, as `/proc/net/tcp` lists it. The first address alone does
-/// not tell: its port can serve several connections to different places.
-fn inode((local, remote): (SocketAddr, SocketAddr)) -> Option<String> {
+/// The inode of the socket that connects the first address to the second. The first address alone does not tell: its port can serve
+/// several connections to different places.
+fn inode(ends: (SocketAddr, SocketAddr)) -> Option<String> {
+    // Reading the list blocks the proxy for milliseconds, but not every kernel answers the question directly.
+    diagnosed(ends).or_else(|| listed(ends))
+}
+
+/// Asks the kernel for this one socket. The messages are those of sock_diag(7).
+fn diagnosed(ends: (SocketAddr, SocketAddr)) -> Option<String> {
+    let (SocketAddr::V4(local), SocketAddr::V4(remote)) = ends else {
+        return None;
+    };
+    let request = [
+        // nlmsghdr: the length, the type, NLM_F_REQUEST, no sequence number and no port.
+        &72_u32.to_ne_bytes()[..],
+        &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
+        &1_u16.to_ne_bytes(),
+        &[0; 8],
+        // inet_diag_req_v2: AF_INET, IPPROTO_TCP, no extensions, and every state.
+        &[2, 6, 0, 0],
+        &[0xff; 4],
+        // inet_diag_sockid: ports, addresses of 16 bytes each, any interface, and no cookie.
+        &local.port().to_be_bytes(),
+        &remote.port().to_be_bytes(),
+        &local.ip().octets(),
+        &[0; 12],
+        &remote.ip().octets(),
+        &[0; 12],
+        &[0; 4],
+        &[0xff; 8],
+    ];
+    let protocol = Some(NETLINK_SOCK_DIAG.into());
+    let mut kernel = Socket::new(AF_NETLINK.into(), Type::DGRAM, protocol).ok()?;
+    // The answer is ready when the write returns.
+    kernel.set_nonblocking(true).ok()?;
+    kernel.write_all(&request.concat()).ok()?;
+    let mut answer = [0; 256];
+    let length = kernel.read(&mut answer).ok()?;
+    let inode = answer[..length].get(INODE_AT..)?.first_chunk()?;
+    let is_found = answer[4..6] == SOCK_DIAG_BY_FAMILY.to_ne_bytes();
+    is_found.then(|| u32::from_ne_bytes(*inode).to_string())
+}
+
+/// Searches the list of all sockets.
+fn listed((local, remote): (SocketAddr, SocketAddr)) -> Option<String> {
     let place = |address: SocketAddr| match address.ip() {
         IpAddr::V4(ip) => {
             let ip = u32::from_ne_bytes(ip.octets());
@@ -139,3 +183,25 @@ fn has_socket(pid: u32, inode: &str) -> bool {
 }
 
 const RETRY: Duration = Duration::from_millis(50);
+const AF_NETLINK: i32 = 16;
+const NETLINK_SOCK_DIAG: i32 = 4;
+const SOCK_DIAG_BY_FAMILY: u16 = 20;
+/// The offset of `idiag_inode` in an answer.
+const INODE_AT: usize = 84;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::{TcpListener, TcpStream};
+
+    /// If this fails, the proxy takes a server for a stranger, and spares it all faults.
+    #[test]
+    fn both_ways_find_the_socket_of_the_caller() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let ends = (stream.local_addr().unwrap(), stream.peer_addr().unwrap());
+        let inode = listed(ends).unwrap();
+        assert!(has_socket(std::process::id(), &inode));
+        assert!(diagnosed(ends).is_none_or(|found| found == inode));
+    }
+}

@@ -11,11 +11,13 @@ mod reads;
 #[cfg(test)]
 pub(crate) mod sample;
 mod section;
+mod showdown;
 mod sweep;
 pub mod table;
 pub mod verdict;
 pub mod words;
 
+pub use showdown::{Links, showdown_markdown, showdown_page};
 pub use sweep::{sweep_markdown, sweep_page};
 
 pub(crate) use overlay::{errors as prediction_errors, text as overlay_text};

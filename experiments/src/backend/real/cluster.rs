@@ -398,9 +398,15 @@ impl Cluster {
                 note(Event::Gap(Box::new(gap)));
             }
         };
-        for process in processes.into_iter().chain([&mut self.netfuzz]) {
-            process.wait_for_end_and_meanwhile(ENDED_WITHIN, &mut keep_up);
+        // Foreign servers have no events to deliver, and etcd's leader would wait for seconds for a successor.
+        let within = match self.foreign {
+            Some(_) => FOREIGN_ENDED_WITHIN,
+            None => ENDED_WITHIN,
+        };
+        for process in processes {
+            process.wait_for_end_and_meanwhile(within, &mut keep_up);
         }
+        (self.netfuzz).wait_for_end_and_meanwhile(ENDED_WITHIN, &mut keep_up);
     }
 
     /// Waits until the observer has all events of the runner and its clients; returns how many did not arrive.
@@ -455,3 +461,4 @@ const SHORTEST_WAIT: Duration = Duration::from_millis(1);
 const START_AHEAD: Duration = Duration::from_millis(200);
 const ORDER_TIME: Duration = Duration::from_millis(20);
 const ENDED_WITHIN: Duration = Duration::from_secs(10);
+const FOREIGN_ENDED_WITHIN: Duration = Duration::from_secs(2);

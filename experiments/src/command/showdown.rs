@@ -1,0 +1,73 @@
+//! `tidemark showdown`.
+
+use super::exit::Class;
+use super::run::backends;
+use crate::backend::Progress;
+use crate::run::ctrlc;
+use crate::showdown::{FAULTS, RUNS, Request, Runs, SIM, SYSTEMS, run};
+use clap::builder::PossibleValuesParser;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use tidemark_proto::event::Milestone;
+use tidemark_proto::span::Span;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// Run only these systems, and test only their claims.
+    #[arg(long, value_name = "SYSTEM,...", value_delimiter = ',',
+        value_parser = PossibleValuesParser::new(SYSTEMS.iter().map(|system| system.name)))]
+    systems: Vec<String>,
+    /// Run only these faults.
+    #[arg(long, value_name = "FAULT,...", value_delimiter = ',',
+        value_parser = PossibleValuesParser::new(FAULTS.iter().map(|fault| fault.name)))]
+    faults: Vec<String>,
+    /// The first seed.
+    #[arg(long, default_value_t = RUNS.seed)]
+    seed: u64,
+    /// Number of seeds per cell.
+    #[arg(long, default_value_t = RUNS.seeds)]
+    seeds: NonZeroUsize,
+    /// Duration of each run in the matrix, including a warm-up of 1 s.
+    #[arg(long, value_name = "TIME", default_value_t = RUNS.duration)]
+    duration: Span,
+    /// Where the presets run. Redis, etcd and Postgres always run on real processes.
+    #[arg(long, default_value = SIM, value_parser = backends())]
+    backend: String,
+    /// Number of runs at a time; by default one simulated run per core, or three real ones per two cores. Use 1 for the best real latencies.
+    #[arg(long)]
+    jobs: Option<NonZeroUsize>,
+    /// Folder for results.
+    #[arg(long, default_value = "results")]
+    out: PathBuf,
+}
+
+/// A refuted claim is a result, not a failure.
+pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
+    let is_among = |names: &[String], name| names.is_empty() || names.iter().any(|it| it == name);
+    let systems = SYSTEMS.iter();
+    let systems = systems.filter(|system| is_among(&arguments.systems, system.name));
+    let faults = FAULTS.iter();
+    let faults = faults.filter(|fault| is_among(&arguments.faults, fault.name));
+    let request = Request {
+        systems: systems.collect(),
+        faults: faults.collect(),
+        runs: Runs {
+            duration: arguments.duration,
+            seed: arguments.seed,
+            seeds: arguments.seeds,
+        },
+        backend: arguments.backend,
+        jobs: arguments.jobs,
+        out: arguments.out,
+    };
+    let progress = Arc::new(Progress::default());
+    let stop = Arc::clone(&progress);
+    ctrlc(move || stop.stop())?;
+    Ok(match run(&request, &progress)? {
+        Milestone::Interrupted => Class::Interrupted.into(),
+        Milestone::Aborted => ExitCode::FAILURE,
+        Milestone::Started | Milestone::Healed | Milestone::Ended => ExitCode::SUCCESS,
+    })
+}

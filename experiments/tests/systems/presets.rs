@@ -1,0 +1,50 @@
+//! Every preset explains its options, takes part in the showdown, and runs on both back-ends.
+
+use super::{presets, printed};
+use serde_json::Value;
+use tidemark::showdown::{PRESETS, SYSTEMS};
+
+/// If this fails, a reader cannot tell what an option stands for in the original.
+#[test]
+fn every_option_has_a_comment() {
+    for name in presets() {
+        let path = format!("{}/plans/{PRESETS}{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(path).unwrap();
+        let options = text.lines().filter(|line| line.contains(" = "));
+        for line in options.filter(|line| !line.starts_with("question")) {
+            assert!(line.contains("# "), "{name} does not explain: {line}");
+        }
+    }
+}
+
+#[test]
+fn every_preset_is_in_the_showdown() {
+    let systems = SYSTEMS.iter().filter(|system| system.is_preset());
+    let names: Vec<_> = systems.map(|system| system.name).collect();
+    assert_eq!(names, presets());
+}
+
+/// If this fails, a preset needs something that only one back-end has.
+#[test]
+fn every_preset_answers_on_both_back_ends() {
+    let answers = |name: &str, backend: &str| {
+        let folder = tempfile::tempdir().unwrap();
+        let arguments = format!(
+            "run {PRESETS}{name} --backend {backend} --json --set cluster.nodes=5 --set client.count=2 --set client.rate=30 \
+             --set workload.keys=5 --set duration=3s --set settle=100ms --set fault=[] --set events=none"
+        );
+        let figures: Value = serde_json::from_str(&printed(folder.path(), &arguments)).unwrap();
+        let available = &figures["whole"]["availability"];
+        // A busy machine may make real operations time out.
+        let least = if backend == "sim" { 0.99 } else { 0.1 };
+        let is_enough = available["share"].as_f64().unwrap() >= least;
+        assert!(is_enough, "{name} in {backend}: {available}");
+    };
+    for group in presets().chunks(3) {
+        std::thread::scope(|scope| {
+            for name in group {
+                scope.spawn(move || ["sim", "real"].map(|backend| answers(name, backend)));
+            }
+        });
+    }
+}
