@@ -7,7 +7,9 @@ use crate::system::SYSTEMS;
 use crate::{backend, system, workload};
 use std::fmt::Write as _;
 use tidemark_netfuzz::rule;
-use tidemark_node::{deletion, membership, partitioner, repair, replication, storage, versioning};
+use tidemark_node::{
+    datatype, deletion, membership, partitioner, repair, replication, storage, versioning,
+};
 use tidemark_observer::checker::model;
 use tidemark_observer::figure::Figure;
 use tidemark_observer::recording::format::FORMATS;
@@ -67,7 +69,9 @@ pub fn text() -> String {
     }
     let stores = SYSTEMS.iter().map(|system| (system.scheme, system.about));
     let stores = ("store to measure", keys(stores));
-    let seams = seams().into_iter().chain(recordings()).chain([stores]);
+    let types = datatype::ENTRIES.iter().map(|it| (it.name, it.about));
+    let others = [("data type", keys(types)), stores];
+    let seams = seams().into_iter().chain(recordings()).chain(others);
     for (seam, rows) in seams {
         writeln!(text, "\n{seam}").expect("memory takes every write");
         for (name, about, guarantees) in rows {

@@ -67,7 +67,7 @@ fn requests(plan: &Plan, count: usize) -> Result<Vec<(Bytes, Ask)>, OptionError>
             Intent::Scan(keys) | Intent::Range(keys) => {
                 asked.extend(keys.into_iter().map(|key| (key, Ask::Read)))
             }
-            Intent::Read(key) => asked.push((key, Ask::Read)),
+            Intent::Read(key) | Intent::Change(key, _) => asked.push((key, Ask::Read)),
             Intent::Update(key) => asked.push((key, update)),
             Intent::Insert(key) | Intent::Delete(key) => asked.push((key, Ask::Write)),
             Intent::ReadModifyWrite(key) | Intent::Probe { key, .. } => {

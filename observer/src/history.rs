@@ -9,7 +9,8 @@
 //! (get, put, delete) · `key` · `intended_ns`, when the workload wanted it to start · `invoked_ns`, when it started · `returned_ns` ·
 //! `outcome` (ok, failed, unknown) · `status` of gRPC · `asked`, the node that the client asked · `coordinator` · `answered`, the
 //! replicas in the order of their answers · `versions` that a read returned or a put was told of · `context_from`, the operation
-//! whose context it carried · `clock` that came back, as `actor:counter` · `context_bytes` · `value_bytes` · `attempts`.
+//! whose context it carried · `clock` that came back, as `actor:counter` · `context_bytes` · `value_bytes` · `attempts` · `count`,
+//! which is 1 for an increment, and the total for a read of its key.
 //!
 //! **`events.csv`**: everything that the other files do not hold. The `event` at `at_ns` decides what the other columns mean:
 //!

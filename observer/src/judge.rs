@@ -198,7 +198,7 @@ impl Judge {
         &self.missed
     }
 
-    /// Whether one write of a key supersedes another, according to the contexts that clients used.
+    /// Whether one write of a key supersedes another, according to the contexts that clients used. An update may have done so.
     #[must_use]
     pub fn supersedes(&self, newer: OperationId, older: OperationId) -> bool {
         let both = [newer, older].map(|id| self.answers.get(id).filter(|answer| answer.is_write));
@@ -206,10 +206,9 @@ impl Judge {
             return false;
         };
         let writes = &self.keys[newer.place as usize].1;
-        let newer_write = writes.get(newer.versions[0]);
-        let ancestors = newer_write.map(|write| &write.ancestors);
-        newer.place == older.place
-            && ancestors.is_some_and(|ancestors| ancestors.contains(older.versions[0]))
+        let (own, other) = (newer.versions[0], older.versions[0]);
+        let covers = |write: &Write| write.ancestors.contains(other) || other < write.doubt;
+        newer.place == older.place && own != other && writes.get(own).is_some_and(covers)
     }
 
     /// Whether a replica that holds `version` no longer lacks `write`: it is that write or supersedes it. A write that began after
@@ -319,7 +318,9 @@ impl Judge {
             return;
         }
         let place = self.place(&invocation.key);
-        let source = invocation.context_from;
+        let source = invocation
+            .context_from
+            .filter(|from| *from != invocation.id);
         let behind = source.and_then(|source| self.answers.get(source));
         let behind = behind.filter(|answer| answer.place == place);
         let versions = behind.map_or(&[][..], |answer| &answer.versions);
@@ -368,13 +369,17 @@ impl Judge {
         };
         let index = answer.versions[0];
         answer.has_forgotten |= told.has_forgotten || told.has_unmatched;
+        let read = Told {
+            has_forgotten: answer.has_forgotten,
+            ..told.told()
+        };
+        let writes = &mut self.keys[place as usize].1;
+        writes.resolve(index, &read, operation.outcome);
         let others = told.indices.into_iter();
         answer
             .versions
             .extend(others.filter(|version| *version != index));
-        self.keys[place as usize]
-            .1
-            .end(index, operation.returned, operation.outcome);
+        writes.end(index, operation.returned, operation.outcome);
     }
 
     fn read(&mut self, operation: &Operation) -> Option<Verdict> {

@@ -1,10 +1,13 @@
 //! One operation in flight: its request, its result so far, and what follows it.
 
 use super::value::{value_of, writer_of};
+use crate::workload::Change;
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::time::Duration;
-use tidemark_node::request::{Answer, Call, ReadNeeds, Refusal, Request, Siblings, WriteNeeds};
+use tidemark_node::request::{
+    Answer, Call, ReadNeeds, Refusal, Request, Siblings, Update, WriteNeeds,
+};
 use tidemark_proto::event::{Invocation, Kind, Operation, Outcome, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 use xxhash_rust::xxh3::xxh3_64;
@@ -26,6 +29,8 @@ pub(super) enum Then {
     Nothing,
     /// A put or a delete, for which this read was made.
     Write(Kind),
+    /// A change that is based on the value that this read returns.
+    Change(Change),
     /// A read of the same key, this long after the write.
     Read(Duration),
 }
@@ -34,6 +39,8 @@ pub(super) enum Then {
 pub(super) struct Seen {
     pub(super) context: Bytes,
     pub(super) from: OperationId,
+    /// The string that was read, if a change may be based on it.
+    pub(super) value: Option<Bytes>,
 }
 
 #[derive(Clone)]
@@ -93,6 +100,15 @@ impl Flight {
             beginning.id,
             usize::try_from(value_bytes).unwrap_or(usize::MAX),
         );
+        Self::put_value(beginning, seen, value, needs)
+    }
+
+    pub(super) fn put_value(
+        beginning: Beginning,
+        seen: Option<Seen>,
+        value: Bytes,
+        needs: WriteNeeds,
+    ) -> Self {
         let bytes = u32::try_from(value.len()).unwrap_or(u32::MAX);
         let context_from = seen.as_ref().map(|seen| seen.from);
         let call = Call::Put {
@@ -106,6 +122,18 @@ impl Flight {
         flight.operation.context_from = context_from;
         flight.operation.value_bytes = bytes;
         flight
+    }
+
+    pub(super) fn update(beginning: Beginning, update: Update, needs: WriteNeeds) -> Self {
+        let (kind, context_from) = update.recorded_as(beginning.id);
+        let mut flight = Self::new(beginning, kind, Call::Update { update, needs });
+        flight.operation.context_from = context_from;
+        flight
+    }
+
+    /// Whether sending the request again could apply it twice. Only the coordinator of an update recognizes its duplicates.
+    pub(super) fn is_update(&self) -> bool {
+        matches!(self.request.call, Call::Update { .. })
     }
 
     pub(super) fn invocation(&self) -> Invocation {
@@ -231,6 +259,7 @@ pub(super) fn succeeded(
     let seen = Seen {
         context: answer.context,
         from: operation.id,
+        value: None,
     };
     (operation, seen)
 }

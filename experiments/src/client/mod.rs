@@ -2,6 +2,8 @@
 //! carry out its requests and return the replies, so all of them see the same load.
 
 mod arrivals;
+mod change;
+mod conclusion;
 mod flight;
 mod options;
 mod route;
@@ -17,8 +19,7 @@ use crate::plan::Plan;
 use crate::workload::{self, Deed, Intent, Workload};
 use arrivals::ArrivalTimes;
 use bytes::Bytes;
-use flight::{Beginning, Flight, Seen, Then, never_written, succeeded};
-use options::Reconcile;
+use flight::{Beginning, Flight, Seen, Then};
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use route::Router;
@@ -27,7 +28,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Duration;
 use tidemark_node::chance;
-use tidemark_node::request::{Answer, Code, ReadNeeds, Refusal, Reply, Request, WriteNeeds};
+use tidemark_node::request::{Code, ReadNeeds, Refusal, Reply, Request, WriteNeeds};
 use tidemark_proto::event::{Event, Kind, Operation, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 
@@ -69,7 +70,7 @@ pub struct Clients {
     tasks: BTreeMap<u64, Task>,
     planned: u64,
     preloads: u64,
-    /// Keys of the script. The observer has been told which nodes hold them.
+    /// Keys that were not preloaded. The observer has been told which nodes hold them.
     begun: BTreeSet<Bytes>,
     /// Attempts in flight. All have the same timeout, so the oldest expires first.
     flights: BTreeMap<u64, Box<Flight>>,
@@ -111,7 +112,9 @@ impl Clients {
             intents: stream("intents"),
             arrivals: ArrivalTimes::new(
                 &plan.client,
-                plan.duration.0.saturating_sub(workload.lead()),
+                plan.duration
+                    .0
+                    .saturating_sub(workload.lead() + workload.closing().0),
                 stream("arrivals"),
             ),
             all_replicas: u32::try_from(plan.replicas())?,
@@ -134,6 +137,7 @@ impl Clients {
         for (key, index) in keys.into_iter().zip(0u32..) {
             clients.plan(pace.saturating_mul(index), Task::Preload(key));
         }
+        clients.plan_closing(plan.duration.0);
         if !clients.plan_script()? {
             clients.arrival = clients.arrivals.after(first);
         }
@@ -227,6 +231,10 @@ impl Clients {
             Intent::ReadModifyWrite(key) => {
                 let first = self.beginning(now, intended, client, key);
                 self.read_first(first, Kind::Put, wants);
+            }
+            Intent::Change(key, change) => {
+                let first = self.beginning(now, intended, client, key);
+                self.change(first, change, wants);
             }
             Intent::Insert(key) => {
                 wants.push(self.placed(&key));
@@ -365,7 +373,7 @@ impl Clients {
     fn begin(&mut self, mut flight: Flight, wants: &mut Vec<Want>) {
         let invoked = flight.operation.invoked;
         if flight.operation.kind != Kind::Get {
-            flight.request.may_repeat = self.options.retries > 0;
+            flight.request.may_repeat = self.options.retries > 0 && !flight.is_update();
             wants.push(Want::Note(Event::Invoked(Box::new(flight.invocation()))));
         }
         self.send(invoked, Box::new(flight), wants);
@@ -409,89 +417,6 @@ impl Clients {
             request,
         });
         self.flights.insert(attempt, flight);
-    }
-
-    fn conclude(
-        &mut self,
-        now: Duration,
-        flight: Box<Flight>,
-        reply: Reply,
-        wants: &mut Vec<Want>,
-    ) {
-        match reply {
-            Reply::Got(answer) | Reply::Written(answer) => {
-                self.succeed(now, *flight, answer, wants);
-            }
-            Reply::Scanned(page) => self.scanned(now, &flight, page, wants),
-            Reply::Updated(_) | Reply::Changes(_) | Reply::Watched(_) => {
-                let refusal = Refusal::new(Code::Unavailable, "the reply is for another method");
-                self.fail(now, flight, &refusal, wants);
-            }
-            Reply::Refused(refusal) => self.fail(now, flight, &refusal, wants),
-        }
-    }
-
-    fn succeed(&mut self, now: Duration, flight: Flight, answer: Answer, wants: &mut Vec<Want>) {
-        let then = flight.then;
-        let (operation, seen) = succeeded(flight.operation, now, answer);
-        let (client, key) = (operation.id.issuer(), operation.key.clone());
-        let intended = operation.intended;
-        let has_siblings = operation.kind == Kind::Get && operation.versions.len() > 1;
-        let is_remembered = self.options.update == Update::Remembered
-            || operation.purpose == Purpose::Preload && self.workload.lead() > Duration::ZERO
-            || self.workload.script().is_some();
-        wants.push(returned(operation));
-        match then {
-            Then::Write(kind) => {
-                // The load asked for the write, so its latency includes the read before it.
-                let write = self.beginning(now, intended, client, key);
-                self.write(write, kind, Some(seen), wants);
-            }
-            Then::Read(wait) => self.plan(now + wait, Task::ProbeRead { client, key }),
-            Then::Nothing if has_siblings && self.options.reconcile == Reconcile::WriteBack => {
-                let write = self.beginning(now, now, client, key);
-                let purpose = Purpose::Reconcile;
-                let needs = WriteNeeds::default();
-                self.put(Beginning { purpose, ..write }, Some(seen), needs, wants);
-            }
-            Then::Nothing if is_remembered => {
-                self.session(client).seen.insert(key, seen);
-            }
-            Then::Nothing => {}
-        }
-    }
-
-    fn fail(
-        &mut self,
-        now: Duration,
-        mut flight: Box<Flight>,
-        refusal: &Refusal,
-        wants: &mut Vec<Want>,
-    ) {
-        flight.refused(refusal);
-        let is_passing = refusal.code.leaves_unknown() || refusal.code == Code::ResourceExhausted;
-        if is_passing && flight.sent <= self.options.retries {
-            self.plan(now + self.options.backoff.0, Task::Retry(flight));
-            return;
-        }
-        let operation = Operation {
-            returned: now,
-            ..flight.operation.clone()
-        };
-        let never = match flight.then {
-            Then::Write(kind) => {
-                let id = self.next_operation(operation.id.issuer());
-                Some(never_written(id, kind, &operation))
-            }
-            Then::Read(_) | Then::Nothing => None,
-        };
-        wants.extend(
-            flight
-                .operations(operation)
-                .into_iter()
-                .chain(never)
-                .map(returned),
-        );
     }
 
     fn plan(&mut self, at: Duration, task: Task) {

@@ -2,10 +2,9 @@
 
 use super::flight::Flight;
 use super::{Clients, Task, Want};
-use crate::workload::{Deed, Script, Source};
+use crate::workload::{Act, Change, Deed, Increment, Script, Source};
 use std::time::Duration;
 use tidemark_node::request::{ReadNeeds, WriteNeeds};
-use tidemark_proto::event::Kind;
 use tidemark_proto::registry::OptionError;
 
 impl Clients {
@@ -49,8 +48,8 @@ impl Clients {
             nodes: None,
         };
         let flight = match step.act {
-            Kind::Get if step.local => Flight::probe(beginning),
-            Kind::Get => {
+            Act::Get if step.local => Flight::probe(beginning),
+            Act::Get => {
                 let needs = ReadNeeds {
                     quorum: step.quorum,
                     primaries: step.primaries,
@@ -59,8 +58,20 @@ impl Clients {
                 };
                 Flight::get(beginning, needs)
             }
-            Kind::Put => Flight::put(beginning, seen, self.value_bytes(), writes),
-            Kind::Delete => Flight::delete(beginning, seen, writes),
+            Act::Put => Flight::put(beginning, seen, self.value_bytes(), writes),
+            Act::Delete => Flight::delete(beginning, seen, writes),
+            Act::CompareAndSet => self.changing(beginning, Change::CompareAndSet, seen, writes),
+            Act::Take => self.changing(beginning, Change::Take, None, writes),
+            Act::Expire => {
+                let change = Change::Expire(step.after.unwrap_or_default().0);
+                self.changing(beginning, change, None, writes)
+            }
+            Act::Increment => self.changing(
+                beginning,
+                Change::Increment(Increment::Counter),
+                None,
+                writes,
+            ),
         };
         let node = step.node;
         self.begin(Flight { node, ..flight }, wants);

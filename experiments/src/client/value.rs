@@ -1,6 +1,7 @@
 //! Values that name the operation that wrote them, followed by padding.
 
 use bytes::Bytes;
+use tidemark_node::datatype::integer;
 use tidemark_proto::id::OperationId;
 
 /// The value that an operation writes: `length` bytes, or more if the operation's name is longer.
@@ -15,6 +16,16 @@ pub(super) fn value_of(operation: OperationId, length: usize) -> Bytes {
 pub(crate) fn writer_of(value: &[u8]) -> Option<OperationId> {
     let end = value.iter().position(|byte| *byte == b' ')?;
     std::str::from_utf8(&value[..end]).ok()?.parse().ok()
+}
+
+/// The value that an operation writes to increment a key: its name and the new total.
+pub(super) fn value_with_total(operation: OperationId, total: i64) -> Bytes {
+    format!("{operation} {total}").into()
+}
+
+/// The total in a counter or in a value from [`value_with_total`].
+pub(super) fn total_of(value: &[u8]) -> Option<i64> {
+    integer(value.rsplit(|byte| *byte == b' ').next()?)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
-//! `tidemark get`, `put` and `delete`: one operation by hand.
+//! `tidemark get`, `put`, `delete` and `update`: one operation by hand.
 
 use super::exit::{Class, Classed as _};
+use super::update;
 use crate::hand::answer::{Length, decode};
 use crate::hand::place::Place;
 use crate::run::print;
@@ -12,6 +13,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_node::request::{Call, ReadNeeds, Siblings, WriteNeeds};
 use tidemark_proto::event::{Kind, Outcome};
+use tidemark_proto::id::OperationId;
 use tidemark_proto::span::Span;
 
 #[derive(clap::Args)]
@@ -92,6 +94,19 @@ pub(super) struct Delete {
 }
 
 #[derive(clap::Args)]
+#[command(
+    after_help = "Exit codes: 0 applied, 6 refused, 7 the update may still take effect, 8 not applied"
+)]
+pub(super) struct Update {
+    #[command(subcommand)]
+    command: update::Command,
+    #[command(flatten)]
+    acknowledging: Acknowledging,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+#[derive(clap::Args)]
 struct Asking {
     #[command(flatten)]
     place: Place,
@@ -151,6 +166,13 @@ pub(super) fn delete(arguments: Delete) -> anyhow::Result<ExitCode> {
         needs: arguments.acknowledging.needs(),
     };
     ask(Kind::Delete, arguments.key, call, &arguments.asking)
+}
+
+pub(super) fn update(arguments: Update) -> anyhow::Result<ExitCode> {
+    let (key, update) = arguments.command.into_update();
+    let (kind, _) = update.recorded_as(OperationId::NONE);
+    let needs = arguments.acknowledging.needs();
+    ask(kind, key, Call::Update { update, needs }, &arguments.asking)
 }
 
 impl Acknowledging {

@@ -27,6 +27,7 @@ mod run;
 mod shell;
 mod showdown;
 mod test;
+mod update;
 mod why;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
@@ -80,6 +81,8 @@ enum Command {
     Put(kv::Put),
     /// Delete a key.
     Delete(kv::Delete),
+    /// Change a key depending on what it holds: compare-and-set, take, expiry, counters, sets, maps and lists.
+    Update(kv::Update),
     /// List keys in order, with their values.
     Scan(feed::Placed<feed::Scan>),
     /// Print the writes of a key or prefix as they happen, each at most once.
@@ -164,6 +167,7 @@ pub fn main() -> ExitCode {
         Command::Get(arguments) => kv::get(arguments),
         Command::Put(arguments) => kv::put(arguments),
         Command::Delete(arguments) => kv::delete(arguments),
+        Command::Update(arguments) => kv::update(arguments),
         Command::Scan(arguments) => feed::execute(arguments, feed::Scan::run),
         Command::Watch(arguments) => feed::execute(arguments, feed::Watch::run),
         Command::Subscribe(arguments) => feed::execute(arguments, feed::Subscribe::run),

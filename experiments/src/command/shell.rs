@@ -2,7 +2,7 @@
 
 use super::cluster::{self, FaultArguments, Of, Status};
 use super::program::program;
-use super::{feed, ring, why};
+use super::{feed, ring, update, why};
 use crate::hand::answer::{Length, encode};
 use crate::hand::line::Line;
 use crate::hand::name;
@@ -68,6 +68,8 @@ enum Word {
         #[arg(long)]
         w: Option<u32>,
     },
+    #[command(flatten)]
+    Update(update::Command),
     /// List keys in order, with their values.
     Scan(feed::Scan),
     /// Print the writes of a key or prefix as they happen, until Ctrl-C.
@@ -208,6 +210,11 @@ impl Shell {
                 read_quorum: None,
                 needs: writes(w),
             })?,
+            Word::Update(command) => {
+                let (key, update) = command.into_update();
+                let ((kind, _), needs) = (update.recorded_as(OperationId::NONE), writes(None));
+                self.ask(kind, key, |_| Call::Update { update, needs })?;
+            }
             Word::Scan(scan) => self.runtime.block_on(scan.run(&self.line))?,
             Word::Watch(watch) => self.runtime.block_on(watch.run(&self.line))?,
             Word::Subscribe(subscribe) => self.runtime.block_on(subscribe.run(&self.line))?,

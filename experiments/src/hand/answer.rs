@@ -1,14 +1,17 @@
 //! Formats an answer: as text for people, and as JSON with stable keys for programs.
 
 use super::name::{origin, short};
+use super::typed::{decoded, held_json, held_text, outcome_text};
 use anyhow::{Context as _, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
-use tidemark_node::request::{Answer, AnsweredVersion, Code, Refusal, Reply, Updated};
+use tidemark_node::datatype::read;
+use tidemark_node::request::{Answer, AnsweredVersion, Code, Refusal, Reply, Update};
 use tidemark_proto::event::{Kind, Outcome};
 use tidemark_proto::id::{Actor, NodeId, OperationId};
+use tidemark_proto::time::Timestamp;
 
 /// An operation by hand, and its reply.
 #[derive(Clone, Debug)]
@@ -17,6 +20,8 @@ pub struct Asked {
     pub kind: Kind,
     /// The operation's key.
     pub key: String,
+    /// The update, if the operation is one.
+    pub update: Option<Update>,
     /// The reply.
     pub reply: Reply,
     /// The key's replicas, most preferred first; empty if they are not known.
@@ -43,6 +48,7 @@ impl Asked {
         Self {
             kind,
             key,
+            update: None,
             reply,
             holders: Vec::new(),
             noted: None,
@@ -94,7 +100,7 @@ impl Asked {
     pub fn text(&self, length: Length) -> String {
         match &self.reply {
             Reply::Got(answer) | Reply::Written(answer) => self.answered(answer, length),
-            Reply::Updated(updated) => self.updated(updated, length),
+            Reply::Updated(updated) => self.answered(&updated.answer, length),
             Reply::Scanned(page) => format!("{} keys\n", page.entries.len()),
             Reply::Watched(seen) => format!("{} changes\n", seen.changes.len()),
             Reply::Changes(changes) => format!("{} changes\n", changes.changes.len()),
@@ -118,6 +124,8 @@ impl Asked {
             Reply::Got(answer) | Reply::Written(answer) => json!({
                 "found": (self.kind == Kind::Get).then_some(!answer.versions.is_empty()),
                 "versions": versions_json(&answer.versions),
+                "held": Some(decoded(answer)).filter(|held| !held.is_empty())
+                    .map(|held| held.iter().map(held_json).collect::<Value>()),
                 "context": encode(&answer.context),
                 "clock": clock_json(&answer.clock),
                 "coordinator": answer.coordinator.map(|node| node.to_string()),
@@ -153,14 +161,20 @@ impl Asked {
     }
 
     fn answered(&self, answer: &Answer, length: Length) -> String {
-        let said = match self.kind {
-            Kind::Get => None,
-            Kind::Put => Some("written".to_owned()),
-            Kind::Delete => Some("deleted".to_owned()),
+        let said = match (&self.reply, self.kind) {
+            (Reply::Updated(it), _) => {
+                Some(outcome_text(&it.outcome, self.update.as_ref(), length))
+            }
+            (_, Kind::Get) => None,
+            (_, Kind::Put) => Some("written".to_owned()),
+            (_, Kind::Delete) => Some("deleted".to_owned()),
         };
         let held = match answer.versions.len() {
             0 if self.is_write() => None,
             0 if answer.context.is_empty() => Some(NOT_FOUND.to_owned()),
+            0 if !answer.lapsed.is_empty() => {
+                Some("not found: it has expired or is empty".to_owned())
+            }
             0 => Some("not found: it was deleted".to_owned()),
             1 => Some("1 version".to_owned()),
             count => Some(format!(
@@ -171,8 +185,9 @@ impl Asked {
         let mut lines = vec![format!("{}: {}", self.key, head.join("; "))];
 
         let cells = |version: &AnsweredVersion| {
+            let held = read([&version.value], Timestamp(0)).pop();
             (
-                shown(&version.value, length),
+                held.map_or_else(|| "empty".to_owned(), |held| held_text(&held, length)),
                 clock_text(&version.clock),
                 short(version.operation),
             )
@@ -194,7 +209,10 @@ impl Asked {
             format!("  {value:value_width$}   {name} {clock:clock_width$}   written by {operation}")
         }));
         let holders = (!self.holders.is_empty()).then(|| listed(&self.holders));
+        let merged = Some(decoded(answer)).filter(|held| held.len() < rows.len());
+        let merged = merged.iter().flatten().map(|held| held_text(held, length));
         let facts = [
+            ("merged", Some(merged.collect::<Vec<_>>().join("; "))),
             ("clock", Some(clock_text(&answer.clock))),
             (
                 "coordinator",
@@ -214,20 +232,6 @@ impl Asked {
             .filter_map(|(name, fact)| Some((name, fact.filter(|fact| !fact.is_empty())?)));
         lines.extend(known.map(|(name, fact)| format!("{name:<11}  {fact}")));
         lines.join("\n") + "\n"
-    }
-
-    fn updated(&self, updated: &Updated, length: Length) -> String {
-        let outcome = &updated.outcome;
-        let said = if outcome.applied {
-            "applied"
-        } else {
-            "not applied"
-        };
-        let values = outcome
-            .values
-            .iter()
-            .map(|it| format!("  {}\n", shown(it, length)));
-        format!("{}: {said}\n{}", self.key, values.collect::<String>())
     }
 
     fn refused(&self, refusal: &Refusal) -> String {

@@ -70,6 +70,10 @@ impl Line {
             | Call::Scan(_)
             | Call::Watch(_) => Bytes::new(),
         };
+        let update = match &call {
+            Call::Update { update, .. } => Some(update.clone()),
+            _ => None,
+        };
         let request = Request {
             operation: OperationId::NONE,
             key: Bytes::from(key.clone()),
@@ -87,7 +91,10 @@ impl Line {
         {
             answer.versions.clear();
         }
-        let mut asked = Asked::new(kind, key, reply);
+        let mut asked = Asked {
+            update,
+            ..Asked::new(kind, key, reply)
+        };
         let Some((up, option)) = &self.cluster else {
             return asked;
         };
@@ -190,8 +197,9 @@ impl Line {
             Reply::Refused(refusal) => (value, refusal.code.name()),
         };
         let is_ok = status == "OK";
+        let id = OperationId::new(YOU, 1);
         let operation = Operation {
-            id: OperationId::new(YOU, 1),
+            id,
             purpose: Purpose::Load,
             kind: asked.kind,
             key: Bytes::from(asked.key.clone()),
@@ -204,7 +212,10 @@ impl Line {
             coordinator: is_ok.then_some(self.node),
             answered: is_ok.then_some(self.node).into_iter().collect(),
             versions: Vec::new(),
-            context_from: None,
+            context_from: asked
+                .update
+                .as_ref()
+                .and_then(|update| update.recorded_as(id).1),
             clock: Vec::new(),
             context_bytes: 0,
             value_bytes: u32::try_from(value.len()).unwrap_or(u32::MAX),

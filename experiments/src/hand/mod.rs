@@ -6,3 +6,4 @@ pub mod holders;
 pub mod line;
 pub mod name;
 pub mod place;
+mod typed;

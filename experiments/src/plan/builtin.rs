@@ -32,6 +32,7 @@ const BUILTIN: &[(&str, &str)] = plans![
     "split-sloppy",
     "raft",
     "partial-partitions",
+    "increments",
     "redis",
     "redis-visibility",
     "redis-sentinel",

@@ -1,22 +1,27 @@
 //! What clients ask: the seam of workloads. The clients themselves decide when they ask, and which node.
 
 mod clustered;
+mod conditional;
+mod increments;
 mod script;
 mod uniform;
 mod visibility_probe;
 mod ycsb;
 mod zipf;
 
-pub use script::{Deed, Script, Source, Step};
+pub use script::{Act, Deed, Script, Source, Step};
 
 use crate::plan::Plan;
 use crate::request::{Length, MOST_RECORDS};
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
 use tidemark_node::config::Choice;
+use tidemark_proto::event::Kind;
 use tidemark_proto::registry::{Entry, OptionError, Options, find};
 use tidemark_proto::span::Span;
 
@@ -45,6 +50,16 @@ pub trait Workload: Send {
         Duration::ZERO
     }
 
+    /// Whether every write is an increment, so that reads return totals.
+    fn counts(&self) -> bool {
+        false
+    }
+
+    /// How long before the end of the run the arrivals stop, and which keys are read in that time.
+    fn closing(&self) -> (Duration, Vec<Bytes>) {
+        (Duration::ZERO, Vec::new())
+    }
+
     /// The options that must be shorter than the run.
     fn times(&self) -> Vec<(&'static str, Span)> {
         Vec::new()
@@ -65,6 +80,8 @@ pub enum Intent {
     Delete(Bytes),
     /// Read a key, then write it with the context of the read.
     ReadModifyWrite(Bytes),
+    /// Change a key depending on what it holds.
+    Change(Bytes, Change),
     /// Write a new key.
     Insert(Bytes),
     /// Read several keys at once, each separately.
@@ -80,6 +97,42 @@ pub enum Intent {
     },
 }
 
+/// A write that depends on what its key holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Write a new value if the key still holds what the client read.
+    CompareAndSet,
+    /// Delete the key and return its value.
+    Take,
+    /// Make the key expire after this time.
+    Expire(Duration),
+    /// Add 1.
+    Increment(Increment),
+}
+
+impl Change {
+    /// How the history records it.
+    #[must_use]
+    pub fn kind(self) -> Kind {
+        match self {
+            Self::Take => Kind::Delete,
+            Self::CompareAndSet | Self::Expire(_) | Self::Increment(_) => Kind::Put,
+        }
+    }
+}
+
+/// How a client adds 1 to a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Increment {
+    /// It reads the key, and puts the highest total plus 1 with the context of that read.
+    Register,
+    /// It reads the key, and writes the highest total plus 1 if the key still holds that value. It does not try again.
+    CompareAndSet,
+    /// It asks the store to increment a PN-counter.
+    Counter,
+}
+
 /// Builds a workload from its options.
 pub type Build = fn(&Options) -> Result<Box<dyn Workload>, OptionError>;
 
@@ -90,6 +143,8 @@ pub const ENTRIES: &[Entry<Build>] = &[
     clustered::ENTRY,
     ycsb::ENTRY,
     visibility_probe::ENTRY,
+    conditional::ENTRY,
+    increments::ENTRY,
     script::ENTRY,
 ];
 

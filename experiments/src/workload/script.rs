@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::time::Duration;
 use tidemark_node::partitioner::Partitioner;
-use tidemark_proto::event::Kind;
 use tidemark_proto::id::{NameError, NodeId, Role};
 use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
 use tidemark_proto::span::Span;
@@ -58,7 +57,10 @@ pub struct Step {
     pub client: NodeId,
     /// The operation.
     #[serde(rename = "do")]
-    pub act: Kind,
+    pub act: Act,
+    /// For `expire`: how long the key lives from then on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<Span>,
     /// The node to ask; by default, the one that `client.route` chooses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
@@ -87,6 +89,26 @@ pub struct Step {
     /// The time between two repetitions.
     #[serde(default)]
     pub every: Span,
+}
+
+/// The operation of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Act {
+    /// A read.
+    Get,
+    /// A write.
+    Put,
+    /// A delete, which writes a tombstone.
+    Delete,
+    /// A write that applies only if the key holds the value of the read that `context` names. Without one, the key must be absent.
+    CompareAndSet,
+    /// A delete that returns the last value.
+    Take,
+    /// Makes the key expire; see `after`.
+    Expire,
+    /// Adds 1 to a PN-counter.
+    Increment,
 }
 
 /// Which context a write carries.
@@ -202,7 +224,16 @@ impl Script {
 impl Step {
     /// The first mistake in the step: the option, and what is wrong with it.
     fn mistake(&self) -> Option<(&'static str, String)> {
-        let is_get = self.act == Kind::Get;
+        let is_get = self.act == Act::Get;
+        match (self.act, self.after) {
+            (Act::Expire, None) => {
+                let reason =
+                    "do is \"expire\", but `after` is missing; add one like after = \"1s\"";
+                return Some(("do", reason.to_owned()));
+            }
+            (Act::Expire, Some(_)) | (_, None) => {}
+            (_, Some(_)) => return Some(("after", "after applies to an expire only".to_owned())),
+        }
         let of_other_acts = [
             ("context", is_get && self.context != Source::Own),
             ("durable", is_get && self.durable.is_some()),
@@ -250,6 +281,12 @@ impl Workload for Script {
 
     fn script(&self) -> Option<&Self> {
         Some(self)
+    }
+
+    fn counts(&self) -> bool {
+        let acts = || self.step.iter().map(|step| step.act);
+        acts().any(|act| act == Act::Increment)
+            && acts().all(|act| matches!(act, Act::Get | Act::Increment))
     }
 
     fn value_bytes(&self) -> &Length {

@@ -5,7 +5,7 @@ mod wire;
 use super::Answer;
 use bytes::Bytes;
 use std::time::Duration;
-use tidemark_proto::event::{self, Operation};
+use tidemark_proto::event::{self, Kind, Operation};
 use tidemark_proto::id::OperationId;
 
 /// One atomic read-modify-write of one key. A *string* is a plain value, a register or a counter.
@@ -55,6 +55,15 @@ impl Update {
             self,
             Self::Take | Self::Delete | Self::Expire(Duration::ZERO)
         )
+    }
+
+    /// The kind and the source of the context in the history. An update that always deletes is a delete without a context.
+    #[must_use]
+    pub fn recorded_as(&self, operation: OperationId) -> (Kind, Option<OperationId>) {
+        match self.deletes() {
+            true => (Kind::Delete, None),
+            false => (Kind::Put, Some(operation)),
+        }
     }
 }
 

@@ -10,6 +10,7 @@ mod enduring;
 mod healing;
 mod hearing;
 mod lists;
+mod merging;
 mod placing;
 mod resting;
 

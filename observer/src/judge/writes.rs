@@ -1,5 +1,6 @@
 //! The writes of one key, and what an answer misses of them.
 
+mod doubt;
 mod forgetting;
 mod lost;
 mod single_value;
@@ -57,6 +58,8 @@ pub(super) struct Write {
     pub(super) begun: Duration,
     state: State,
     pub(super) ancestors: Ranges,
+    /// It may also have superseded every write with a lower index than this.
+    pub(super) doubt: u32,
     /// The first return of a read that found it.
     seen: Option<Duration>,
     /// Whether its context came from a read that found nothing, and so may cover tombstones.
@@ -146,12 +149,18 @@ impl Writes {
     /// Adds a write whose context covers these versions, and returns its index.
     pub(super) fn begin(&mut self, invocation: &Invocation, told: &Told<'_>) -> u32 {
         let index = self.next_index();
-        let is_blind = invocation.context_from.is_none() || told.has_forgotten;
+        let is_update = invocation.context_from == Some(invocation.id);
+        let doubt = if is_update {
+            doubt::OPEN
+        } else {
+            self.doubt(told.versions)
+        };
+        let is_blind = invocation.context_from.is_none() || told.has_forgotten || doubt > 0;
         let mut ancestors = match told.has_forgotten {
             // Doubt counts in the store's favour: a put supersedes everything, and a delete counts as one without a context.
             true if invocation.kind == Kind::Delete => Ranges::default(),
             true => Ranges::below(index),
-            false => self.covered(told.versions),
+            false => self.ancestors(told.versions),
         };
         // Failed writes are not ancestors, but nothing asks about them, and without such gaps the ranges stay few.
         ancestors.extend_below(&self.failed, ancestors.end());
@@ -181,6 +190,7 @@ impl Writes {
             begun: invocation.invoked,
             state: State::Open,
             ancestors,
+            doubt,
             seen: None,
             found_nothing: !is_blind && told.versions.is_empty(),
             follows_reads: !found.is_empty(),
@@ -425,20 +435,6 @@ impl Writes {
             matches!(write.state, State::Complete(_))
                 && (write.kind != Kind::Delete || is_back(write))
         })
-    }
-
-    /// These versions and all their ancestors.
-    fn covered(&self, versions: &[u32]) -> Ranges {
-        let mut covered = Ranges::default();
-        for version in versions {
-            match self.get(*version) {
-                Some(write) => covered.extend(&write.ancestors),
-                // Doubt counts in the store's favour.
-                None => covered.extend(&Ranges::below(*version)),
-            }
-            covered.add(*version);
-        }
-        covered
     }
 
     fn complete_until(&self, time: Duration) -> usize {

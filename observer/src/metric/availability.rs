@@ -43,8 +43,13 @@ impl Metric for Availability {
             return;
         };
         let counts = self.phases.at(place.phase);
-        counts.outcomes[operation.outcome as usize] += 1;
-        let is_ok = operation.outcome == Outcome::Ok;
+        let is_ok = operation.is_served();
+        let outcome = if is_ok {
+            Outcome::Ok
+        } else {
+            operation.outcome
+        };
+        counts.outcomes[outcome as usize] += 1;
         counts.all.add(place.block, is_ok);
         match operation.kind {
             Kind::Get => counts.reads.add(place.block, is_ok),

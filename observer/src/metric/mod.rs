@@ -26,6 +26,7 @@ pub(crate) mod lateness;
 mod leader_changes;
 pub(crate) mod legs;
 pub(crate) mod lifecycle;
+mod lost_increments;
 pub(crate) mod lost_updates;
 pub(crate) mod lost_writes;
 pub(crate) mod members;
@@ -113,6 +114,7 @@ pub(crate) const DEFINITIONS: &[Definition] = &[
     thin_air::DEFINITION,
     failed_seen::DEFINITION,
     never_won::DEFINITION,
+    lost_increments::DEFINITION,
     false_concurrency::DEFINITION,
     siblings_at_end::DEFINITION,
     sibling_lifetime::DEFINITION,

@@ -14,7 +14,7 @@ use crate::lookup::Lookup;
 use crate::spread::{Distribution, MS};
 use std::collections::VecDeque;
 use std::time::Duration;
-use tidemark_proto::event::{Detail, Operation, Outcome};
+use tidemark_proto::event::{Detail, Operation};
 use tidemark_proto::id::{NodeId, OperationId, Role};
 
 pub(super) const DEFINITION: Definition = Definition {
@@ -79,7 +79,7 @@ impl Metric for Outages {
         let client = &mut self.seen[place];
         let one = Recent {
             wanted: (operation.intended, operation.id),
-            returned: (operation.outcome == Outcome::Ok).then_some(operation.returned),
+            returned: operation.is_served().then_some(operation.returned),
         };
         let later = client.recent.iter().rev();
         let later = later.take_while(|other| other.wanted > one.wanted).count();

@@ -247,10 +247,11 @@ impl<'a> Course<'a> {
     fn begin(&mut self, invocation: &Invocation) {
         let Invocation { id, kind, key, .. } = invocation;
         let key = Key(key);
-        let context = invocation.context_from.map_or_else(
-            || "without a context".to_owned(),
-            |from| format!("with the context of {from}"),
-        );
+        let context = match invocation.context_from {
+            None => "without a context".to_owned(),
+            Some(from) if from == *id => "as an update that reads the key itself".to_owned(),
+            Some(from) => format!("with the context of {from}"),
+        };
         let what = format!("{id}  {} of {key} begins, {context}", Word(kind));
         self.say(invocation.invoked, (Some(*id), Step::Begun), what);
     }

@@ -81,6 +81,24 @@ fn a_read_of_an_overwritten_value_is_stale_since_the_overwrite() {
     );
 }
 
+/// If this fails, a read is blamed for missing what an update may have superseded, or excused for missing what it did not.
+#[test]
+fn an_update_supersedes_what_it_read_and_may_supersede_more_without_an_answer() {
+    check(
+        "c1.1 put x 0..10
+         c1.2 put x 20..30 from c1.2 -> c1.1
+         c2.1 put x 20..30 from c2.1 -> c1.1
+         c3.1 get x 40..41 -> c1.2 c2.1         : age 10, single fresh, multi fresh
+         c3.2 get x 42..43 -> c2.1              : age 12, single fresh, multi t 12 k 1
+         c1.3 put x 50..70? from c1.3
+         c2.2 put x 55..60 from c2.2 -> c1.2 c2.1
+         c3.3 get x 80..81 -> c1.3              : age 20, single fresh, multi fresh
+         c2.3 put x 90..100 from c2.3 -> c1.3
+         c3.4 get x 110..111 -> c2.3            : age 10, single fresh, multi fresh
+         c3.5 get x 112..113 -> c1.3            : age 12, single fresh, multi t 12 k 1",
+    );
+}
+
 #[test]
 fn k_counts_the_complete_writes_missed_and_t_begins_with_the_first() {
     check(

@@ -2,7 +2,7 @@
 //!
 //! An operation is `c1.2 put x 10..20`, where `20?` is unknown, `20!` failed, and nothing after `..` means in flight. These may
 //! follow in any order: `from c1.1` (context), `-> c1.1 c1.2` (versions returned), `on n1 n2` (replicas that answered), `by n1`
-//! (coordinator), `at n2` (node asked; default n1), `clock n1:3`, `bytes 24` (size of the context) and `as preload`. After ` : `
+//! (coordinator), `at n2` (node asked; default n1), `clock n1:3`, `bytes 24` (size of the context), `count 3` and `as preload`. After ` : `
 //! comes what is expected of a read.
 //!
 //! Other events start with their name:
@@ -199,7 +199,9 @@ impl Script {
         let mut part = "";
         for word in rest {
             match (part, *word) {
-                (_, "from" | "->" | "on" | "by" | "at" | "clock" | "as" | "bytes") => part = word,
+                (_, "from" | "->" | "on" | "by" | "at" | "clock" | "as" | "bytes" | "count") => {
+                    part = word
+                }
                 ("from", word) => operation.context_from = Some(read(word)),
                 ("->", word) => operation.versions.push(read(word)),
                 ("on", word) => operation.answered.push(read(word)),
@@ -210,6 +212,7 @@ impl Script {
                     operation.clock.push((read(actor), read(counter)));
                 }
                 ("bytes", word) => operation.context_bytes = read(word),
+                ("count", word) => operation.count = Some(read(word)),
                 ("as", "preload") => operation.purpose = Purpose::Preload,
                 _ => panic!("no part of an operation: {word}"),
             }

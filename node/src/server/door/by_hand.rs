@@ -46,7 +46,7 @@ impl ByHand {
         let number = 1 + self.named.fetch_add(1, Ordering::Relaxed);
         request.operation = OperationId::by_hand(self.life, number);
         let context_from = match &request.call {
-            Call::Update { update, .. } if !update.deletes() => Some(request.operation),
+            Call::Update { update, .. } => update.recorded_as(request.operation).1,
             _ => unmark(request),
         };
         let (kind, bytes) = match &request.call {
@@ -57,8 +57,7 @@ impl ByHand {
             | Call::Watch(_) => (Kind::Get, 0),
             Call::Put { value, .. } => (Kind::Put, value.len()),
             Call::Delete { .. } => (Kind::Delete, 0),
-            Call::Update { update, .. } if update.deletes() => (Kind::Delete, 0),
-            Call::Update { .. } => (Kind::Put, 0),
+            Call::Update { update, .. } => (update.recorded_as(request.operation).0, 0),
         };
         let now = self.reporter.clock.elapsed();
         let operation = Operation {

@@ -1,0 +1,187 @@
+//! The updates that `tidemark update` and the shell offer.
+
+use bytes::Bytes;
+use tidemark_node::request::{
+    Assign, Condition, End, Expiry, ListUpdate, MapUpdate, SetUpdate, Update,
+};
+use tidemark_proto::span::Span;
+
+#[derive(clap::Subcommand)]
+pub(super) enum Command {
+    /// Compare and set: write a value if the key holds the expected one. Prints what it held.
+    Cas {
+        /// The key.
+        key: String,
+        /// The value that the key must hold.
+        expected: String,
+        /// The new value.
+        value: String,
+    },
+    /// Write a value if the key holds none. Prints what it held.
+    PutIfAbsent(Assignment),
+    /// Write a value. Prints what the key held.
+    Swap(Assignment),
+    /// Delete a key and print its last value.
+    Take(Key),
+    /// Append text to a value.
+    Append(Valued),
+    /// Make a key expire.
+    Expire {
+        /// The key.
+        key: String,
+        /// How long it lives from now on, like 10s.
+        after: Span,
+    },
+    /// Remove the expiry of a key.
+    Persist(Key),
+    /// Write a last-write-wins register.
+    Register(Valued),
+    /// Add to a counter.
+    Incr {
+        /// The key.
+        key: String,
+        /// What to add; it may be negative.
+        #[arg(default_value_t = 1, allow_negative_numbers = true)]
+        amount: i64,
+    },
+    /// Add members to a set.
+    SetAdd(Several),
+    /// Remove members from a set.
+    SetRemove(Several),
+    /// Write a field of a map.
+    MapPut {
+        /// The key.
+        key: String,
+        /// The field.
+        field: String,
+        /// Its new value.
+        value: String,
+    },
+    /// Remove fields from a map.
+    MapRemove(Several),
+    /// Add to the number in a field of a map.
+    MapIncr {
+        /// The key.
+        key: String,
+        /// The field.
+        field: String,
+        /// What to add; it may be negative.
+        #[arg(default_value_t = 1, allow_negative_numbers = true)]
+        amount: i64,
+    },
+    /// Add elements at the back of a list.
+    ListPush {
+        #[command(flatten)]
+        elements: Several,
+        #[command(flatten)]
+        side: Side,
+    },
+    /// Remove the element at the back of a list, and print it.
+    ListPop {
+        /// The key.
+        key: String,
+        #[command(flatten)]
+        side: Side,
+    },
+}
+
+#[derive(clap::Args)]
+pub(super) struct Key {
+    /// The key.
+    key: String,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Valued {
+    /// The key.
+    key: String,
+    /// The value, as text.
+    value: String,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Assignment {
+    #[command(flatten)]
+    valued: Valued,
+    /// How long the value lives, like 10s; by default for ever.
+    #[arg(long, value_name = "TIME")]
+    expire: Option<Span>,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Several {
+    /// The key.
+    key: String,
+    /// One or more members, fields or elements.
+    #[arg(required = true)]
+    items: Vec<String>,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Side {
+    /// Use the front of the list instead of the back.
+    #[arg(long)]
+    front: bool,
+}
+
+impl Command {
+    /// The key and the update that the command asks for.
+    pub(super) fn into_update(self) -> (String, Update) {
+        match self {
+            Self::Cas {
+                key,
+                expected,
+                value,
+            } => (
+                key,
+                Update::compare_and_set(Some(expected.into()), value.into()),
+            ),
+            Self::PutIfAbsent(assignment) => assignment.into_update(Condition::Absent),
+            Self::Swap(assignment) => assignment.into_update(Condition::Always),
+            Self::Take(Key { key }) => (key, Update::Take),
+            Self::Append(Valued { key, value }) => (key, Update::Append(value.into())),
+            Self::Expire { key, after } => (key, Update::Expire(after.0)),
+            Self::Persist(Key { key }) => (key, Update::Persist),
+            Self::Register(Valued { key, value }) => (key, Update::Register(value.into())),
+            Self::Incr { key, amount } => (key, Update::Increment(amount)),
+            Self::SetAdd(it) => (it.key, Update::Set(SetUpdate::Add(bytes(it.items)))),
+            Self::SetRemove(it) => (it.key, Update::Set(SetUpdate::Remove(bytes(it.items)))),
+            Self::MapPut { key, field, value } => {
+                let fields = vec![(field.into(), value.into())];
+                (key, Update::Map(MapUpdate::Put(fields)))
+            }
+            Self::MapRemove(it) => (it.key, Update::Map(MapUpdate::Remove(bytes(it.items)))),
+            Self::MapIncr { key, field, amount } => {
+                (key, Update::Map(MapUpdate::Increment(field.into(), amount)))
+            }
+            Self::ListPush { elements, side } => {
+                let push = ListUpdate::Push(side.end(), bytes(elements.items));
+                (elements.key, Update::List(push))
+            }
+            Self::ListPop { key, side } => (key, Update::List(ListUpdate::Pop(side.end(), 1))),
+        }
+    }
+}
+
+impl Assignment {
+    fn into_update(self, condition: Condition) -> (String, Update) {
+        let assign = Assign {
+            value: self.valued.value.into(),
+            condition,
+            expiry: self
+                .expire
+                .map_or(Expiry::Never, |after| Expiry::After(after.0)),
+        };
+        (self.valued.key, Update::Swap(assign))
+    }
+}
+
+impl Side {
+    fn end(&self) -> End {
+        if self.front { End::Front } else { End::Back }
+    }
+}
+
+fn bytes(items: Vec<String>) -> Vec<Bytes> {
+    items.into_iter().map(Bytes::from).collect()
+}

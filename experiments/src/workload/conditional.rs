@@ -1,0 +1,92 @@
+//! Clients read keys and change them with compare-and-set, take and expire. All keys are equally popular.
+
+use super::{Build, Change, Intent, Workload, check_records, check_share};
+use crate::request::{Length, RecordNames, below, unit};
+use bytes::Bytes;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
+use tidemark_proto::span::Span;
+
+pub(super) const ENTRY: Entry<Build> = Entry {
+    name: "conditional",
+    about: "reads keys, and changes them with compare-and-set, take and expire",
+    promises: &[],
+    resolve: resolve::<Conditional>,
+    schema: schema::<Conditional>,
+    build: |options: &Options| {
+        let options: Conditional = parse(options)?;
+        options.check()?;
+        Ok(Box::new(options))
+    },
+};
+
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Conditional {
+    /// Number of keys. With few keys, more compare-and-sets meet another value.
+    keys: u64,
+    /// The share of operations that only read, 0 to 1. What `reads`, `takes` and `expires` leave are compare-and-sets after a read.
+    reads: f64,
+    /// The share of operations that delete a key and return its value, 0 to 1.
+    #[serde(default)]
+    takes: f64,
+    /// The share of operations that make a key expire, 0 to 1.
+    #[serde(default)]
+    expires: f64,
+    /// How long a key lives after such an operation.
+    #[serde(default = "default_expire_after")]
+    expire_after: Span,
+    /// Length of a value in bytes.
+    value_bytes: Length,
+}
+
+impl Conditional {
+    fn check(&self) -> Result<(), OptionError> {
+        check_records("keys", self.keys)?;
+        check_share("reads", self.reads)?;
+        check_share("takes", self.takes)?;
+        check_share("expires", self.expires)?;
+        let sum = self.reads + self.takes + self.expires;
+        if sum > 1.0 + f64::EPSILON {
+            let reason = format!("reads, takes and expires add up to {sum:.3}; choose at most 1");
+            return Err(OptionError::new(reason));
+        }
+        Ok(())
+    }
+}
+
+impl Workload for Conditional {
+    fn records(&self) -> u64 {
+        self.keys
+    }
+
+    fn preload(&self) -> Vec<Bytes> {
+        let keys = (0..self.keys).map(|record| RecordNames::Plain.key(record));
+        keys.collect()
+    }
+
+    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<Intent> {
+        let key = RecordNames::Plain.key(below(self.keys, chance));
+        let drawn = unit(chance) - self.reads;
+        Some(if drawn < 0.0 {
+            Intent::Read(key)
+        } else if drawn < self.takes {
+            Intent::Change(key, Change::Take)
+        } else if drawn < self.takes + self.expires {
+            Intent::Change(key, Change::Expire(self.expire_after.0))
+        } else {
+            Intent::Change(key, Change::CompareAndSet)
+        })
+    }
+
+    fn value_bytes(&self) -> &Length {
+        &self.value_bytes
+    }
+}
+
+fn default_expire_after() -> Span {
+    Span(Duration::from_millis(100))
+}

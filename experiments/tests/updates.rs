@@ -1,0 +1,156 @@
+//! Updates go all the way from a plan to its figures, and the figures agree with a replay of the history.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tidemark::backend::sim::{Pace, simulate};
+use tidemark::backend::{Progress, Run};
+use tidemark::plan::load;
+use tidemark_observer::figures::Figures;
+use tidemark_observer::observe::{RunFacts, observe};
+use tidemark_proto::event::{Event, Kind, Operation, Outcome};
+use tidemark_proto::id::OperationId;
+
+/// Runs a smaller cell of the plan `increments` with these changes; returns its operations and figures.
+fn run(sets: &[&str]) -> (Vec<Operation>, Figures) {
+    let sets = ["vary={}", "oracle=[]", "client.rate=150", "workload.keys=5"]
+        .iter()
+        .chain(sets)
+        .map(|set| (*set).to_owned());
+    let (plan, loaded) = load("increments", "sim", &sets.collect::<Vec<_>>()).unwrap();
+    let facts = RunFacts {
+        plan,
+        backend: "sim".to_owned(),
+        seed: loaded.seed,
+        detail: loaded.events,
+        ..RunFacts::default()
+    };
+    let run = Run {
+        plan: loaded.scaled(),
+        progress: Arc::new(Progress::default()),
+    };
+    let mut events = Vec::new();
+    simulate(&run, &mut Pace::default(), &mut |event| events.push(event)).unwrap();
+    let figures = observe(&facts, events.iter().cloned()).figures;
+    let returned = events.into_iter().filter_map(|event| match event {
+        Event::Returned(operation) => Some(*operation),
+        _ => None,
+    });
+    (returned.collect(), figures)
+}
+
+fn count(figures: &Figures, name: &str) -> u64 {
+    figures.rate(name).unwrap().count
+}
+
+/// Recomputes lost increments without any total that the store returned. Each write adds 1 to the highest total that its client had
+/// read, so a key's total is the length of the longest chain of reads and writes behind its last read.
+fn lost_by_chains(operations: &[Operation]) -> u64 {
+    let key = |operation: &Operation| (operation.id.issuer(), operation.intended);
+    let mut read_before = BTreeMap::new();
+    let writes = operations.iter().filter(|it| it.kind == Kind::Put);
+    let arrivals: BTreeMap<OperationId, _> = writes.map(|it| (it.id, key(it))).collect();
+    let mut totals = BTreeMap::new();
+    let reads = operations.iter().filter(|it| it.kind == Kind::Get);
+    for read in reads.filter(|read| read.outcome == Outcome::Ok) {
+        let lengths = read
+            .versions
+            .iter()
+            .map(|it| 1 + read_before[&arrivals[it]]);
+        let length: u64 = lengths.max().unwrap_or_default();
+        read_before.insert(key(read), length);
+        totals.insert(&read.key, length);
+    }
+    let lost = totals.into_iter().map(|(key, total)| {
+        let writes = operations
+            .iter()
+            .filter(|it| it.kind == Kind::Put && it.key == key);
+        let acknowledged = writes.filter(|it| it.outcome == Outcome::Ok).count();
+        (acknowledged as u64).saturating_sub(total)
+    });
+    lost.sum()
+}
+
+/// If this fails, the plan's headline is wrong, or the figure does not count what the history shows.
+#[test]
+fn registers_lose_more_increments_than_compare_and_set_and_counters_and_raft_lose_none() {
+    let [register, compare_and_set] = ["register", "compare-and-set"].map(|by| {
+        let (operations, figures) = run(&[&format!("workload.by={by}")]);
+        let lost = count(&figures, "lost_increments");
+        assert_eq!(lost, lost_by_chains(&operations), "{by}");
+        assert_eq!(count(&figures, "doubled_increments"), 0, "{by}");
+        lost
+    });
+    assert!(
+        register > compare_and_set && compare_and_set > 0,
+        "register {register}, compare-and-set {compare_and_set}"
+    );
+    let raft = "replication={ kind = 'raft', n = 5, timeout = '100ms' }";
+    for sets in [
+        &["workload.by=counter"][..],
+        &["workload.by=counter", raft],
+        &["workload.by=compare-and-set", raft],
+    ] {
+        let (_, figures) = run(sets);
+        let lost = figures.rate("lost_increments").unwrap();
+        assert!(lost.count == 0 && lost.of > 300, "{sets:?}: {lost:?}");
+        assert_eq!(count(&figures, "doubled_increments"), 0, "{sets:?}");
+    }
+}
+
+/// If this fails, the observer takes an update, a take or an expiry for a stale read or a lost write, or it no longer finds real ones.
+#[test]
+fn reads_after_updates_are_stale_only_if_quorums_do_not_overlap() {
+    let workload = "workload={ kind = 'conditional', keys = 5, reads = 0.4, takes = 0.05, expires = 0.1, value_bytes = 16 }";
+    let (operations, figures) = run(&[workload, "events=arrivals"]);
+    let not_applied = operations
+        .iter()
+        .filter(|it| it.status == Operation::NOT_APPLIED);
+    assert!(not_applied.count() > 0);
+    let is_expired = |it: &&Operation| it.value_bytes == 0 && !it.versions.is_empty();
+    let reads = operations.iter().filter(|it| it.kind == Kind::Get);
+    assert!(reads.filter(is_expired).count() > 0);
+    let whole = &figures.whole;
+    assert_eq!(whole.stale.count, 0);
+    assert_eq!(figures.lost_writes.known().unwrap().lost.count, 0);
+    for name in [
+        "thin_air",
+        "failed_seen",
+        "resurrected",
+        "false_concurrency",
+    ] {
+        assert_eq!(count(&figures, name), 0, "{name}");
+    }
+    let (_, figures) = run(&[workload, "replication.r=1", "replication.w=1"]);
+    assert!(figures.whole.stale.count > 0);
+}
+
+/// If this fails, a scripted update does something other than what the plan says.
+#[test]
+fn a_script_compares_takes_expires_and_increments() {
+    let steps = [
+        ("c1", "compare-and-set", "", Outcome::Ok),
+        ("c2", "compare-and-set", "", Outcome::Failed),
+        ("c2", "get", "", Outcome::Ok),
+        ("c2", "compare-and-set", "", Outcome::Ok),
+        ("c2", "take", "", Outcome::Ok),
+        ("c1", "take", "", Outcome::Failed),
+        ("c1", "increment", "", Outcome::Ok),
+        ("c1", "expire", ", after = '500ms'", Outcome::Ok),
+        ("c1", "take", "", Outcome::Failed),
+    ];
+    let written = steps
+        .iter()
+        .zip(1..)
+        .map(|((client, act, more, _), second)| {
+            format!("{{ at = '{second}s', client = '{client}', do = '{act}'{more} }}")
+        });
+    let written = written.collect::<Vec<_>>().join(", ");
+    let workload =
+        format!("workload={{ kind = 'script', keys = 1, value_bytes = 8, step = [{written}] }}");
+    let (operations, _) = run(&[&workload, "fault=[]", "client={ count = 2 }"]);
+    let outcomes: Vec<_> = operations.iter().map(|it| it.outcome).collect();
+    assert_eq!(outcomes, steps.map(|step| step.3));
+    assert!(operations.iter().all(Operation::is_served));
+}

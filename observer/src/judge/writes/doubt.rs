@@ -1,0 +1,63 @@
+//! What an update may have superseded.
+//!
+//! An update reads its context at the store, so only its answer says what it superseded. Without an answer, it may have superseded every
+//! write that began before its client gave up. A write that supersedes such an update inherits this doubt. Doubt can excuse a read, but it
+//! never counts against one.
+
+use super::{Told, Writes};
+use crate::ranges::Ranges;
+use tidemark_proto::event::Outcome;
+
+impl Writes {
+    /// Records what an update had read. Call it before [`Writes::end`].
+    pub(in crate::judge) fn resolve(&mut self, index: u32, read: &Told<'_>, outcome: Outcome) {
+        let (ancestors, doubt) = match outcome {
+            // An update that found nothing may have met a collected tombstone.
+            Outcome::Ok if read.versions.is_empty() && !read.has_forgotten => {
+                (Ranges::default(), index)
+            }
+            Outcome::Ok if !read.has_forgotten => {
+                let mut ancestors = self.ancestors(read.versions);
+                ancestors.extend_below(&self.failed, ancestors.end().min(index));
+                (ancestors, self.doubt(read.versions))
+            }
+            Outcome::Ok | Outcome::Failed | Outcome::Unknown => {
+                (Ranges::default(), self.next_index())
+            }
+        };
+        if let Some(write) = self.get_mut(index).filter(|write| write.doubt == OPEN) {
+            (write.ancestors, write.doubt) = (ancestors, doubt);
+        }
+    }
+
+    /// These versions may have superseded every write with a lower index than the result.
+    pub(super) fn doubt(&self, versions: &[u32]) -> u32 {
+        let writes = versions.iter().filter_map(|version| self.get(*version));
+        let doubt = writes.map(|write| write.doubt).max();
+        doubt.unwrap_or_default().min(self.next_index())
+    }
+
+    /// These versions and everything that they may have superseded.
+    pub(super) fn covered(&self, versions: &[u32]) -> Ranges {
+        let mut covered = self.ancestors(versions);
+        covered.extend(&Ranges::below(self.doubt(versions)));
+        covered
+    }
+
+    /// These versions and all their known ancestors.
+    pub(super) fn ancestors(&self, versions: &[u32]) -> Ranges {
+        let mut covered = Ranges::default();
+        for version in versions {
+            match self.get(*version) {
+                Some(write) => covered.extend(&write.ancestors),
+                // Doubt counts in the store's favour.
+                None => covered.extend(&Ranges::below(*version)),
+            }
+            covered.add(*version);
+        }
+        covered
+    }
+}
+
+/// The doubt of an update that has not returned.
+pub(super) const OPEN: u32 = u32::MAX;

@@ -1,0 +1,129 @@
+//! Lost increments: acknowledged increments that are missing from the total of their key.
+//!
+//! Each key is judged by its last answered read. That read must count every increment that was acknowledged before it began. An increment
+//! with an unknown outcome may make up for a lost one, so the figure is a lower bound. Increments are *doubled* as far as the total exceeds
+//! the number that did not fail. Only totals are compared, so the intervals resample keys instead of blocks of time.
+//!
+//! Reference: K. Kingsbury, Jepsen, `jepsen.checker/counter`, which uses the same two bounds.
+
+use super::{Definition, MOST_KEPT, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::{EXAMPLES, Value};
+use crate::tally::{Tally, shares};
+use bytes::Bytes;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use tidemark_proto::event::{Detail, Event, Kind, Outcome};
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Oddities,
+    figures: &[
+        Figure::plain("lost_increments", "lost increments", Unit::Share)
+            .means("an acknowledged increment is missing from the last total read of its key")
+            .wrong(),
+        Figure::plain("doubled_increments", "doubled increments", Unit::Share)
+            .means("the last total read of a key is higher than all its increments can explain")
+            .wrong(),
+    ],
+    needs: Detail::None,
+    wants: Wants::Everything,
+    start: || Box::new(LostIncrements::default()),
+};
+
+#[derive(Default)]
+struct LostIncrements {
+    keys: BTreeMap<Bytes, Counted>,
+    /// The combined length of all `later` queues.
+    kept: usize,
+    left_out: u64,
+}
+
+#[derive(Default)]
+struct Counted {
+    /// When the last read began, and the total that it returned.
+    read: Option<(Duration, i64)>,
+    /// How many increments were acknowledged before that read began.
+    due: u64,
+    /// When each of the other increments was acknowledged.
+    later: VecDeque<Duration>,
+    /// How many increments did not fail.
+    possible: u64,
+}
+
+impl Metric for LostIncrements {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let Event::Returned(operation) = seen.event else {
+            return;
+        };
+        let Some(count) = operation.count else {
+            return;
+        };
+        let key = self.keys.entry(operation.key.clone()).or_default();
+        match (operation.kind, operation.outcome) {
+            (Kind::Get, Outcome::Ok) => {
+                key.read = key.read.max(Some((operation.invoked, count)));
+                let due = key.later.partition_point(|at| *at < operation.invoked);
+                key.later.drain(..due);
+                key.due += due as u64;
+                self.kept -= due;
+            }
+            (Kind::Get, _) | (_, Outcome::Failed) => {}
+            (_, Outcome::Unknown) => key.possible += 1,
+            (_, Outcome::Ok) if self.kept >= MOST_KEPT => {
+                key.possible += 1;
+                self.left_out += 1;
+            }
+            (_, Outcome::Ok) => {
+                key.possible += 1;
+                key.later.push_back(operation.returned);
+                self.kept += 1;
+            }
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> Vec<Value> {
+        // Increments that have not returned may already be part of a total.
+        let open = run.judge.unfinished();
+        vec![
+            self.share("lost increments", run, |key, total| {
+                (key.due.saturating_sub(total), key.due)
+            }),
+            self.share("doubled increments", run, |key, total| {
+                (total.saturating_sub(key.possible + open), key.possible)
+            }),
+        ]
+    }
+
+    fn left_out(&self) -> u64 {
+        self.left_out
+    }
+}
+
+impl LostIncrements {
+    /// `wrong` returns how many increments of a key are wrong, and of how many, given its total.
+    fn share(
+        &self,
+        name: &str,
+        run: &Run<'_>,
+        wrong: impl Fn(&Counted, u64) -> (u64, u64),
+    ) -> Value {
+        let (mut tally, mut examples) = (Tally::default(), Vec::new());
+        for (block, (key, counted)) in (0..).zip(&self.keys) {
+            let Some((_, total)) = counted.read else {
+                continue;
+            };
+            let (count, of) = wrong(counted, u64::try_from(total).unwrap_or_default());
+            (0..of).for_each(|place| tally.add(block, place < count));
+            if count > 0 && examples.len() < EXAMPLES {
+                let key = String::from_utf8_lossy(key);
+                examples.push(format!("{key} is {total} after {of} increments"));
+            }
+        }
+        Value::Share {
+            rate: shares(&[tally], run.seed, name).whole,
+            examples,
+        }
+    }
+}
