@@ -87,6 +87,101 @@ fn a_stale_read_by_hand_is_a_stale_read_in_the_report() {
     );
 }
 
+/// If this fails, `subscribe` misses or repeats a change when nodes are killed and the proxy garbles its stream, or `watch` and
+/// `scan` do not work on a log.
+#[test]
+fn a_subscriber_follows_a_log_through_crashes_and_a_bad_network() {
+    let up = Up::start(&[
+        "replication={ kind = 'raft', n = 3, election = '1s' }",
+        "storage.kind='lsm'",
+        "network=[{ links = 'clients', methods = ['Subscribe'], loss = 0.1 }, { links = 'clients', methods = ['Subscribe'], duplicate = 0.2 }]",
+    ]);
+    let follow = |arguments: &[&str]| {
+        let mut command = tidemark();
+        command
+            .args(arguments)
+            .args(["--for", "2m", "--out"])
+            .arg(up.out());
+        command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("it starts")
+    };
+    let mut subscriber = follow(&["subscribe", "--from", "start"]);
+    // Each attempt writes its own value, because one that seems to fail may still take effect.
+    let mut attempts = 0_u16;
+    let mut write = || {
+        wait("a write is acknowledged", || {
+            attempts += 1;
+            let request = PutRequest {
+                key: "k".to_owned(),
+                value: attempts.to_string().into(),
+                ..Default::default()
+            };
+            let reply = up
+                .runtime
+                .block_on(up.client(NodeId::node(1 + attempts % 3)).put(request));
+            Some((
+                format!("k = {attempts}"),
+                reply.ok()?.into_inner().coordinator,
+            ))
+        })
+    };
+    let mut acknowledged = Vec::new();
+    for round in 0..3 {
+        let (written, leaders): (Vec<_>, Vec<_>) = (0..10).map(|_| write()).unzip();
+        acknowledged.extend(written);
+        if round < 2 {
+            let crash = format!("crash = '{}'", leaders[9]);
+            up.fault(&crash, "", "").expect("it is a fault");
+            wait("another node leads", || {
+                let (written, leader) = write();
+                acknowledged.push(written);
+                (leader != leaders[9]).then_some(())
+            });
+            cluster::heal(up.out()).expect("it heals");
+        }
+    }
+    let lines = BufReader::new(subscriber.stdout.take().expect("it is piped")).lines();
+    let (mut positions, mut changes) = (Vec::new(), Vec::new());
+    for line in lines.map(|line| line.expect("it is text")) {
+        let (position, change) = line.split_once("  ").expect("a position and a change");
+        assert!(!changes.iter().any(|other| other == change), "{line} again");
+        positions.push(position.to_owned());
+        changes.push(change.to_owned());
+        if changes.last() == acknowledged.last() {
+            break;
+        }
+    }
+    subscriber.kill().expect("it ends");
+    subscriber.wait().expect("it has ended");
+    let resumed = up.say(&[
+        "subscribe",
+        "--from",
+        &positions[4],
+        "--count",
+        "1",
+        "--node",
+        "n2",
+    ]);
+    assert_eq!(resumed, format!("{}  {}\n", positions[5], changes[5]));
+    changes.retain(|change| acknowledged.contains(change));
+    assert_eq!(changes, acknowledged);
+
+    let mut watcher = follow(&["watch", "k", "--count", "1"]);
+    let mut notes = BufReader::new(watcher.stderr.take().expect("it is piped")).lines();
+    assert!(
+        notes
+            .next()
+            .is_some_and(|line| line.is_ok_and(|line| line.starts_with("watching")))
+    );
+    let (written, _) = write();
+    let watched = watcher.wait_with_output().expect("it ends");
+    assert!(watched.stdout.starts_with(b"k = "), "{watched:?}");
+    assert_eq!(up.say(&["scan", "--r", "3"]), written + "\n");
+}
+
 /// If this fails, the first thing that people paste does not work, or does not show what it says.
 #[test]
 fn the_printed_commands_tell_a_story_that_ends_with_one_value() {

@@ -16,6 +16,7 @@ use tidemark::backend::sim::{Pace, simulate};
 use tidemark::backend::{Progress, Run};
 use tidemark::plan::load;
 use tidemark_proto::event::{Event, Kind, Milestone, Operation, Outcome, Purpose};
+use tidemark_proto::message::Method;
 
 /// If this fails, a preset differs from YCSB's workload of the same letter.
 #[test]
@@ -40,6 +41,45 @@ fn every_preset_has_its_mix() {
             others -= count;
         }
         assert_eq!(others, 0, "{preset}: {counts:?}");
+    }
+}
+
+/// If this fails, workload E does not scan ranges, or its history misreports what the scans returned.
+#[test]
+fn a_scan_is_one_request_and_a_read_of_each_key_in_its_range() {
+    for page_keys in [1_000, 40] {
+        let workload = "workload={ kind = 'ycsb', preset = 'e', records = 200, value_bytes = 20 }";
+        let load = run(
+            "quickstart",
+            &[
+                workload,
+                "client.rate=30",
+                &format!("limits.feed.page_keys={page_keys}"),
+            ],
+        );
+        let reads = Vec::from_iter(load.operations.iter().filter(|op| op.kind == Kind::Get));
+        let scans = reads
+            .iter()
+            .map(|read| read.intended)
+            .collect::<BTreeSet<_>>()
+            .len();
+        assert!(
+            scans > 50 && reads.len() > 20 * scans,
+            "{scans} scans, {} reads",
+            reads.len()
+        );
+        assert_eq!(load.pages > scans, page_keys == 40, "{} pages", load.pages);
+        assert!(
+            (scans..3 * scans).contains(&load.pages),
+            "{} pages",
+            load.pages
+        );
+        for read in reads
+            .iter()
+            .filter(|read| load.preloaded.contains(&read.key[..]))
+        {
+            assert_eq!(read.versions.len(), 1, "{read:?}");
+        }
     }
 }
 
@@ -113,6 +153,8 @@ struct Load {
     operations: Vec<Operation>,
     preloaded: BTreeSet<Vec<u8>>,
     placed: usize,
+    /// How many pages of scans the clients asked for.
+    pages: usize,
 }
 
 impl Load {
@@ -188,9 +230,14 @@ fn run(plan: &str, sets: &[&str]) -> Load {
         operations: Vec::new(),
         preloaded: BTreeSet::new(),
         placed: 0,
+        pages: 0,
     };
     let ended = simulate(&run, &mut Pace::default(), &mut |event| match event {
         Event::Placed { .. } => load.placed += 1,
+        Event::Sent {
+            method: Method::Scan,
+            ..
+        } => load.pages += 1,
         Event::Returned(operation) if operation.purpose == Purpose::Preload => {
             load.preloaded.insert(operation.key.to_vec());
         }

@@ -75,9 +75,9 @@ impl Interests {
     }
 }
 
-/// Whether a client's write was stored. Repairs and hand-overs copy writes that may be older than any watch.
+/// Whether a client's write was stored. Repairs, hand-overs and snapshots copy writes that may be older than any watch.
 fn is_news(write: &Written) -> bool {
-    use Method::{BulkReply, Collect, Handoff, Move, Repair, Sweep};
-    let is_copy = [Repair, Handoff, Sweep, BulkReply, Move, Collect].contains(&write.by);
+    use Method::{BulkReply, Collect, Handoff, Move, Repair, Snapshot, Sweep};
+    let is_copy = [Repair, Handoff, Sweep, BulkReply, Move, Snapshot, Collect].contains(&write.by);
     !is_copy && !write.versions.is_empty()
 }

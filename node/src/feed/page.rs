@@ -68,6 +68,7 @@ fn fill(context: &mut Context<'_>, range: &Range, reply: &mut RangeReply) -> Res
         if key.starts_with(&range.prefix) {
             let versions = match context.load(key, OperationId::from_bits(range.operation)) {
                 Ok(versions) if versions.is_empty() => continue,
+                Ok(versions) if context.shelf.versioning.is_lost(&versions) => Vec::new(),
                 loaded => loaded.unwrap_or_default(),
             };
             bytes += bytes_of(key, &versions);

@@ -81,6 +81,12 @@ pub trait Versioning: Send {
         Some(first)
     }
 
+    /// Whether stored versions only stand in for a copy that was damaged.
+    fn is_lost(&self, versions: &Versions) -> bool {
+        let _ = versions;
+        false
+    }
+
     /// Whether a peer's versions are well-formed, so that they can be joined with stored ones.
     fn accepts_versions(&self, versions: &Versions) -> bool;
 }

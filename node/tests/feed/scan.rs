@@ -4,17 +4,20 @@ use crate::harness::{Cluster, Shape, choice_of, config, delete, get, put, tries}
 use crate::{ask, request, text};
 use bytes::Bytes;
 use proptest::collection::vec;
-use proptest::prelude::{any, proptest};
+use proptest::prelude::{ProptestConfig, any, proptest};
 use proptest::sample::select;
 use serde_json::json;
 use std::collections::BTreeMap;
-use tidemark_node::request::{Call, Code, Refusal, Reply, Scan, ScanFrom, ScanValues};
+use std::time::Duration;
+use tidemark_node::request::{
+    Call, Code, Refusal, Reply, Scan, ScanFrom, ScanValues, Update, WriteNeeds,
+};
 use tidemark_node::storage::place;
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::wire::StoredVersion;
 
 proptest! {
-    #![proptest_config(tries())]
+    #![proptest_config(ProptestConfig { cases: 64, ..tries() })]
 
     /// If this fails, a scan misses or repeats a key, returns a deleted one or a stale value, or breaks its order.
     #[test]
@@ -34,7 +37,7 @@ proptest! {
             if number == 20 {
                 scanned(&mut cluster, "", in_key_order("", None), 1, None).unwrap();
             }
-            cluster.wait(std::time::Duration::from_millis(1));
+            cluster.wait(Duration::from_millis(1));
             cluster.crash(NodeId::node(absent));
             let operation = |offset| OperationId::new(NodeId::client(1), 2 * number + offset);
             let Reply::Got(read) = ask(&mut cluster, GATEWAY, get(operation(0), &key, None)) else {
@@ -77,6 +80,29 @@ fn a_scan_fails_exactly_if_more_than_n_minus_r_nodes_are_missing() {
                 assert!(refusal.message.contains(": n1"), "{refusal:?}");
             }
         }
+    }
+}
+
+/// If this fails, a scan lists a key that a read reports as absent.
+#[test]
+fn an_expired_value_is_hidden() {
+    let mut cluster = filled(3);
+    let (update, needs) = (
+        Update::Expire(Duration::from_secs(5)),
+        WriteNeeds::default(),
+    );
+    ask(
+        &mut cluster,
+        GATEWAY,
+        request("k1", Call::Update { update, needs }),
+    );
+    for expected in [&["k0", "k1", "k2"][..], &["k0", "k2"]] {
+        let keys = scanned(&mut cluster, "", in_key_order("", None), 0, None).unwrap();
+        assert_eq!(
+            Vec::from_iter(keys.iter().map(|(key, _)| key.as_str())),
+            expected
+        );
+        cluster.wait(Duration::from_secs(6));
     }
 }
 

@@ -4,7 +4,7 @@ use crate::harness::{Cluster, Shape, choice_of, config, delete, put, replies, tr
 use crate::{ask, request, text};
 use bytes::Bytes;
 use proptest::collection::vec;
-use proptest::prelude::{any, proptest};
+use proptest::prelude::{ProptestConfig, any, proptest};
 use proptest::sample::{Index, select};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
 
 proptest! {
-    #![proptest_config(tries())]
+    #![proptest_config(ProptestConfig { cases: 64, ..tries() })]
 
     /// If this fails, a watch misses a write without a fault, or reports one of another key.
     #[test]
@@ -59,10 +59,13 @@ proptest! {
         let (mut cluster, home) = (cluster(versioning), NodeId::gateway(1));
         let watch = watched(&mut cluster, home, Watch::Key).watch;
         let (mut context, mut notices, mut superseded) = (Bytes::new(), Vec::new(), BTreeMap::new());
+        let mut has_siblings = false;
         for (number, (is_blind, node)) in (1_u64..).zip(writes) {
             cluster.wait(Duration::from_millis(1));
             let seen = if is_blind { Bytes::new() } else { context };
-            superseded.extend((!is_blind).then_some((number - 1, number)));
+            // With one clock per key, a write replaces siblings only if it has seen them all.
+            has_siblings |= is_blind && versioning == "vector";
+            superseded.extend((!is_blind && !has_siblings).then_some((number - 1, number)));
             let write = put(OperationId::new(NodeId::client(1), number), "a", &number.to_string(), seen);
             let (_, mut outputs) = cluster.ask(NodeId::node(node), write);
             while let Some(parcel) = cluster.bag.first() {

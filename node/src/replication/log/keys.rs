@@ -61,7 +61,7 @@ pub(super) fn load(
     operation: OperationId,
 ) -> Result<Versions, Refusal> {
     let held = context.load(key, operation)?;
-    match held.iter().any(|version| version.clock.len() > CLOCK) {
+    match ByPosition.is_lost(&held) {
         true => Err(context.damaged(key, operation)),
         false => Ok(held),
     }
@@ -111,6 +111,10 @@ impl Versioning for ByPosition {
     /// A write supersedes all earlier entries, whatever its client had read.
     fn open(&self, _: &[u8], _: &Bytes) -> Option<Bytes> {
         Some(Bytes::new())
+    }
+
+    fn is_lost(&self, versions: &Versions) -> bool {
+        versions.iter().any(|version| version.clock.len() > CLOCK)
     }
 
     fn accepts_versions(&self, versions: &Versions) -> bool {
