@@ -35,6 +35,7 @@ use std::io::{self, Read as _, Write as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf, absolute};
 use std::time::SystemTime;
+use tidemark_node::server::Protocol;
 use tidemark_observer::figures::Figures;
 use tidemark_observer::history::{CLOCKS, Correction, FILES};
 use tidemark_observer::hlog;
@@ -331,6 +332,9 @@ pub struct ClusterRecord {
     pub plan: String,
     /// The address of each node and gateway for clients.
     pub nodes: BTreeMap<NodeId, String>,
+    /// The addresses of their front ends.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fronts: BTreeMap<Protocol, BTreeMap<NodeId, String>>,
     /// The run's epoch on `CLOCK_MONOTONIC`, in nanoseconds.
     pub epoch_ns: u64,
 }

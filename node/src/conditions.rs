@@ -49,6 +49,12 @@ impl Shared {
         conditions
     }
 
+    /// The error of the machine's clocks.
+    #[must_use]
+    pub fn skew(&self) -> Skew {
+        self.conditions().skew
+    }
+
     /// Whether the disk is full.
     #[must_use]
     pub fn is_disk_full(&self) -> bool {

@@ -4848,6 +4848,10 @@ pub struct Link {
     /// Whether it carries the bytes of any TCP connection, rather than gRPC messages.
     #[prost(bool, tag = "6")]
     pub tcp: bool,
+    /// Tells apart links with the same ends, if the receiver listens on several ports. It is also the method of the link's TCP
+    /// messages. Empty: the receiver's main port.
+    #[prost(string, tag = "7")]
+    pub service: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct OpenRequest {

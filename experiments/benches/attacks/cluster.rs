@@ -41,6 +41,7 @@ impl Cluster {
         for (id, _, process) in &mut nodes {
             let others = addresses.iter().filter(|(other, _)| other != id);
             process.order(&Start::Node(Box::new(NodeStart {
+                front: Default::default(),
                 config: config.clone(),
                 id: *id,
                 life: 1,
@@ -68,6 +69,7 @@ impl Cluster {
             upstream: straight.to_string(),
             datagram: false,
             tcp: false,
+            service: String::new(),
             port: 0,
         };
         let links = vec![link("c1"), link("c2")];

@@ -92,6 +92,7 @@ impl System {
         for (id, _, process) in &mut started {
             let others = addresses.iter().filter(|(other, _)| other != id);
             process.order(&Start::Node(Box::new(NodeStart {
+                front: Default::default(),
                 conditions: Default::default(),
                 config: config.clone(),
                 id: *id,

@@ -76,6 +76,7 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
             folder: folder.path().to_owned(),
             plan: name.clone(),
             nodes: dialled.map(|((_, to), address)| (to, address)).collect(),
+            fronts: cluster.fronts(),
             epoch_ns: cluster.clock().epoch_ns(),
         };
         cluster.wait_until(Duration::from_nanos(1));
@@ -139,7 +140,8 @@ fn prepared(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
     }
     if let Some(port) = request.port {
         let members = u16::try_from(plan.members().len())?;
-        let most = u16::MAX - members;
+        let ports = u16::try_from(1 + plan.front.chosen().count())?;
+        let most = u16::MAX - members * ports;
         ensure!(
             (1..=most).contains(&port),
             "--port is {port}, but the {members} nodes need the ports after it; choose 1 to {most}"

@@ -9,6 +9,7 @@ use crate::system::{OWN, SYSTEMS};
 use std::fmt::Write as _;
 use tidemark_node::config::partitioner;
 use tidemark_node::replication::log::Reads;
+use tidemark_node::server::Protocol;
 use tidemark_proto::id::NodeId;
 
 /// The commands tell a story about one key: a node that holds it is cut off, and a read from that node misses a write.
@@ -33,7 +34,13 @@ pub(super) fn text(
     }
     text += "\n\n";
     for (node, address) in &up.nodes {
-        writeln!(text, "  {:<8} {address}", node.to_string())?;
+        write!(text, "  {:<8} {address}", node.to_string())?;
+        for (protocol, addresses) in &up.fronts {
+            if let Some(address) = addresses.get(node) {
+                write!(text, "   {} {address}", protocol.name())?;
+            }
+        }
+        text.push('\n');
     }
     writeln!(text, "  control  {}", up.control)?;
     writeln!(
@@ -105,7 +112,8 @@ or use any gRPC client (values are in base64):
   grpcurl -plaintext -d '{{\"key\": \"k\", \"value\": \"djE=\"}}' {any} tidemark.v1.Kv/Put
   grpcurl -plaintext -d '{{\"key\": \"k\"}}' {any} tidemark.v1.Kv/Get
   buf curl --protocol grpc --http2-prior-knowledge -d '{{\"key\": \"k\"}}' http://{any}/tidemark.v1.Kv/Get
-"
+{}",
+fronts(up)
         ),
     };
     let Some(log) = plan.log() else {
@@ -135,6 +143,23 @@ fn cut_off(node: NodeId, out: &str) -> Vec<String> {
         format!("cluster heal{out}"),
         format!("get{out} {KEY} --node {node}"),
     ]
+}
+
+/// Commands for the clients of the front ends.
+fn fronts(up: &ClusterRecord) -> String {
+    let commands = up.fronts.iter().filter_map(|(protocol, addresses)| {
+        let address = addresses.values().next()?;
+        let (_, port) = address.rsplit_once(':')?;
+        Some(match protocol {
+            Protocol::Redis => format!(
+                "\nor any Redis client:\n\n  redis-cli -p {port} set k v1\n  redis-cli -p {port} get k\n"
+            ),
+            Protocol::Rest => format!(
+                "\nor any HTTP client:\n\n  curl -d v1 http://{address}/d/k\n  curl http://{address}/d/k\n"
+            ),
+        })
+    });
+    commands.collect()
 }
 
 fn foreign(plan: &Plan, up: &ClusterRecord, out: &str) -> Story {

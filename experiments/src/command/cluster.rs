@@ -47,7 +47,7 @@ pub(super) struct Up {
     /// Change the plan, like `--set replication.r=2`; may be repeated.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     sets: Vec<String>,
-    /// Base port: control uses PORT, n1 uses PORT+1, and so on; by default any free ports.
+    /// Base port: control uses PORT, n1 uses PORT+1, and so on, and front ends use the ports after those; by default any free ports.
     #[arg(long)]
     port: Option<u16>,
     /// Maximum time to keep the cluster up.

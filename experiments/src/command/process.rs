@@ -20,6 +20,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 use tidemark_netfuzz::proxy::tool::{self, Failure, Loopback};
 use tidemark_node::conditions::{Conditions, Shared};
+use tidemark_node::server::Protocol;
 use tidemark_observer::service::Reporter;
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, Gap, Milestone};
@@ -102,6 +103,12 @@ struct OwnNode {
     /// Folder for this node's data, if the plan's storage is on disk; every node needs its own.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    /// Speak the Redis protocol at this loopback address; by default on any free port, if the plan's front.protocols has "redis".
+    #[arg(long, value_name = "ADDRESS", value_parser = loopback)]
+    redis: Option<SocketAddr>,
+    /// Serve REST at this loopback address; by default on any free port, if the plan's front.protocols has "rest".
+    #[arg(long, value_name = "ADDRESS", value_parser = loopback)]
+    rest: Option<SocketAddr>,
 }
 
 #[derive(clap::Args)]
@@ -155,6 +162,7 @@ pub(super) fn node(node: Node) -> anyhow::Result<ExitCode> {
     let (id, life) = (node.id, node.life);
     let start = NodeStart {
         config: plan.config(),
+        front: plan.front.clone(),
         id,
         life,
         links: links(&plan, id, &node.peers)?,
@@ -165,8 +173,27 @@ pub(super) fn node(node: Node) -> anyhow::Result<ExitCode> {
     };
     serve(async {
         let (listener, address) = bind(node.deployed.listen).await?;
-        let ready = || print(&format!("{id} listens on {address}\n"));
-        child::node(listener, start, Shared::default(), ready, interrupted()?).await
+        let mut text = format!("{id} listens on {address}\n");
+        let mut fronts = Vec::new();
+        for (protocol, given) in [(Protocol::Redis, node.redis), (Protocol::Rest, node.rest)] {
+            let is_chosen = plan.front.protocols.contains(&protocol);
+            let any = SocketAddr::new(address.ip(), 0);
+            if let Some(wanted) = given.or(is_chosen.then_some(any)) {
+                let (front, address) = bind(wanted).await?;
+                writeln!(text, "{id} serves {} on {address}", protocol.name())?;
+                fronts.push((protocol, front));
+            }
+        }
+        let ready = || print(&text);
+        child::node(
+            listener,
+            fronts,
+            start,
+            Shared::default(),
+            ready,
+            interrupted()?,
+        )
+        .await
     })
 }
 
@@ -427,6 +454,7 @@ fn link(text: &str) -> anyhow::Result<Link> {
         upstream: upstream.to_string(),
         datagram: from.role() != Role::Client,
         tcp: false,
+        service: String::new(),
         port: port.into(),
     })
 }

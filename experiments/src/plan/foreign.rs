@@ -38,6 +38,10 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         let reason = format!("is {}, but {kind} has no gateways", plan.cluster.gateways);
         errors.push(refuse("cluster.gateways", reason));
     }
+    if !plan.front.protocols.is_empty() {
+        let reason = format!("is not empty, but {kind} speaks only its own protocol");
+        errors.push(refuse("front.protocols", reason));
+    }
     if plan.cluster.spares > 0 {
         let reason = format!("is {}, but {kind} has no spare nodes", plan.cluster.spares);
         errors.push(refuse("cluster.spares", reason));

@@ -48,6 +48,7 @@ use tidemark_node::limits::Limits;
 use tidemark_node::promises::promises;
 use tidemark_node::replication::log::LogOptions;
 use tidemark_node::replication::quorum::Quorums;
+use tidemark_node::server::FrontOptions;
 use tidemark_observer::judge::View;
 use tidemark_proto::event::Detail;
 use tidemark_proto::id::NodeId;
@@ -117,6 +118,9 @@ pub struct Plan {
     /// When an overloaded node refuses requests or delays background work.
     #[serde(default)]
     pub admission: AdmissionOptions,
+    /// Protocols that real nodes speak besides gRPC: Redis and REST.
+    #[serde(default, skip_serializing_if = "FrontOptions::is_default")]
+    pub front: FrontOptions,
     /// The number of clients, their rate, and the nodes they ask.
     pub client: ClientOptions,
     /// The operations that clients issue.

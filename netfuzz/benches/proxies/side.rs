@@ -80,6 +80,7 @@ impl Side {
             .unwrap();
         let link = |from: &str, datagram| Link {
             tcp,
+            service: String::new(),
             from: from.to_owned(),
             to: "n1".to_owned(),
             upstream: server.to_string(),

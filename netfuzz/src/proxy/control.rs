@@ -71,12 +71,15 @@ struct Proxy {
 
 #[derive(Default)]
 struct Links {
-    open: BTreeMap<(NodeId, NodeId), (Arc<Link>, SocketAddr)>,
+    open: BTreeMap<Place, (Arc<Link>, SocketAddr)>,
     /// The listeners that all callers of a receiver share.
     shared: BTreeMap<NodeId, (Arc<Shared>, SocketAddr)>,
     callers: Callers,
     tasks: JoinSet<()>,
 }
+
+/// A link's ends and its service.
+type Place = ((NodeId, NodeId), String);
 
 #[tonic::async_trait]
 impl Netfuzz for Proxy {
@@ -95,7 +98,8 @@ impl Netfuzz for Proxy {
                 continue;
             }
             let ends = (end(&asked.from)?, end(&asked.to)?);
-            if !links.open.contains_key(&ends) {
+            let place = (ends, asked.service.clone());
+            if !links.open.contains_key(&place) {
                 let limit = self.judge.limits.links;
                 if links.open.len() >= limit {
                     return Err(Status::resource_exhausted(format!(
@@ -105,11 +109,12 @@ impl Netfuzz for Proxy {
                 let listener = listener(&asked).await?;
                 let address = listener.local_addr()?;
                 let upstream = asked.upstream.clone();
-                let link = Arc::new(Link::new(ends, upstream, asked.tcp, self.judge.clone()));
+                let link = Link::new(ends, upstream, asked.tcp, self.judge.clone());
+                let link = Arc::new(link.leading_to(&asked.service));
                 links.tasks.spawn(link.clone().serve(listener));
-                links.open.insert(ends, (link, address));
+                links.open.insert(place.clone(), (link, address));
             }
-            let (link, address) = &links.open[&ends];
+            let (link, address) = &links.open[&place];
             link.redirect(&asked.upstream);
             link.datagram.store(asked.datagram, Ordering::Relaxed);
             listeners.push(address.to_string());

@@ -28,6 +28,8 @@ pub(super) struct Link {
     pub(super) datagram: AtomicBool,
     /// Whether it carries the bytes of any TCP connection, rather than gRPC messages.
     tcp: bool,
+    /// The method under which rules and the journal know those bytes.
+    pub(super) service: String,
     /// Bytes that streams may still hold back.
     pub(super) room: Arc<Semaphore>,
     methods: Mutex<BTreeMap<String, Arc<Counted>>>,
@@ -45,11 +47,20 @@ impl Link {
             to,
             target: Mutex::new(target.into()),
             tcp,
+            service: TCP.to_owned(),
             datagram: AtomicBool::new(false),
             room: Arc::new(Semaphore::new(judge.limits.held_bytes)),
             methods: Mutex::default(),
             judge,
         }
+    }
+
+    /// Names the service that it leads to, unless the name is empty.
+    pub(super) fn leading_to(mut self, service: &str) -> Self {
+        if !service.is_empty() {
+            service.clone_into(&mut self.service);
+        }
+        self
     }
 
     pub(super) fn target(&self) -> Arc<str> {
@@ -198,4 +209,5 @@ pub(super) const STREAM_WINDOW: u32 = 2 << 20;
 pub(super) const CONNECTION_WINDOW: u32 = 8 << 20;
 pub(super) const HEADER_BYTES: u32 = 16 << 10;
 const RETRY: Duration = Duration::from_millis(50);
+const TCP: &str = "tcp";
 const OTHER: &str = "/other";

@@ -90,7 +90,7 @@ async fn take(
     hold: mpsc::UnboundedSender<Held>,
     out: &Out<'_>,
 ) -> io::Result<()> {
-    let counted = link.method(METHOD);
+    let counted = link.method(&link.service);
     let mut lane = link.lane(&counted, direction);
     let mut way_back = link.lane(&counted, back);
     // What was sent without being acknowledged: how many messages, and the time of the last.
@@ -153,7 +153,7 @@ async fn release(
     mut held: mpsc::UnboundedReceiver<Held>,
     out: &Out<'_>,
 ) -> io::Result<()> {
-    let counted = link.method(METHOD);
+    let counted = link.method(&link.service);
     let mut lane = link.lane(&counted, direction);
     let mut way_back = link.lane(&counted, back);
     // When TCP last got something through by sending it again. What had to wait until then follows at once.
@@ -202,8 +202,6 @@ async fn release(
 
 const REQUEST: Direction = Direction::Request;
 const RESPONSE: Direction = Direction::Response;
-/// The name under which rules and the journal know these messages.
-const METHOD: &str = "tcp";
 /// The most bytes that count as one message.
 const AT_ONCE: usize = 1 << 16;
 /// How many messages TCP sends before the first is acknowledged. Linux begins with 10, and CUBIC raises that only for busy connections.

@@ -85,6 +85,7 @@ impl Proxy {
             datagram,
             port: 0,
             tcp: false,
+            service: String::new(),
         };
         let request = OpenRequest {
             links: vec![link],

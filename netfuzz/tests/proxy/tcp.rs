@@ -27,6 +27,7 @@ async fn open(proxy: &mut Proxy, from: &str, upstream: SocketAddr, callers: Vec<
         datagram: false,
         port: 0,
         tcp: true,
+        service: String::new(),
     };
     let links = vec![link];
     let reply = proxy.control.open(OpenRequest { links, callers }).await;

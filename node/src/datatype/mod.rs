@@ -111,6 +111,12 @@ pub fn is_encoded(value: &[u8]) -> bool {
     value.starts_with(stored::MAGIC)
 }
 
+/// The bytes to put for a plain value, so that [`read`] returns it unchanged even if it looks encoded.
+#[must_use]
+pub fn plain(value: Bytes) -> Bytes {
+    Stored::plain(value, None).into_bytes()
+}
+
 /// Parses a decimal integer as strictly as Redis does: no spaces, plus sign or leading zeros.
 #[must_use]
 pub fn integer(text: &[u8]) -> Option<i64> {

@@ -2,16 +2,19 @@
 
 mod door;
 mod driver;
+mod front;
 mod link;
 mod outbox;
 mod queue;
 mod sealed;
 
+pub use front::{FrontOptions, Fronts, Protocol, SiblingPolicy};
+
 use crate::conditions::Shared;
 use crate::config::{self, Config, ConfigError};
 use crate::replica::Replica;
 use crate::storage::{Disk, Failed};
-use door::{Reception, grpc, peer::Peers};
+use door::{Reception, front::Front, grpc, peer::Peers, redis, rest};
 use driver::Driver;
 use link::Links;
 use queue::Queue;
@@ -24,6 +27,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 use tidemark_proto::clock::Clock;
+use tidemark_proto::connection::Connections;
 use tidemark_proto::event::{Detail, Event};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::socket::raise_file_limit;
@@ -38,6 +42,8 @@ use tonic_health::server::HealthReporter;
 pub struct Settings {
     /// The cluster's configuration.
     pub config: Config,
+    /// The protocols that it speaks to clients besides gRPC.
+    pub fronts: Fronts,
     /// This node's id.
     pub id: NodeId,
     /// The number of this life of the node, starting at 1.
@@ -116,6 +122,7 @@ pub async fn serve(
 ) -> Result<(), ServeError> {
     let Settings {
         mut config,
+        fronts,
         id,
         life,
         links,
@@ -137,13 +144,23 @@ pub async fn serve(
     // Room for a reply to every open request, plus the messages bound for the links.
     let outbox = Arc::new(Queue::new(limit.saturating_add(config.limits.requests)));
     lanes.spawn(outbox::deliver(Arc::clone(&outbox), outgoing));
-    let driver = Driver::new(replica, limit, outbox, reporter.clone(), conditions);
+    let driver = Driver::new(replica, limit, outbox, reporter.clone(), conditions.clone());
     let mut bells = JoinSet::new();
     let (inbox, thread, died) = driver.start(&mut bells).map_err(ServeError::Thread)?;
 
     let health = HealthReporter::new();
     let (stop, stopping) = watch::channel(false);
     let reception = Reception::new(inbox.clone(), reporter.clone(), life);
+    let front = Front {
+        reception: reception.clone(),
+        reporter: reporter.clone(),
+        conditions,
+        options: fronts.options,
+        limits: config.limits.clone(),
+        replicas: config.replication.replicas().unwrap_or(config.nodes.len()),
+        connections: Connections::new(config.limits.connections),
+    };
+    let _fronts = open_fronts(front, fronts.listeners);
     let peers = Peers {
         known: links.into_keys().collect(),
         inbox: inbox.clone(),
@@ -181,6 +198,21 @@ pub async fn serve(
     }
     let _ = timeout(DRAINED_WITHIN, lanes.join_all()).await;
     Ok(())
+}
+
+/// Serves the front ends until the returned tasks are dropped.
+fn open_fronts(front: Front, listeners: Vec<(Protocol, TcpListener)>) -> JoinSet<()> {
+    let (front, mut tasks) = (Arc::new(front), JoinSet::new());
+    for (protocol, listener) in listeners {
+        match protocol {
+            Protocol::Redis => tasks.spawn(redis::serve(Arc::clone(&front), listener)),
+            Protocol::Rest => tasks.spawn(rest::serve(Arc::clone(&front), listener)),
+        };
+    }
+    if !tasks.is_empty() {
+        tasks.spawn(async move { match grpc::look_after(&front.connections).await {} });
+    }
+    tasks
 }
 
 /// Why the driver stopped unexpectedly.

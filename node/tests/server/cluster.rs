@@ -90,6 +90,7 @@ impl Cluster {
         links.remove(&id);
         let settings = Settings {
             conditions: Default::default(),
+            fronts: Default::default(),
             config: self.config.clone(),
             id,
             life,

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tidemark_netfuzz::proxy;
 use tidemark_node::conditions::{Conditions, Shared};
 use tidemark_node::config::Config;
-use tidemark_node::server::{self, Notes, Settings, Settled};
+use tidemark_node::server::{self, FrontOptions, Fronts, Notes, Protocol, Settings, Settled};
 use tidemark_observer::service::{self, Reporter};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Detail, Event};
@@ -58,6 +58,8 @@ pub enum Start {
 pub struct NodeStart {
     /// The configuration that all nodes share.
     pub config: Config,
+    /// The protocols that it speaks besides gRPC.
+    pub front: FrontOptions,
     /// Which node this is.
     pub id: NodeId,
     /// Counts the node's starts, from 1.
@@ -91,6 +93,8 @@ pub struct Reporting {
 pub enum Said {
     /// It listens at this address.
     Listening(SocketAddr),
+    /// One of its front ends listens at this address.
+    Front(Protocol, SocketAddr),
     /// It is about to serve.
     Ready,
     /// It cannot go on, and restarting it would not help.
@@ -131,7 +135,13 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
     match start {
         Start::Node(start) => {
             conditions.set(start.conditions);
-            node(listener, *start, conditions, ready, shutdown).await
+            let mut fronts = Vec::new();
+            for protocol in start.front.chosen() {
+                let front = TcpListener::bind((listen.ip(), 0)).await?;
+                say(Said::Front(protocol, front.local_addr()?))?;
+                fronts.push((protocol, front));
+            }
+            node(listener, fronts, *start, conditions, ready, shutdown).await
         }
         Start::Netfuzz(reporting) => netfuzz(listener, Some(reporting), ready, shutdown).await,
         Start::Program {
@@ -169,6 +179,7 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
 /// Serves as a node until `shutdown`; calls `ready` just before.
 pub async fn node(
     listener: TcpListener,
+    fronts: Vec<(Protocol, TcpListener)>,
     start: NodeStart,
     conditions: Shared,
     ready: impl FnOnce() -> anyhow::Result<()>,
@@ -178,6 +189,10 @@ pub async fn node(
     let notes = line.clone().map(|line| Arc::new(line) as Arc<dyn Notes>);
     let settings = Settings {
         config: start.config,
+        fronts: Fronts {
+            options: start.front,
+            listeners: fronts,
+        },
         id: start.id,
         life: start.life,
         links: start.links,

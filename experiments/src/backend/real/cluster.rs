@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_node::conditions::Conditions;
+use tidemark_node::server::Protocol;
 use tidemark_observer::service::Reporter;
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, MachineChange, Milestone};
@@ -51,6 +52,8 @@ pub(crate) struct Cluster {
     observer: Observer,
     doors: Doors,
     links: Links,
+    /// Where the proxy listens for each front end of each member.
+    fronts: BTreeMap<Protocol, BTreeMap<NodeId, String>>,
     /// The process id of each member's last process.
     pids: BTreeMap<NodeId, u32>,
     note: Option<Note>,
@@ -109,6 +112,7 @@ impl Cluster {
             observer,
             doors: Doors::default(),
             links: Links::new(),
+            fronts: BTreeMap::new(),
             pids: (processes.iter().map(|(id, process)| (*id, process.id()))).collect(),
             note: None,
             data: Scratch::new()?,
@@ -124,6 +128,7 @@ impl Cluster {
         for (id, mut process) in processes {
             if cluster.foreign.is_none() {
                 process.order(&cluster.orders(id, 1, Conditions::default()))?;
+                cluster.open_fronts(id, &process)?;
             }
             cluster.members.insert(
                 id,
@@ -333,6 +338,7 @@ impl Cluster {
             } else {
                 process.order(&self.orders(id, life, conditions))?;
                 self.open(&opened)?;
+                self.open_fronts(id, &process)?;
             }
             self.member(id)?.process = Some(process);
             let change = if is_kept {
@@ -431,6 +437,7 @@ impl Cluster {
         let links = self.links.iter().filter(|((from, _), _)| *from == id);
         Start::Node(Box::new(NodeStart {
             config: self.plan.config(),
+            front: self.plan.front.clone(),
             id,
             life,
             links: links

@@ -18,6 +18,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
+use tidemark_node::server::Protocol;
 
 /// A child process of a run.
 pub struct Process {
@@ -26,6 +27,7 @@ pub struct Process {
     /// Closing it asks the child to end.
     orders: Option<ChildStdin>,
     said: Receiver<String>,
+    fronts: Vec<(Protocol, SocketAddr)>,
 }
 
 impl Process {
@@ -81,6 +83,7 @@ impl Process {
             child,
             orders,
             said,
+            fronts: Vec::new(),
         })
     }
 
@@ -88,7 +91,9 @@ impl Process {
     pub fn address(&mut self) -> anyhow::Result<SocketAddr> {
         match self.hear().class(Class::Process)? {
             Said::Listening(address) => Ok(address),
-            Said::Ready => bail!("{} reported ready before it was listening", self.name),
+            Said::Ready | Said::Front(..) => {
+                bail!("{} reported ready before it was listening", self.name)
+            }
             Said::Failed(reason) => bail!(reason),
         }
     }
@@ -96,11 +101,19 @@ impl Process {
     /// Sends it its orders, and waits until it is ready.
     pub fn order(&mut self, start: &Start) -> anyhow::Result<()> {
         self.tell(start)?;
-        match self.hear().class(Class::Process)? {
-            Said::Ready => Ok(()),
-            Said::Listening(_) => bail!("{} listened twice", self.name),
-            Said::Failed(reason) => bail!(reason),
+        loop {
+            match self.hear().class(Class::Process)? {
+                Said::Ready => return Ok(()),
+                Said::Front(protocol, address) => self.fronts.push((protocol, address)),
+                Said::Listening(_) => bail!("{} listened twice", self.name),
+                Said::Failed(reason) => bail!(reason),
+            }
         }
+    }
+
+    /// Where its front ends listen, once it has its orders.
+    pub(super) fn fronts(&self) -> &[(Protocol, SocketAddr)] {
+        &self.fronts
     }
 
     /// Sends it an order without waiting for an answer.
@@ -140,7 +153,7 @@ impl Process {
         let said = std::iter::from_fn(|| self.said.recv_timeout(HEARD_WITHIN).ok());
         match serde_json::from_str(&said.last()?) {
             Ok(Said::Failed(reason)) => Some(reason),
-            Ok(Said::Listening(_) | Said::Ready) | Err(_) => None,
+            Ok(Said::Listening(_) | Said::Front(..) | Said::Ready) | Err(_) => None,
         }
     }
 

@@ -112,7 +112,7 @@ pub(in crate::server) async fn set_health(health: &HealthReporter, status: Servi
 }
 
 /// Closes stalled connections, for ever.
-async fn look_after(connections: &Connections) -> Infallible {
+pub(in crate::server) async fn look_after(connections: &Connections) -> Infallible {
     loop {
         sleep(LOOK).await;
         connections.look();

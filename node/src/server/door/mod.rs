@@ -3,9 +3,13 @@
 mod by_hand;
 mod clients;
 mod feed;
+pub(super) mod front;
 pub(super) mod grpc;
+mod key;
 mod messages;
 pub(super) mod peer;
+pub(super) mod redis;
+pub(super) mod rest;
 mod sizes;
 
 use super::Reporter;

@@ -2,10 +2,12 @@
 
 use super::foreign::ForeignServers;
 use super::{Cluster, Links};
+use crate::backend::real::process::Process;
 use crate::plan::Fault;
 use anyhow::{Context as _, anyhow};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use tidemark_node::server::Protocol;
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_proto::wire::{Caller, Link, LoadRequest, OpenRequest, StatusReply, StatusRequest};
 
@@ -43,6 +45,7 @@ impl Cluster {
             upstream: addresses[to].to_string(),
             datagram: !is_client(from),
             tcp: self.foreign.is_some(),
+            service: String::new(),
             port: match self.port {
                 Some(port) if *from == NodeId::client(1) => u32::from(port) + self.place(*to),
                 _ => 0,
@@ -58,6 +61,7 @@ impl Cluster {
             upstream: upstream.to_string(),
             datagram: false,
             tcp: true,
+            service: String::new(),
             port: 0,
         });
         let callers = self.pids.iter().map(|(id, pid)| Caller {
@@ -79,6 +83,39 @@ impl Cluster {
         for (to, listener) in addresses.keys().zip(listeners) {
             let links = members.iter().map(|from| ((*from, *to), listener.clone()));
             self.links.extend(links);
+        }
+        Ok(())
+    }
+
+    /// The address at which client c1 reaches each front end of each member.
+    pub(crate) fn fronts(&self) -> BTreeMap<Protocol, BTreeMap<NodeId, String>> {
+        self.fronts.clone()
+    }
+
+    /// Opens the links from client c1 to the front ends of a member that has its orders, or redirects open ones.
+    pub(super) fn open_fronts(&mut self, id: NodeId, process: &Process) -> anyhow::Result<()> {
+        let members = u32::try_from(self.plan.members().len())?;
+        for (block, (protocol, upstream)) in (1..).zip(process.fronts()) {
+            let port = |port| u32::from(port) + block * members + self.place(id);
+            let link = Link {
+                from: NodeId::client(1).to_string(),
+                to: id.to_string(),
+                upstream: upstream.to_string(),
+                datagram: false,
+                tcp: true,
+                service: protocol.name().to_owned(),
+                port: self.port.map_or(0, port),
+            };
+            let request = OpenRequest {
+                links: vec![link],
+                callers: Vec::new(),
+            };
+            let mut control = self.control.clone();
+            let reply = self.runtime.block_on(control.open(request));
+            let reply = reply.map_err(|status| anyhow!("{}", status.message()))?;
+            let listeners = reply.into_inner().listeners.into_iter();
+            let front = self.fronts.entry(*protocol).or_default();
+            front.extend(listeners.map(|listener| (id, listener)));
         }
         Ok(())
     }

@@ -1,0 +1,138 @@
+//! What the front ends share: accepting connections, and asking the node.
+
+use super::{Reception, SHUTTING_DOWN, STOPPED, by_hand, unavailable};
+use crate::conditions::Shared;
+use crate::limits::Limits;
+use crate::request::{Call, Code, Refusal, Reply, Request};
+use crate::server::{FrontOptions, Reporter};
+use bytes::Bytes;
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_proto::connection::{Connection, Connections};
+use tidemark_proto::id::OperationId;
+use tidemark_proto::socket::Socket;
+use tidemark_proto::time::Timestamp;
+use tokio::net::TcpListener;
+use tokio::sync::{OwnedRwLockReadGuard, oneshot};
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::sleep;
+
+/// The node as its front ends see it.
+pub(in crate::server) struct Front {
+    pub(in crate::server) reception: Reception,
+    pub(in crate::server) reporter: Reporter,
+    pub(in crate::server) conditions: Shared,
+    pub(in crate::server) options: FrontOptions,
+    pub(in crate::server) limits: Limits,
+    /// How many nodes hold a key.
+    pub(in crate::server) replicas: usize,
+    pub(in crate::server) connections: Arc<Connections>,
+}
+
+/// A request that is on its way.
+pub(super) enum Pending {
+    Refused(Reply),
+    Asked(oneshot::Receiver<Reply>, OwnedRwLockReadGuard<()>),
+    Recorded(JoinHandle<Reply>),
+}
+
+impl Front {
+    /// Sends a request without waiting for the reply, so that a connection can have several in progress. Only a request that is
+    /// recorded needs a task of its own.
+    pub(super) fn begin(&self, mut request: Request) -> Pending {
+        let reception = &self.reception;
+        if reception.by_hand.is_heard() {
+            let reception = reception.clone();
+            return Pending::Recorded(tokio::spawn(
+                async move { reception.ask(request, None).await },
+            ));
+        }
+        let Ok(inside) = Arc::clone(&reception.gate).try_read_owned() else {
+            return Pending::Refused(unavailable(SHUTTING_DOWN));
+        };
+        by_hand::unmark(&mut request);
+        match reception.inbox.ask(request) {
+            Ok(reply) => Pending::Asked(reply, inside),
+            Err(refusal) => Pending::Refused(Reply::Refused(refusal)),
+        }
+    }
+
+    /// The node's wall clock, with its error.
+    pub(super) fn wall(&self) -> Timestamp {
+        self.conditions.skew().apply(self.reporter.clock.now()).wall
+    }
+
+    /// Accepts connections for ever, and gives each a task. Dropping the future closes them all.
+    pub(super) async fn accept<F>(
+        &self,
+        listener: TcpListener,
+        mut converse: impl FnMut(Socket, Arc<Connection>) -> F,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let mut open = JoinSet::new();
+        loop {
+            let has_room = open.len() < self.options.connections as usize;
+            tokio::select! {
+                accepted = listener.accept(), if has_room => match accepted {
+                    Ok((stream, _)) => {
+                        // It fails only if the client has gone already, which the first read notices.
+                        let _ = stream.set_nodelay(true);
+                        let connection = self.connections.open();
+                        open.spawn(converse(Socket::new(stream, Arc::clone(&connection)), connection));
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, "a front end cannot accept a connection");
+                        sleep(RETRY).await;
+                    }
+                },
+                Some(_) = open.join_next() => {}
+                else => return,
+            }
+        }
+    }
+}
+
+impl Pending {
+    pub(super) async fn reply(self) -> Reply {
+        let reply = match self {
+            Self::Refused(reply) => Some(reply),
+            Self::Asked(reply, _inside) => reply.await.ok(),
+            Self::Recorded(task) => task.await.ok(),
+        };
+        reply.unwrap_or_else(|| unavailable(STOPPED))
+    }
+}
+
+/// A request that the node names, with the cluster's timeout.
+pub(super) fn request(key: Bytes, call: Call) -> Request {
+    Request {
+        operation: OperationId::NONE,
+        key,
+        timeout: None,
+        may_repeat: false,
+        call,
+    }
+}
+
+/// Why a reply does not have the expected result. Only a faulty coordinator sends a reply of another kind.
+pub(super) fn refusal(reply: Reply) -> Refusal {
+    match reply {
+        Reply::Refused(refusal) => refusal,
+        _ => Refusal::new(
+            Code::Unavailable,
+            "the coordinator's reply does not fit the request",
+        ),
+    }
+}
+
+/// The byte that the text's first two characters stand for, if they are hexadecimal digits.
+pub(super) fn hexadecimal(text: &[u8]) -> Option<u8> {
+    let [high, low] = text
+        .first_chunk()?
+        .map(|digit| char::from(digit).to_digit(16));
+    u8::try_from(16 * high? + low?).ok()
+}
+
+/// The pause after a connection could not be accepted, for example because too many files are open.
+const RETRY: Duration = Duration::from_millis(50);

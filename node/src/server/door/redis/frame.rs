@@ -1,0 +1,172 @@
+//! Replies in the Redis protocol.
+//!
+//! Reference: Redis serialization protocol specification, versions 2 and 3.
+
+use bytes::{BufMut as _, Bytes, BytesMut};
+use std::borrow::Cow;
+
+/// A reply, or a part of one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Frame {
+    Simple(&'static str),
+    Error(Error),
+    Integer(i64),
+    Bulk(Bytes),
+    /// Lines for people to read.
+    Text(String),
+    Null,
+    NullArray,
+    Array(Vec<Frame>),
+    Set(Vec<Bytes>),
+    Map(Vec<(Frame, Frame)>),
+}
+
+/// An error reply. Its first word is its code.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Error(pub(super) Cow<'static, str>);
+
+/// The version of the protocol that a connection speaks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Version {
+    Two = 2,
+    Three = 3,
+}
+
+impl Frame {
+    pub(super) const OK: Self = Self::Simple("OK");
+
+    pub(super) fn count(count: usize) -> Self {
+        Self::Integer(i64::try_from(count).unwrap_or(i64::MAX))
+    }
+
+    pub(super) fn flag(is_set: bool) -> Self {
+        Self::Integer(is_set.into())
+    }
+
+    pub(super) fn optional(value: Option<Bytes>) -> Self {
+        value.map_or(Self::Null, Self::Bulk)
+    }
+
+    pub(super) fn bulk(value: impl Into<Bytes>) -> Self {
+        Self::Bulk(value.into())
+    }
+
+    pub(super) fn list(values: impl IntoIterator<Item = Bytes>) -> Self {
+        Self::Array(values.into_iter().map(Self::Bulk).collect())
+    }
+
+    /// About how much memory it takes, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        let inside = match self {
+            Self::Simple(_) | Self::Error(_) | Self::Integer(_) | Self::Null | Self::NullArray => 0,
+            Self::Bulk(value) => value.len(),
+            Self::Text(text) => text.len(),
+            Self::Array(items) => items.iter().map(Self::bytes).sum(),
+            Self::Set(members) => members
+                .iter()
+                .map(|one| size_of::<Bytes>() + one.len())
+                .sum(),
+            Self::Map(pairs) => pairs.iter().map(|(a, b)| a.bytes() + b.bytes()).sum(),
+        };
+        size_of::<Self>() + inside
+    }
+
+    pub(super) fn write(&self, version: Version, out: &mut BytesMut) {
+        match (self, version) {
+            (Self::Simple(text), _) => {
+                out.put_u8(b'+');
+                line(text.as_bytes(), out);
+            }
+            (Self::Error(Error(text)), _) => {
+                out.put_u8(b'-');
+                // Errors quote what the client sent, which must not end the line.
+                line(text.replace(['\r', '\n'], " ").as_bytes(), out);
+            }
+            (Self::Integer(number), _) => {
+                out.put_slice(if *number < 0 { b":-" } else { b":" });
+                digits(number.unsigned_abs(), out);
+            }
+            (Self::Bulk(value), _) => bulk(value, out),
+            (Self::Text(text), Version::Two) => bulk(text.as_bytes(), out),
+            (Self::Text(text), Version::Three) => {
+                header(b'=', PLAIN.len() + text.len(), out);
+                out.put_slice(PLAIN);
+                line(text.as_bytes(), out);
+            }
+            (Self::Null, Version::Two) => line(b"$-1", out),
+            (Self::NullArray, Version::Two) => line(b"*-1", out),
+            (Self::Null | Self::NullArray, Version::Three) => line(b"_", out),
+            (Self::Array(items), _) => {
+                header(b'*', items.len(), out);
+                items.iter().for_each(|item| item.write(version, out));
+            }
+            (Self::Set(members), _) => {
+                let kind = if version == Version::Two { b'*' } else { b'~' };
+                header(kind, members.len(), out);
+                members.iter().for_each(|member| bulk(member, out));
+            }
+            (Self::Map(pairs), _) => {
+                match version {
+                    Version::Two => header(b'*', 2 * pairs.len(), out),
+                    Version::Three => header(b'%', pairs.len(), out),
+                }
+                for (key, value) in pairs {
+                    key.write(version, out);
+                    value.write(version, out);
+                }
+            }
+        }
+    }
+}
+
+impl Error {
+    pub(super) const SYNTAX: Self = Self::of("ERR syntax error");
+    pub(super) const NOT_AN_INTEGER: Self = Self::of("ERR value is not an integer or out of range");
+    pub(super) const WRONG_TYPE: Self =
+        Self::of("WRONGTYPE Operation against a key holding the wrong kind of value");
+
+    pub(super) const fn of(text: &'static str) -> Self {
+        Self(Cow::Borrowed(text))
+    }
+
+    pub(super) fn arity(command: &str) -> Self {
+        format!("ERR wrong number of arguments for '{command}' command").into()
+    }
+}
+
+impl From<String> for Error {
+    fn from(text: String) -> Self {
+        Self(Cow::Owned(text))
+    }
+}
+
+fn bulk(value: &[u8], out: &mut BytesMut) {
+    header(b'$', value.len(), out);
+    line(value, out);
+}
+
+fn header(kind: u8, length: usize, out: &mut BytesMut) {
+    out.put_u8(kind);
+    digits(length as u64, out);
+}
+
+/// Writes a number and ends the line, several times faster than `write!`.
+fn digits(mut number: u64, out: &mut BytesMut) {
+    let mut text = *b"....................\r\n";
+    let mut start = text.len() - 2;
+    loop {
+        start -= 1;
+        text[start] = b'0' + (number % 10) as u8;
+        number /= 10;
+        if number == 0 {
+            return out.extend_from_slice(&text[start..]);
+        }
+    }
+}
+
+fn line(text: &[u8], out: &mut BytesMut) {
+    out.extend_from_slice(text);
+    out.extend_from_slice(b"\r\n");
+}
+
+const PLAIN: &[u8] = b"txt:";
