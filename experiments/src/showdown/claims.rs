@@ -195,7 +195,7 @@ fn steadier(swept: &Swept, is_rival: fn(&Plan) -> bool) -> Finding {
     let pairs: Vec<[usize; 2]> = pairs.collect();
     let changes = |pair: &[usize; 2]| pair.map(|cell| swept.estimate(cell, CHANGES));
     let verdict = fewer(&pairs.iter().map(changes).collect::<Vec<_>>());
-    let figures = [CHANGES, "goodput"];
+    let figures = [CHANGES, GOODPUT];
     let rows = pairs.iter().flatten().map(|cell| {
         let estimates = figures.map(|metric| estimate(swept.estimate(*cell, metric)));
         std::iter::once(cells[*cell].label.clone()).chain(estimates)
@@ -205,22 +205,27 @@ fn steadier(swept: &Swept, is_rival: fn(&Plan) -> bool) -> Finding {
         let partition = harpoon.filter(|case| rival.clone().any(|other| other == *case));
         let partition = partition.collect::<Vec<_>>().join(" · ");
         let [rival, harpoon] = changes(pair).map(value);
-        format!("{harpoon} against {rival} in “{partition}”")
+        let [theirs, own] = pair.map(|cell| value(swept.estimate(cell, GOODPUT)));
+        format!("In “{partition}”: {harpoon} against {rival} changes, at {own} against {theirs}.")
     });
     let reason = format!(
-        "Leader changes per minute, Harpoon first: {}.",
-        each.collect::<Vec<_>>().join("; ")
+        "Leader changes per minute and successful operations per second, Harpoon first. {}",
+        each.collect::<Vec<_>>().join(" ")
     );
-    // The run with the most changes shows the churn: Raft's if the claim holds, and Harpoon's if it does not.
+    // The widest gap shows it best: by a run of Raft if the claim holds, and by one of Harpoon if it does not.
     let side = usize::from(verdict == Verdict::Fails);
-    let rate = |cell: &usize| swept.estimate(*cell, CHANGES).value.unwrap_or(0.0);
-    let busiest = pairs.iter().map(|pair| pair[side]);
-    let busiest = busiest.max_by(|one, other| rate(one).total_cmp(&rate(other)));
+    let gap = |pair: &[usize; 2]| {
+        let rates = changes(pair).map(|estimate| estimate.value.unwrap_or(0.0));
+        rates[side] - rates[1 - side]
+    };
+    let widest = pairs
+        .iter()
+        .max_by(|one, other| gap(one).total_cmp(&gap(other)));
     Finding {
         verdict,
         reason,
         table: table(heads(&figures), rows),
-        witness: busiest.and_then(|cell| swept.highest(cell, CHANGES)),
+        witness: widest.and_then(|pair| swept.highest(pair[side], CHANGES)),
     }
 }
 
@@ -316,6 +321,7 @@ const VIOLATIONS: [(&str, &str); 3] = [
 ];
 const PARTIAL: &str = "partial-partitions";
 const WRITES: &str = "writes_available";
+const GOODPUT: &str = "goodput";
 const CHANGES: &str = "leader_changes_per_minute";
 /// The share of writes that must succeed. The rest allows for an election.
 const SURVIVING: f64 = 0.9;
