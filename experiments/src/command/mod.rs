@@ -81,7 +81,7 @@ enum Command {
     Put(kv::Put),
     /// Delete a key.
     Delete(kv::Delete),
-    /// Change a key depending on what it holds: compare-and-set, take, expiry, counters, sets, maps and lists.
+    /// Compare and set, take or expire a key, or change a counter, set, map or list.
     Update(kv::Update),
     /// List keys in order, with their values.
     Scan(feed::Placed<feed::Scan>),

@@ -4,13 +4,14 @@
 //! not to count not-found answers comes from Riak.
 
 use super::header::Header;
-use super::quorums::{Quorums, ReadSet, Reading, Writing};
+use super::quorums::{Quorums, ReadSet, Reading};
 use super::route::{Route, Target};
+use super::sequel::{Sequel, Then};
 use super::votes::Votes;
 use crate::context::Context;
 use crate::news::FinishedRead;
 use crate::replication::answer::answer;
-use crate::request::{Refusal, Reply, Update};
+use crate::request::{Refusal, Reply};
 use crate::versioning::{Versions, digest};
 use bytes::Bytes;
 use std::time::Duration;
@@ -40,14 +41,6 @@ pub(super) struct Read {
     repairing: Option<Versions>,
 }
 
-/// The purpose of the read.
-pub(super) enum Then {
-    /// Return the result to the client.
-    Reply,
-    /// Find the versions that an update must supersede or, without one, a delete that has no context.
-    Write(Writing, Option<Box<Update>>),
-}
-
 /// The coordinator's next step after an answer.
 #[derive(Default)]
 pub(super) struct Step {
@@ -55,16 +48,6 @@ pub(super) struct Step {
     pub(super) over: bool,
     /// The write to start now that the read has its quorum.
     pub(super) write: Option<Sequel>,
-}
-
-/// A write that follows a read.
-pub(super) struct Sequel {
-    pub(super) header: Header,
-    pub(super) writing: Writing,
-    /// `None` for a delete.
-    pub(super) update: Option<Box<Update>>,
-    /// The versions that it supersedes.
-    pub(super) read: Versions,
 }
 
 /// A replica's answer.
