@@ -198,9 +198,14 @@ impl Group {
             return true;
         };
         let mut shapes = self.journal.shapes_from(0).iter();
-        let is_later = |shape: &LogShape| shape.index >= known.shape.index && is_host(shape, id);
-        if is_host(&known.shape, id) || shapes.any(is_later) {
+        let hosted = shapes.rfind(|shape| is_host(shape, id));
+        if is_host(&known.shape, id) || hosted.is_some_and(|it| it.index >= known.shape.index) {
             return false;
+        }
+        // A node that is catching up keeps what it has through a few elections.
+        let (_, promised) = self.promise;
+        if hosted.is_none() && context.now.elapsed < promised + ELECTIONS * shared.options.election.0 {
+            return true;
         }
         let (end, storage) = (base.end, &mut *context.shelf.storage);
         if self.journal.discard(storage, known.shape.clone()).is_ok() {
@@ -211,5 +216,7 @@ impl Group {
     }
 }
 
+/// For how many election timeouts a node that is no host keeps its copy without a leader.
+const ELECTIONS: u32 = 5;
 /// How many requests decide where a busy partition splits.
 const SAMPLE: usize = 64;
