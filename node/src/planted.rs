@@ -288,13 +288,13 @@ pub const BUGS: &[Bug] = &[
     Bug {
         name: "lease-ignores-drift",
         about: "a lease allows for no clock drift, so every drift is beyond its bound",
-        breaks: Promise::Linearizable,
+        breaks: Promise::NoDeposedReads,
         follows: OF_LOGS,
     },
     Bug {
         name: "lease-forgotten",
         about: "a host that restarts forgets the lease that it granted",
-        breaks: Promise::Linearizable,
+        breaks: Promise::NoDeposedReads,
         follows: OF_LOGS,
     },
     Bug {
@@ -312,7 +312,12 @@ pub const BUGS: &[Bug] = &[
 ];
 
 /// The promises that break if the hosts of a partition disagree about its log.
-pub const OF_LOGS: &[Promise] = &[Promise::OneLog, Promise::Linearizable, Promise::Converges];
+pub const OF_LOGS: &[Promise] = &[
+    Promise::OneLog,
+    Promise::Linearizable,
+    Promise::NoDeposedReads,
+    Promise::Converges,
+];
 
 /// Other promises that break if replicas drop a version that was not superseded.
 const AFTER_LOST_VERSIONS: &[Promise] = &[

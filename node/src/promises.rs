@@ -14,7 +14,8 @@ pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
     promises.extend(of(storage::ENTRIES, &config.storage));
     // A log places, orders and repairs its keys itself.
     if let Some(log) = config.replication.log() {
-        promises.retain(|promise| *promise != Promise::Linearizable || log.is_linearizable());
+        let of_reads = [Promise::Linearizable, Promise::NoDeposedReads];
+        promises.retain(|promise| log.is_linearizable() || !of_reads.contains(promise));
         return promises;
     }
     promises.extend(of(partitioner::ENTRIES, &config.partitioner));

@@ -68,6 +68,8 @@ pub enum Promise {
     Linearizable,
     /// A term has at most one leader, and no leader replaces a committed entry, while no host loses its storage.
     OneLog,
+    /// A leader answers no read that began after its successor was elected, while no host loses its storage.
+    NoDeposedReads,
 }
 
 impl Promise {
@@ -112,6 +114,9 @@ impl Promise {
             }
             Self::Linearizable => {
                 "every key is linearizable if writes wait and reads go to the leader, unless a host loses its storage"
+            }
+            Self::NoDeposedReads => {
+                "a deposed leader answers no reads if they go to the leader, unless a host loses its storage"
             }
             Self::OneLog => {
                 "a term has one leader and committed entries stay, unless a host loses its storage"
@@ -167,7 +172,8 @@ impl Promise {
             | Self::SurvivesCrash
             | Self::DetectsCrashes
             | Self::Linearizable
-            | Self::OneLog => none,
+            | Self::OneLog
+            | Self::NoDeposedReads => none,
         }
     }
 }

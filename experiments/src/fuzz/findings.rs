@@ -171,6 +171,7 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
             Promise::Converges => Some(settled::convergence(trial, &replicas)),
             Promise::DetectsCrashes => Some(settled::beliefs(trial)),
             Promise::Linearizable => Some(logs::linearizable(trial)),
+            Promise::NoDeposedReads => Some(logs::deposed_reads(trial)),
             Promise::OneLog => Some(logs::one_log(trial)),
         };
         findings.extend(record.map(|record| (promise.text(), record)));

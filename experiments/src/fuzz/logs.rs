@@ -13,16 +13,17 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_node::replication::log::Reads;
+use tidemark_node::storage::place;
 use tidemark_observer::checker::{Budget, Model, Verdict, check};
 use tidemark_observer::recording::Run;
-use tidemark_proto::event::Event;
-use tidemark_proto::upkeep::Chore;
+use tidemark_proto::event::{Event, Kind, Outcome};
+use tidemark_proto::upkeep::{Chore, Upkeep};
 
 /// Turns a drawn plan into one with a log strategy. `beat` is the time for a request and its answer.
 pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Duration) {
     let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(1) as usize;
     let election = (scene.load / dice.one_of(&[10, 25, 50])).max(beat / 2);
-    let reads = dice.one_of(&["leader", "read-index", "lease"]);
+    let reads = dice.one_of(&["leader", "read-index", "lease", "lease"]);
     let max_drift = dice.one_of(&[0.1, 0.8]);
     let mut log = json!({
         "kind": "raft",
@@ -67,17 +68,45 @@ pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Du
     if dice.happens(0.3) {
         plan["sim"]["sync_latency"] = json!({ "exponential": span(election / 20) });
     }
-    let count = dice.up_to(12) - 1;
-    let faults = (0..count).map(|number| upset(dice, scene, election, max_drift, number));
-    let faults: Vec<Value> = faults.collect();
-    plan[FAULT]
-        .as_array_mut()
-        .into_iter()
-        .for_each(|all| all.extend(faults.clone()));
+    let mut faults = Vec::new();
+    if dice.happens(0.5) {
+        faults = storm(dice, scene, election, max_drift);
+    }
+    let count = dice.up_to(if faults.is_empty() { 12 } else { 3 }) - 1;
+    faults.extend((0..count).map(|_| upset(dice, scene, election)));
+    for (number, fault) in (1..).zip(&mut faults) {
+        fault["name"] = format!("upset {number}").into();
+    }
+    faults.extend(plan[FAULT].as_array().into_iter().flatten().cloned());
+    plan[FAULT] = faults.into();
+}
+
+/// Draws faults that last together for most of the run: they cause many elections, or test a lease.
+fn storm(dice: &mut Dice, scene: &Scene, election: Duration, drift: f64) -> Vec<Value> {
+    let [one, other, third] = [(); 3].map(|()| format!("n{}", dice.up_to(scene.nodes.min(3))));
+    let (at, length) = (span(scene.load / 4), span(scene.load * 2 / 3));
+    let lasting = [
+        json!({ "loss": dice.one_of(&[0.7, 0.9]), "methods": ["Append"] }),
+        json!({ "latency": { "exponential": span(election / 4) }, "links": "peers" }),
+        json!({ "partition": { "groups": [[one], [other]] } }),
+        json!({ "clock": { "node": one, "steady_drift": dice.one_of(&[-drift, drift]) } }),
+    ];
+    let mut faults: Vec<Value> = lasting.into_iter().filter(|_| dice.happens(0.5)).collect();
+    for fault in &mut faults {
+        (fault["at"], fault["for"]) = (at.clone().into(), length.clone().into());
+    }
+    if dice.happens(0.5) {
+        let every = span(election.mul_f64(dice.between(0.2, 0.8)));
+        faults.push(json!({ "crash": third, "at": at, "every": every, "restart_after": span(election / 50) }));
+    }
+    if dice.happens(0.3) {
+        faults.push(json!({ "partition": { "isolate": one }, "at": span(scene.load / 2), "for": span(scene.load / 4) }));
+    }
+    faults
 }
 
 /// Draws a fault that lasts about as long as an election.
-fn upset(dice: &mut Dice, scene: &Scene, election: Duration, drift: f64, number: usize) -> Value {
+fn upset(dice: &mut Dice, scene: &Scene, election: Duration) -> Value {
     let at = dice.within(scene.load.mul_f64(0.7));
     let length = election.mul_f64(dice.one_of(&[0.05, 0.5, 1.5, 3.0, 6.0]));
     let length = length.min(scene.load / 4);
@@ -85,26 +114,21 @@ fn upset(dice: &mut Dice, scene: &Scene, election: Duration, drift: f64, number:
     let whom = dice
         .one_of(&[&node, "any", "any", "some", "all"])
         .to_owned();
-    let mut fault = match dice.up_to(9) {
+    let mut fault = match dice.up_to(8) {
         1 => json!({ "crash": whom, "restart_after": span(length) }),
         2 => json!({ "power_loss": whom, "restart_after": span(length) }),
         3 => json!({ "pause": "any" }),
         4 | 5 => json!({ "partition": { "isolate": node } }),
         6 => json!({ "partition": { "split": dice.one_of(&["random-halves", "bridge"]) } }),
         7 => json!({ "loss": dice.one_of(&[0.3, 0.6]), "links": "peers" }),
-        8 => json!({ "latency": { "exponential": span(election / 2) }, "links": "peers" }),
-        _ => {
-            let drift = dice.one_of(&[-drift, drift]);
-            json!({ "clock": { "node": node, "steady_drift": drift }, "for": span(scene.load / 4) })
-        }
+        _ => json!({ "latency": { "exponential": span(election / 2) }, "links": "peers" }),
     };
     let is_killing = fault.get("restart_after").is_some();
     if is_killing && dice.happens(0.3) {
         fault["every"] = span(length + election.mul_f64(dice.between(0.5, 3.0))).into();
-    } else if !is_killing && fault.get("for").is_none() {
+    } else if !is_killing {
         fault["for"] = span(length).into();
     }
-    fault["name"] = format!("upset {number}").into();
     fault["at"] = span(at).into();
     fault
 }
@@ -176,6 +200,50 @@ pub(super) fn one_log(trial: &Trial<'_>) -> Record {
                     partition()
                 ))
             });
+        }
+    }
+    record
+}
+
+/// Checks that each read was answered by a node that won the latest election before the read began, or a later one.
+pub(super) fn deposed_reads(trial: &Trial<'_>) -> Record {
+    let mut record = Record::default();
+    // The elections of each partition, by its first key hash.
+    let mut elections: BTreeMap<u64, Vec<&Upkeep>> = BTreeMap::new();
+    for event in &trial.events {
+        match event {
+            Event::Upkeep(note) if note.chore == Chore::Elected => {
+                let name = String::from_utf8_lossy(&note.key);
+                let start = name
+                    .rsplit(' ')
+                    .next()
+                    .map(|hex| u64::from_str_radix(hex, 16));
+                if let Some(Ok(start)) = start {
+                    elections.entry(start).or_default().push(note);
+                }
+            }
+            Event::Returned(read) if read.kind == Kind::Get && read.outcome == Outcome::Ok => {
+                let (_, won) = elections.range(..=place(&read.key)).next_back().unzip();
+                let won = won.map_or(&[][..], Vec::as_slice);
+                let before = won.iter().filter(|note| note.at < read.invoked);
+                let latest = before.max_by_key(|note| note.count);
+                let (Some(latest), Some(node)) = (latest, read.coordinator) else {
+                    continue;
+                };
+                record.add(|| {
+                    let leads = won
+                        .iter()
+                        .any(|note| note.node == node && note.count >= latest.count);
+                    let told = || {
+                        format!(
+                            "{node} answered {} after {} was elected",
+                            read.id, latest.node
+                        )
+                    };
+                    (!leads).then(told)
+                });
+            }
+            _ => {}
         }
     }
     record

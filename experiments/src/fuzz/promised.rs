@@ -44,7 +44,9 @@ pub(super) fn promised(trial: &Trial<'_>) -> BTreeSet<Promise> {
         Promise::KeepsConcurrent | Promise::SupersedesWhatWasRead | Promise::DeletesForGood => {
             !rolls_back && !is_damaged && !is_garbled
         }
-        Promise::Linearizable => !loses_writes(trial) && !is_garbled && has_good_clocks(plan),
+        Promise::Linearizable | Promise::NoDeposedReads => {
+            !loses_writes(trial) && !is_garbled && has_good_clocks(plan)
+        }
         Promise::OneLog => !loses_writes(trial),
         // A log repairs neither damaged keys nor hosts that disagree about what is committed.
         Promise::Converges if plan.log().is_some() => {

@@ -104,7 +104,8 @@ fn unknown(promise: &str, reason: String) -> Check {
 }
 
 /// Promises that seem broken if some of a node's events are missing.
-const NEED_EVERY_EVENT: [Promise; 6] = [
+const NEED_EVERY_EVENT: [Promise; 7] = [
+    Promise::NoDeposedReads,
     Promise::SurvivesCrash,
     Promise::KeepsAcknowledged,
     Promise::RepairsWhatIsRead,

@@ -47,6 +47,7 @@ use tidemark_proto::wire::{self, LogBase, LogShape};
 pub(super) const PROMISES: &[Promise] = &[
     Promise::Linearizable,
     Promise::OneLog,
+    Promise::NoDeposedReads,
     Promise::NoSiblings,
     Promise::Converges,
 ];

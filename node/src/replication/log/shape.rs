@@ -204,7 +204,9 @@ impl Group {
         }
         // A node that is catching up keeps what it has through a few elections.
         let (_, promised) = self.promise;
-        if hosted.is_none() && context.now.elapsed < promised + ELECTIONS * shared.options.election.0 {
+        if hosted.is_none()
+            && context.now.elapsed < promised + ELECTIONS * shared.options.election.0
+        {
             return true;
         }
         let (end, storage) = (base.end, &mut *context.shelf.storage);
