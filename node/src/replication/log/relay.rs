@@ -122,7 +122,7 @@ impl Relay {
                     format!("the partition did not answer within {timeout}; {node} was asked last"),
                 ),
                 None => Refusal::new(
-                    Code::FailedPrecondition,
+                    Code::Unavailable,
                     format!("{} found no leader within {timeout}", context.id),
                 ),
             };
