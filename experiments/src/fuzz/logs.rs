@@ -23,14 +23,12 @@ use tidemark_proto::upkeep::{Chore, Upkeep};
 pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Duration) {
     let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(1) as usize;
     let election = (scene.load / dice.one_of(&[10, 25, 50])).max(beat / 2);
-    let reads = dice.one_of(&["leader", "read-index", "lease", "lease"]);
-    let max_drift = dice.one_of(&[0.1, 0.8]);
+    let reads = dice.one_of(&["leader", "read-index", "lease"]);
     let mut log = json!({
         "kind": "raft",
         "n": dice.one_of(&[1, 2, 3, 3, 3, 3, 4, 5, 5]).min(nodes),
         "partitions": dice.one_of(&[1, 1, 1, 2, 3]),
         "reads": reads,
-        "max_drift": max_drift,
         "timeout": span(election * dice.one_of(&[1, 4, 10])),
         "election": span(election),
         "heartbeat": span((election / dice.one_of(&[2, 4])).max(Duration::from_millis(1))),
@@ -70,7 +68,7 @@ pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Du
     }
     let mut faults = Vec::new();
     if dice.happens(0.5) {
-        faults = storm(dice, scene, election, max_drift);
+        faults = storm(dice, plan, scene, election);
     }
     let count = dice.up_to(if faults.is_empty() { 12 } else { 3 }) - 1;
     faults.extend((0..count).map(|_| upset(dice, scene, election)));
@@ -81,26 +79,38 @@ pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Du
     plan[FAULT] = faults.into();
 }
 
-/// Draws faults that last together for most of the run: they cause many elections, or test a lease.
-fn storm(dice: &mut Dice, scene: &Scene, election: Duration, drift: f64) -> Vec<Value> {
-    let [one, other, third] = [(); 3].map(|()| format!("n{}", dice.up_to(scene.nodes.min(3))));
-    let (at, length) = (span(scene.load / 4), span(scene.load * 2 / 3));
-    let lasting = [
-        json!({ "loss": dice.one_of(&[0.7, 0.9]), "methods": ["Append"] }),
-        json!({ "latency": { "exponential": span(election / 4) }, "links": "peers" }),
-        json!({ "partition": { "groups": [[one], [other]] } }),
-        json!({ "clock": { "node": one, "steady_drift": dice.one_of(&[-drift, drift]) } }),
-    ];
-    let mut faults: Vec<Value> = lasting.into_iter().filter(|_| dice.happens(0.5)).collect();
+/// Draws faults that last together until the load ends, and sets the options under which they matter most. Chance alone seldom
+/// brings these together.
+fn storm(dice: &mut Dice, plan: &mut Value, scene: &Scene, election: Duration) -> Vec<Value> {
+    let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(0);
+    plan["cluster"]["nodes"] = nodes.max(3).into();
+    let [one, other, third] = dice.one_of(&[["n1", "n2", "n3"], ["n2", "n3", "n1"]]);
+    let bridge = json!({ "partition": { "groups": [[one], [other]] } });
+    let isolated = json!({ "partition": { "isolate": one } });
+    let every = span(election.mul_f64(dice.between(0.2, 0.8)));
+    let restless = json!({ "crash": third, "every": every, "restart_after": span(election / 50) });
+    let lossy = json!({ "loss": dice.one_of(&[0.8, 0.9]), "methods": ["Append"] });
+    let slow = json!({ "clock": { "node": one, "steady_drift": -0.8 } });
+    let (options, mut faults) = match dice.up_to(6) {
+        // Two leaders take turns, and each replicates little: Figure 8 of the Raft paper.
+        1 | 2 => (json!({ "batch": 1, "pipeline": 1 }), vec![bridge, lossy]),
+        3 => (json!({ "batch": 1 }), vec![bridge, lossy, restless]),
+        4 => (json!({ "reads": "lease" }), vec![bridge, restless]),
+        5 => (
+            json!({ "reads": "lease", "max_drift": 0.8 }),
+            vec![isolated, slow],
+        ),
+        _ => (json!({ "keep": 1 }), vec![isolated]),
+    };
+    plan["replication"]["n"] = 3.into();
+    for (key, value) in options.as_object().into_iter().flatten() {
+        plan["replication"][key] = value.clone();
+    }
     for fault in &mut faults {
-        (fault["at"], fault["for"]) = (at.clone().into(), length.clone().into());
-    }
-    if dice.happens(0.5) {
-        let every = span(election.mul_f64(dice.between(0.2, 0.8)));
-        faults.push(json!({ "crash": third, "at": at, "every": every, "restart_after": span(election / 50) }));
-    }
-    if dice.happens(0.3) {
-        faults.push(json!({ "partition": { "isolate": one }, "at": span(scene.load / 2), "for": span(scene.load / 4) }));
+        fault["at"] = span(scene.load / 3).into();
+        if fault.get("every").is_none() {
+            fault["for"] = span(scene.load * 5 / 8).into();
+        }
     }
     faults
 }
