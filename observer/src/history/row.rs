@@ -62,8 +62,14 @@ impl<'a> Rows<'a> {
         };
         rows.read_ahead()?;
         let has_header = rows.advance()?;
-        let header = rows.record.iter();
-        if has_header && header.ne(columns.iter().map(|name| name.as_bytes())) {
+        // The operations of earlier runs have no count.
+        if let Some(earlier) = columns.strip_suffix(&["count"])
+            && rows.record.len() == earlier.len()
+        {
+            rows.columns = earlier;
+        }
+        let (header, names) = (rows.record.iter(), rows.columns.iter());
+        if has_header && header.ne(names.map(|name| name.as_bytes())) {
             return Err(HistoryError {
                 file,
                 line: 1,
