@@ -327,6 +327,20 @@ fn a_file_that_is_no_table_of_a_run_is_refused() {
     );
 }
 
+proptest! {
+    /// If this fails, the results of earlier versions cannot be read.
+    #[test]
+    fn operations_without_the_last_column_have_no_count(operation in operation()) {
+        let operation = Operation { count: None, key: "k".into(), status: "OK".into(), ..operation };
+        let events = vec![Event::Returned(Box::new(operation))];
+        let mut files = written(&events);
+        let text = String::from_utf8(files[0].clone()).unwrap();
+        files[0] = text.replace(",count\n", "\n").replace(",\n", "\n").into_bytes();
+        prop_assert!(files[0].len() < text.len() - ",count".len());
+        prop_assert_eq!(read(&files), Ok((events, 0, 0)));
+    }
+}
+
 #[test]
 fn the_columns_are_those_that_are_documented() {
     let files = written(&[]);
