@@ -225,6 +225,16 @@ fn damage_stays_visible_until_the_key_is_written() {
     assert_eq!([net.get(n(1), "k"), net.get(n(3), "k")], ["newer"; 2]);
 }
 
+/// If this fails, a leader that cannot apply a committed entry blocks all reads, although the other hosts are healthy.
+#[test]
+fn a_leader_whose_disk_fills_steps_down() {
+    let mut net = Net::new(3, json!({}));
+    net.begin_put(n(1), "k", "v");
+    net.cluster.disk(n(1)).limit(Some(0));
+    net.run(1_500);
+    assert_eq!(net.get(n(2), "k"), "v");
+}
+
 /// Raft, Raft with pre-vote, and Harpoon.
 fn elections() -> [Value; 3] {
     [

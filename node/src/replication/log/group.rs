@@ -237,16 +237,16 @@ impl Group {
         Ok(())
     }
 
-    /// Removes applied entries if there are too many. A leader keeps those that a live follower still needs, up to a limit.
+    /// Removes applied entries if there are too many. A leader keeps those that a live follower still needs, up to a limit: each
+    /// compaction makes a snapshot start again.
     pub(super) fn compact(&mut self, context: &mut Context<'_>, shared: &Shared) {
         let options = &shared.options;
         let Some(index) = self.journal.surplus(self.applied, options) else {
             return;
         };
-        let most = 4 * u64::from(options.keep) + u64::from(context.limits.requests);
         if let Role::Leader(leader) = &self.role
             && leader.is_needed(index, context.now.elapsed, options)
-            && self.applied - self.journal.base_index() <= most
+            && self.journal.bytes <= 4 * options.keep_bytes as usize
         {
             return;
         }

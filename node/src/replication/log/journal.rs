@@ -20,7 +20,7 @@ pub(super) struct Journal {
     /// The entries after the base.
     entries: VecDeque<LogEntry>,
     /// Their encoded size.
-    bytes: usize,
+    pub(super) bytes: usize,
     /// The shape at the base, then those of the entries.
     shapes: Vec<LogShape>,
     /// The latest compacted operations, oldest first.

@@ -269,7 +269,6 @@ impl Log {
         loop {
             let group = self.groups.get_mut(&partition).expect("it had the input");
             group.advance_commit();
-            // If the disk is full, the next input tries again.
             let Ok(Some(split)) = group.apply(context, &mut self.shared) else {
                 break;
             };
@@ -279,6 +278,10 @@ impl Log {
         }
         let (group, shared) = (self.groups.get_mut(&partition), &mut self.shared);
         let group = group.expect("it had the input");
+        // The disk is full. The next input tries again, and another host should lead meanwhile.
+        if group.applied < group.commit && group.is_leader() {
+            group.step_down(context, shared);
+        }
         group.reply_to_reads(context, shared);
         group.compact(context, shared);
         match batch {

@@ -54,7 +54,8 @@ pub struct LogOptions {
     #[serde(default = "number::<10_000>")]
     #[schemars(range(min = 1))]
     pub keep: u32,
-    /// Compaction keeps fewer entries if they would take more than this many bytes.
+    /// Compaction keeps fewer entries if they would take more than this many bytes. For a follower that is catching up, a leader
+    /// keeps up to four times as much.
     #[serde(default = "number::<67_108_864>")]
     #[schemars(range(min = 1))]
     pub keep_bytes: u32,
