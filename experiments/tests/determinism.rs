@@ -159,4 +159,4 @@ const GOLDEN_PLAN: &[&str] = &[
     "fault=[{ at = '2s', for = '3s', partition = { isolate = 'n3' } }, \
      { at = '3s', crash = 'n1', restart_after = '2s' }]",
 ];
-const GOLDEN: u64 = 0x2e60_0f5d_a29d_ffee;
+const GOLDEN: u64 = 0xfafe_ab56_91b7_0f7e;

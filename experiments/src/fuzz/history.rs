@@ -160,8 +160,9 @@ impl Ancestry {
         let place = self.places[&write.id];
         let seen = write.context_from.and_then(|from| self.answers.get(&from));
         let mut past = seen.cloned().unwrap_or_default();
-        // A delete without a context deletes what its coordinator finds.
-        if write.kind == Kind::Delete && past.surely.is_empty() {
+        // An update, or a delete without a context, supersedes what its coordinator finds.
+        let is_update = write.context_from == Some(write.id);
+        if is_update || write.kind == Kind::Delete && past.surely.is_empty() {
             let until = self.writes[place].returned;
             let key = &self.writes[place].key;
             for (other, written) in self.writes.iter().enumerate() {

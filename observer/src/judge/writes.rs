@@ -274,9 +274,7 @@ impl Writes {
         self.past.is_asked_for |= told.has_forgotten;
         self.first_read.get_or_insert(read);
         for index in returned {
-            if let Some(write) = self.get_mut(*index) {
-                write.seen.get_or_insert(read.0);
-            }
+            self.see(*index, read.0);
         }
         let covered = self.covered(returned);
         let session = self.sessions.entry(read.1.issuer()).or_default();

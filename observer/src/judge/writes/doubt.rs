@@ -1,11 +1,12 @@
 //! What an update may have superseded.
 //!
 //! An update reads its context at the store, so only its answer says what it superseded. Without an answer, it may have superseded every
-//! write that began before its client gave up. A write that supersedes such an update inherits this doubt. Doubt can excuse a read, but it
+//! write that began before a read first returned it. A write that supersedes such an update inherits this doubt. Doubt can excuse a read, but it
 //! never counts against one.
 
-use super::{Told, Writes};
+use super::{State, Told, Writes};
 use crate::ranges::Ranges;
+use std::time::Duration;
 use tidemark_proto::event::Outcome;
 
 impl Writes {
@@ -21,12 +22,25 @@ impl Writes {
                 ancestors.extend_below(&self.failed, ancestors.end().min(index));
                 (ancestors, self.doubt(read.versions))
             }
+            // Its request may still be on its way.
+            Outcome::Unknown if self.get(index).is_some_and(|write| write.seen.is_none()) => return,
             Outcome::Ok | Outcome::Failed | Outcome::Unknown => {
                 (Ranges::default(), self.next_index())
             }
         };
         if let Some(write) = self.get_mut(index).filter(|write| write.doubt == OPEN) {
             (write.ancestors, write.doubt) = (ancestors, doubt);
+        }
+    }
+
+    /// Records that a read returned a write. If it is an update without an answer, it cannot supersede later writes any more.
+    pub(super) fn see(&mut self, index: u32, at: Duration) {
+        let next = self.next_index();
+        if let Some(write) = self.get_mut(index) {
+            write.seen.get_or_insert(at);
+            if matches!(write.state, State::Unknown) {
+                write.doubt = write.doubt.min(next);
+            }
         }
     }
 
@@ -59,5 +73,5 @@ impl Writes {
     }
 }
 
-/// The doubt of an update that has not returned.
+/// The doubt of an update that may not have taken effect yet.
 pub(super) const OPEN: u32 = u32::MAX;
