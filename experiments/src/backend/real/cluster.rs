@@ -3,7 +3,7 @@
 mod foreign;
 mod links;
 
-use foreign::ForeignServers;
+use foreign::{ForeignServers, start_node};
 
 use super::child::{NodeStart, Reporting, Start};
 use super::doors::Doors;
@@ -87,7 +87,7 @@ impl Cluster {
         let mut netfuzz = Process::start("netfuzz", "netfuzz", None)?;
         let mut processes = BTreeMap::new();
         for id in plan.members() {
-            processes.insert(id, Process::start("node", &id.to_string(), None)?);
+            processes.insert(id, start_node(id, foreign.as_ref())?);
         }
         let observer = Observer::start(observer, folder.path().canonicalize()?)?;
         let control = netfuzz.address()?;
@@ -316,7 +316,7 @@ impl Cluster {
         let mut started = Vec::new();
         for id in nodes {
             if self.member(*id)?.process.is_none() {
-                started.push((*id, Process::start("node", &id.to_string(), None)?));
+                started.push((*id, start_node(*id, self.foreign.as_ref())?));
             }
         }
         for (id, mut process) in started {

@@ -152,6 +152,13 @@ impl Cluster {
     }
 }
 
+/// Starts the process of a node. It lets go of its port before it becomes a foreign server, so that port must be one that Linux does not
+/// assign to another cluster meanwhile.
+pub(super) fn start_node(id: NodeId, foreign: Option<&ForeignServers>) -> anyhow::Result<Process> {
+    let listen = foreign.map(|_| free_port()).transpose()?;
+    Process::start("node", &id.to_string(), listen)
+}
+
 /// A port that was free a moment ago. Linux assigns only higher ports by default, so no connection takes it before its server starts.
 fn free_port() -> io::Result<SocketAddr> {
     static TRIED: AtomicU32 = AtomicU32::new(0);
