@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tidemark_node::request::{Answer, AnsweredVersion, Call, Code, Refusal, Reply, Request};
 use tidemark_proto::id::{NodeId, OperationId, Role};
+use tokio::sync::RwLock;
 use tokio::time::timeout;
 
 /// A server of such a store.
@@ -39,6 +40,8 @@ pub(crate) struct Registers<S> {
     /// In a store that others use too, keys get a prefix, so that they cannot be theirs.
     prefix: Option<String>,
     written: Arc<Mutex<BTreeSet<Bytes>>>,
+    /// Calls in progress hold read locks. Cleaning waits for them, or a late write would bring its key back.
+    calls: Arc<RwLock<()>>,
 }
 
 impl<S: Server> Registers<S> {
@@ -57,6 +60,7 @@ impl<S: Server> Registers<S> {
             nodes: nodes.len(),
             prefix: None,
             written: Arc::default(),
+            calls: Arc::default(),
         }))
     }
 
@@ -72,6 +76,7 @@ impl<S: Server> Registers<S> {
             servers: servers.collect::<anyhow::Result<_>>()?,
             prefix: Some(prefix()),
             written: Arc::default(),
+            calls: Arc::default(),
         };
         for (number, server) in this.servers.iter().enumerate() {
             let key = this.own(b"test");
@@ -127,8 +132,10 @@ impl<S: Server> Store for Registers<S> {
         }
         let place = (client * self.nodes + place) % self.servers.len();
         let server = Arc::clone(&self.servers[place]);
+        let in_progress = Arc::clone(&self.calls).try_read_owned().ok()?;
         let key = self.own(&request.key);
         let work = async move {
+            let _in_progress = in_progress;
             match request.call {
                 Call::Get { .. } => server.read(&key).await.map(|value| found(node, value)),
                 Call::Probe => server.probe(&key).await.map(|value| found(node, value)),
@@ -151,7 +158,9 @@ impl<S: Server> Store for Registers<S> {
 impl<S: Server> Attached for Registers<S> {
     fn clean(&self) -> Soon<anyhow::Result<()>> {
         let (first, written) = (Arc::clone(&self.servers[0]), Arc::clone(&self.written));
+        let calls = Arc::clone(&self.calls);
         Box::pin(async move {
+            let _none_in_progress = calls.write().await;
             let keys = std::mem::take(&mut *written.lock().unwrap_or_else(PoisonError::into_inner));
             let cleaned = timeout(CLEANED_WITHIN, first.clean(keys.into_iter().collect())).await;
             let cleaned = cleaned.context("no answer in time")?;

@@ -1,5 +1,6 @@
 //! What the log strategies add to the Raft paper: pre-vote, leases, partitions and collections.
 
+use crate::harness::Parcel;
 use crate::net::{Net, n};
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -8,6 +9,7 @@ use tidemark_node::request::{Reply, Update};
 use tidemark_proto::message::Message;
 use tidemark_proto::time::Timestamp;
 use tidemark_proto::upkeep::Chore;
+use tidemark_proto::wire::log_entry::Body;
 
 /// If this fails, a follower that misses only the leader cannot depose it in Raft, or can with pre-vote or leases.
 #[test]
@@ -223,6 +225,62 @@ fn damage_stays_visible_until_the_key_is_written() {
     assert!(net.put(n(1), "k", "newer"));
     net.run(10);
     assert_eq!([net.get(n(1), "k"), net.get(n(3), "k")], ["newer"; 2]);
+}
+
+/// If this fails, a host that lags in a partition replaces damaged keys that have split off from it with old values.
+#[test]
+fn a_lagging_parent_leaves_the_damaged_keys_of_its_child_alone() {
+    let mut net = Net::new(
+        3,
+        json!({ "split_keys": 20, "max_partitions": 2, "reads": "any", "pre_vote": true }),
+    );
+    net.drops = Box::new(|it| it.to == n(3) && is_append_of_first(it));
+    let keys: Vec<_> = (0..30).map(|key| key.to_string()).collect();
+    for value in ["old", "new"] {
+        keys.iter()
+            .for_each(|key| assert!(net.put(n(1), key, value)));
+        net.run(2_000);
+    }
+    let moved: Vec<_> = keys
+        .iter()
+        .filter(|key| net.held(n(3), key).is_some())
+        .collect();
+    assert!((5..25).contains(&moved.len()), "{moved:?}");
+    for key in &moved {
+        assert!(net.cluster.disk(n(3)).damage(key.as_bytes(), 7));
+    }
+    net.heal();
+    net.run(1_000);
+    for key in moved {
+        assert_eq!(net.get(n(3), key), "DATA_LOSS");
+    }
+}
+
+/// If this fails, hosts can skip a split by a snapshot. The new partition then exists on one node, and goes down with it.
+#[test]
+fn a_split_stays_in_the_log_until_the_new_partition_has_committed() {
+    let mut net = Net::new(
+        3,
+        json!({ "split_keys": 20, "max_partitions": 2, "keep": 1 }),
+    );
+    net.drops = Box::new(|it| matches!(&it.message, Message::Vote(vote) if vote.partition > 0));
+    (0..30).for_each(|key| assert!(net.put(n(1), &key.to_string(), "v")));
+    net.until("a split", |net| !net.chores(Chore::Reshaped).is_empty());
+    let has_split = |net: &mut Net| {
+        // About half of the keys are still in the first partition.
+        (0..30).for_each(|key| drop(net.begin_put(n(1), &key.to_string(), "v")));
+        net.run(100);
+        let mut log = net.log(n(1)).into_iter();
+        log.any(|entry| matches!(entry.body, Some(Body::Shape(_))))
+    };
+    assert!(has_split(&mut net));
+    net.heal();
+    net.run(2_000);
+    assert!(!has_split(&mut net));
+}
+
+fn is_append_of_first(parcel: &Parcel) -> bool {
+    matches!(&parcel.message, Message::Append(append) if append.partition == 0)
 }
 
 /// If this fails, a leader that cannot apply a committed entry blocks all reads, although the other hosts are healthy.

@@ -58,7 +58,8 @@ impl Directory {
         if let Some(known) = self.known.get_mut(&partition)
             && (term >= known.term || known.heard < outdated)
         {
-            self.has_changed |= (known.term, known.leader) != (term, Some(leader));
+            // Such a term may have had two leaders that now name each other. Following them at once would never end.
+            self.has_changed |= known.term != term || known.leader.is_none();
             (known.term, known.leader, known.heard) = (term, Some(leader), now);
         }
     }

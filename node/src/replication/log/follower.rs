@@ -4,7 +4,6 @@
 
 use super::election::Round;
 use super::group::{Group, Role, Shared};
-use super::keys;
 use crate::context::Context;
 use crate::storage::Full;
 use tidemark_proto::id::NodeId;
@@ -144,7 +143,7 @@ impl Group {
                 value: one.value,
                 operation: one.operation,
             };
-            keys::store(context, &one.key, version, Method::Snapshot).map_err(|_| Full)?;
+            self.store(context, shared, &one.key, version, Method::Snapshot)?;
         }
         if let Some(compacted) = page.operations {
             self.restart_from(context, shared, base, compacted.operations)?;

@@ -9,6 +9,7 @@ use super::options::{LogOptions, Reads};
 use super::relay::Requester;
 use crate::chance::below;
 use crate::context::Context;
+use crate::placed::place;
 use crate::request::Reply;
 use crate::storage::Full;
 use bytes::Bytes;
@@ -19,7 +20,7 @@ use tidemark_proto::id::{NodeId, OperationId, Role as Participant};
 use tidemark_proto::message::Method;
 use tidemark_proto::upkeep::Chore;
 use tidemark_proto::wire::log_entry::Body;
-use tidemark_proto::wire::{LogBase, LogShape};
+use tidemark_proto::wire::{LogBase, LogShape, StoredVersion};
 
 /// A node's replica of one partition.
 pub(super) struct Group {
@@ -162,7 +163,7 @@ impl Group {
         while self.applied < self.commit {
             let index = self.applied + 1;
             match self.journal.entry(index).and_then(|it| it.body.as_ref()) {
-                Some(Body::Write(_)) => self.apply_write(context, index)?,
+                Some(Body::Write(_)) => self.apply_write(context, shared, index)?,
                 Some(Body::Shape(shape)) => {
                     if let Some(split) = self.split_by(shape, shared) {
                         return Ok(Some(split));
@@ -177,13 +178,18 @@ impl Group {
         Ok(None)
     }
 
-    fn apply_write(&self, context: &mut Context<'_>, index: u64) -> Result<(), Full> {
+    fn apply_write(
+        &self,
+        context: &mut Context<'_>,
+        shared: &Shared,
+        index: u64,
+    ) -> Result<(), Full> {
         let write = self.journal.write_at(index);
         let Some((position, write)) = write.filter(|(_, write)| write.changes) else {
             return Ok(());
         };
         // After a snapshot or a restart, the log may begin before a split that this copy has already made.
-        if !self.covers(crate::placed::place(&write.key)) {
+        if !self.covers(place(&write.key)) {
             return Ok(());
         }
         // A run's clients report where their keys are, but only for the initial hosts.
@@ -196,7 +202,27 @@ impl Group {
             context.place(&write.key, &hosts(shape).collect::<Vec<_>>());
         }
         let version = keys::version(position, write);
-        keys::store(context, &write.key, version, Method::Append).map_err(|_| Full)
+        self.store(context, shared, &write.key, version, Method::Append)
+    }
+
+    /// Stores a version, unless the key holds a later one. A damaged key may have held one if it has since split off.
+    pub(super) fn store(
+        &self,
+        context: &mut Context<'_>,
+        shared: &Shared,
+        key: &Bytes,
+        version: StoredVersion,
+        by: Method,
+    ) -> Result<(), Full> {
+        let is_outdated = match context.shelf.load(key) {
+            Ok(held) => held.iter().any(|held| held.clock >= version.clock),
+            Err(_) => shared.directory.find(place(key)).0 > self.partition(),
+        };
+        if is_outdated {
+            return Ok(());
+        }
+        let operation = OperationId::from_bits(version.operation);
+        (context.replace(key, vec![version], operation, by)).map_err(|_| Full)
     }
 
     /// The partition that a shape splits off; `None` if it splits nothing, or this copy has made the split already.
@@ -237,17 +263,22 @@ impl Group {
         Ok(())
     }
 
-    /// Removes applied entries if there are too many. A leader keeps those that a live follower still needs, up to a limit: each
-    /// compaction makes a snapshot start again.
-    pub(super) fn compact(&mut self, context: &mut Context<'_>, shared: &Shared) {
+    /// Removes applied entries if there are too many. Up to a limit, it keeps an awaited split, and the entries that a live follower
+    /// still needs: each compaction makes a snapshot start again.
+    pub(super) fn compact(
+        &mut self,
+        context: &mut Context<'_>,
+        shared: &Shared,
+        awaited: Option<u64>,
+    ) {
         let options = &shared.options;
         let Some(index) = self.journal.surplus(self.applied, options) else {
             return;
         };
-        if let Role::Leader(leader) = &self.role
-            && leader.is_needed(index, context.now.elapsed, options)
-            && self.journal.bytes <= 4 * options.keep_bytes as usize
-        {
+        let now = context.now.elapsed;
+        let is_needed = awaited.is_some_and(|split| split <= index)
+            || matches!(&self.role, Role::Leader(leader) if leader.is_needed(index, now, options));
+        if is_needed && self.journal.bytes <= 4 * options.keep_bytes as usize {
             return;
         }
         // If the disk is full, a later entry tries again.

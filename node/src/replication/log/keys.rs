@@ -10,7 +10,6 @@ use crate::request::Refusal;
 use crate::versioning::{Updated, Versioning, Versions, Write};
 use bytes::Bytes;
 use tidemark_proto::id::{Actor, OperationId};
-use tidemark_proto::message::Method;
 use tidemark_proto::wire::{self, StoredVersion};
 
 /// The place of an entry in a log. A log that ends at a greater position is more up to date.
@@ -65,21 +64,6 @@ pub(super) fn load(
         true => Err(context.damaged(key, operation)),
         false => Ok(held),
     }
-}
-
-/// Stores a version, unless the key holds a later one. Fails if the disk is full.
-pub(super) fn store(
-    context: &mut Context<'_>,
-    key: &Bytes,
-    version: StoredVersion,
-    by: Method,
-) -> Result<(), Refusal> {
-    let held = context.shelf.load(key).unwrap_or_default();
-    if held.iter().any(|held| held.clock >= version.clock) {
-        return Ok(());
-    }
-    let operation = OperationId::from_bits(version.operation);
-    context.replace(key, vec![version], operation, by)
 }
 
 /// Orders versions by their positions, for the parts of a node that compare the copies of several hosts.

@@ -18,6 +18,7 @@ mod relay;
 mod sense;
 mod serve;
 mod shape;
+mod splits;
 
 pub(super) use group::Election;
 pub use options::{Collection, Kind, LogOptions, Mode, Reads};
@@ -29,17 +30,17 @@ use crate::context::Context;
 use crate::placed::place;
 use crate::request::{Call, Code, Refusal, Reply, Request, Ticket};
 use crate::seat::Seat;
-use crate::versioning::{Versioning, Versions};
+use crate::versioning::Versioning;
 use crate::view::View;
 use directory::Directory;
-use group::{Group, Shared, Split};
+use group::{Group, Shared};
 use journal::{Journal, hosts, is_host};
 use progress::Occasion;
 use relay::{Relay, Requester};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_proto::message::{Message, Method};
+use tidemark_proto::message::Message;
 use tidemark_proto::registry::{OptionError, Promise};
 use tidemark_proto::wire::{self, LogBase, LogShape};
 
@@ -276,6 +277,7 @@ impl Log {
                 break;
             }
         }
+        let awaited = self.awaited_split(partition);
         let (group, shared) = (self.groups.get_mut(&partition), &mut self.shared);
         let group = group.expect("it had the input");
         // The disk is full. The next input tries again, and another host should lead meanwhile.
@@ -283,51 +285,12 @@ impl Log {
             group.step_down(context, shared);
         }
         group.reply_to_reads(context, shared);
-        group.compact(context, shared);
+        group.compact(context, shared, awaited);
         match batch {
             Batch::Open => group.send_news(context, shared),
             Batch::Over => group.send(context, shared, Occasion::News),
         }
         group.hand_over(context, shared);
-    }
-
-    /// Makes a group of the keys that split off. Returns `None` if the disk is full.
-    fn split(&mut self, context: &mut Context<'_>, parent: u64, split: Split) -> Option<()> {
-        let (partition, shared) = (split.partition, &mut self.shared);
-        let was_leader = self.groups[&parent].is_leader();
-        shared
-            .directory
-            .shaped(partition, split.base.shape.as_ref()?);
-        let new = || Group::new(Journal::new(partition, None), context, shared);
-        let child = self.groups.entry(partition).or_insert_with(new);
-        // The new partition's leader may have been faster.
-        if child.journal.vouches_for().index == 0 {
-            (child.restart_from(context, shared, split.base, split.operations)).ok()?;
-            let patience = match was_leader {
-                true => Duration::ZERO,
-                false => shared.patience(),
-            };
-            child.election_due = context.now.elapsed + patience;
-        }
-        let journal = &mut self.groups.get_mut(&parent)?.journal;
-        (journal.narrow(&mut *context.shelf.storage, partition - 1)).ok()
-    }
-
-    /// Removes the next keys of a copy that was discarded. Keys that another group has stay.
-    fn remove_leftovers(&mut self, context: &mut Context<'_>, partition: u64) {
-        let Some((end, after)) = self.groups[&partition].leftovers.clone() else {
-            return;
-        };
-        let most = self.shared.options.batch as usize;
-        let keys = (context.shelf.storage).keys(partition..=end, after.as_ref(), most);
-        for key in &keys {
-            if !self.groups.values().any(|group| group.covers(place(key))) {
-                // A removal needs no room.
-                let _ = context.replace(key, Versions::new(), OperationId::NONE, Method::Move);
-            }
-        }
-        let group = self.groups.get_mut(&partition).expect("it has leftovers");
-        group.leftovers = keys.last().map(|last| (end, Some(last.clone())));
     }
 
     /// Ends an input: sends requests whose partition has moved, and delivers the replies.
