@@ -14,9 +14,9 @@ use tidemark_proto::time::{Timestamp, nanoseconds};
 /// The effect of an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// What replaces all versions that the update read.
+    /// The write that replaces all versions that the update read.
     pub write: Write,
-    /// What the client is told.
+    /// The result for the client.
     pub outcome: Outcome,
     /// The state of a collection that the update emptied. Where siblings can arise, store it instead of a tombstone: it remembers which
     /// elements were removed.
@@ -69,8 +69,8 @@ impl Applied {
 
 /// Applies an update to the versions of a key. `held` must include the earlier updates that `by` made to the key.
 ///
-/// Siblings of one data type are merged first. Of the remaining siblings, the update continues from the one of its own type, or else from
-/// the last.
+/// Siblings of one data type are merged first. If several siblings remain, the update is applied to the one of its own type, or else to the
+/// last.
 ///
 /// # Errors
 /// The update does not fit the value; see [`Mismatch`].
@@ -118,7 +118,15 @@ pub(super) fn counted(count: usize) -> Outcome {
     }
 }
 
-/// A key as an update finds it.
+/// Copies elements out of their collection. Outcomes are remembered, and a slice would keep the whole old value in memory.
+pub(super) fn detached<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
+    elements
+        .into_iter()
+        .map(|it| Bytes::copy_from_slice(it))
+        .collect()
+}
+
+/// The state of a key before an update.
 struct Key {
     /// The siblings that a client sees, with their values.
     live: Vec<(Stored, Value)>,
@@ -244,7 +252,7 @@ impl Key {
         })
     }
 
-    /// Fails if the key holds anything, since it holds nothing of the `wanted` type.
+    /// Fails if the key holds any value. Call it only when the key has no value of the `wanted` type.
     fn refuse_any(&self, wanted: &str) -> Result<(), Refusal> {
         self.live.last().map_or(Ok(()), |(stored, _)| {
             let kind = stored.datatype.map_or("string", |datatype| datatype.name);

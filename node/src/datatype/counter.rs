@@ -31,12 +31,12 @@ struct Counter {
     shares: Vec<Share>,
 }
 
-/// One actor's contribution. Every update makes it greater in the order of the fields.
+/// One actor's contribution. Shares compare field by field, and every update yields a greater share.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 struct Share {
     #[prost(fixed64, tag = "1")]
     actor: u64,
-    /// When the sums began. After a delete, they begin again, and must win against the larger sums of an old sibling.
+    /// When the sums were started. They restart after a delete, and must then win against the larger sums of an old sibling.
     #[prost(fixed64, tag = "2")]
     since: u64,
     #[prost(uint64, tag = "3")]
@@ -54,7 +54,10 @@ impl Counter {
     }
 
     fn joined(mut self, other: Self) -> Self {
-        self.base = self.base.max(other.base);
+        // One of them was overwritten in between. The new base may contain the old shares, which must not count twice.
+        if self.base != other.base {
+            return std::cmp::max_by_key(self, other, |counter| counter.base);
+        }
         self.shares.extend(other.shares);
         self.tidy();
         self

@@ -3,13 +3,13 @@
 //! Every item has its own dot, and a version vector covers all dots ever seen. If a state covers a dot but lacks its item, the item was
 //! removed, so removals need no tombstones.
 //!
-//! Reference: Bieniusa et al., An optimized conflict-free replicated set, 2012, §4. Departs from it: dots count nanoseconds of a hybrid
-//! clock. They therefore order concurrent writes, and an actor does not reuse them after the key was deleted.
+//! Reference: Bieniusa et al., An optimized conflict-free replicated set, 2012, §4. Departs from it: dots count nanoseconds of the actor's
+//! wall clock. Dots therefore order concurrent writes, and an actor does not reuse them after the key was deleted.
 
 use super::Author;
 use super::stored::{decoded, encoded};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -32,7 +32,7 @@ pub(super) struct Item {
     pub(super) actor: u64,
     #[prost(bytes = "bytes", tag = "4")]
     pub(super) value: Bytes,
-    /// Replaces the value if the item is the sum of its actor's increments.
+    /// The sum of the actor's increments. If it is set, it is used instead of `value`.
     #[prost(sint64, optional, tag = "5")]
     pub(super) amount: Option<i64>,
 }
@@ -72,46 +72,64 @@ impl Items {
         &self.items[self.range(name)]
     }
 
-    /// Replaces the items of a name. Returns whether the name is new.
-    pub(super) fn put(&mut self, name: &Bytes, value: &Bytes, by: Author) -> bool {
-        let is_new = !self.remove(name);
-        self.insert(name, value, None, by);
-        is_new
+    /// Replaces the items of these names. Returns how many of the names are new.
+    pub(super) fn put(
+        &mut self,
+        values: impl IntoIterator<Item = (Bytes, Bytes)>,
+        by: Author,
+    ) -> usize {
+        let values: BTreeMap<Bytes, Bytes> = values.into_iter().collect();
+        let new = values.len() - self.remove(values.keys());
+        for (name, value) in values {
+            self.push(name, value, None, by);
+        }
+        self.items.sort();
+        new
     }
 
     /// Replaces the actor's own sum under a name.
     pub(super) fn put_amount(&mut self, name: &Bytes, amount: i64, by: Author) {
         let actor = by.actor.bits();
         self.retain(|item| item.name != name || item.actor != actor || item.amount.is_none());
-        self.insert(name, &Bytes::new(), Some(amount), by);
+        self.push(name.clone(), Bytes::new(), Some(amount), by);
+        self.items.sort();
     }
 
-    /// Removes the items of a name. Returns whether there were any.
-    pub(super) fn remove(&mut self, name: &[u8]) -> bool {
-        self.items.drain(self.range(name)).count() > 0
+    /// Removes the items of these names. Returns how many of the names had any.
+    pub(super) fn remove<'a>(&mut self, names: impl IntoIterator<Item = &'a Bytes>) -> usize {
+        let known = names
+            .into_iter()
+            .filter(|name| !self.named(name).is_empty());
+        let known: BTreeSet<&Bytes> = known.collect();
+        self.retain(|item| !known.contains(&item.name));
+        known.len()
     }
 
-    pub(super) fn retain(&mut self, keeps: impl FnMut(&Item) -> bool) {
+    fn retain(&mut self, keeps: impl FnMut(&Item) -> bool) {
         self.items.retain(keeps);
     }
 
-    /// The stamp of the next item.
+    /// The stamp of an actor's next item. It ignores the stamps of others: after a delete, the actor could not continue from those.
     pub(super) fn next_stamp(&self, by: Author) -> u64 {
-        let highest = self.clock.values().max().copied().unwrap_or_default();
-        by.wall.0.max(highest.saturating_add(1))
+        let own = self
+            .clock
+            .get(&by.actor.bits())
+            .copied()
+            .unwrap_or_default();
+        by.wall.0.max(own.saturating_add(1))
     }
 
-    fn insert(&mut self, name: &Bytes, value: &Bytes, amount: Option<i64>, by: Author) {
+    /// Adds an item at the end, without sorting.
+    fn push(&mut self, name: Bytes, value: Bytes, amount: Option<i64>, by: Author) {
         let (actor, stamp) = (by.actor.bits(), self.next_stamp(by));
         self.clock.insert(actor, stamp);
-        let item = Item {
-            name: name.clone(),
+        self.items.push(Item {
+            name,
             stamp,
             actor,
-            value: value.clone(),
+            value,
             amount,
-        };
-        self.items.insert(self.range(name).end, item);
+        });
     }
 
     fn range(&self, name: &[u8]) -> Range<usize> {

@@ -3,14 +3,13 @@
 //!
 //! Reference: Weiss, Urso, Molli, Logoot, ICDCS 2009, §3. Nothing is inserted in the middle, so a position needs only one level.
 
-use super::applied::counted;
+use super::applied::{counted, detached};
 use super::items::{Item, Items};
 use super::mismatch::Mismatch;
 use super::stored::decoded;
 use super::{Author, DataType, Value};
 use crate::request::{End, ListUpdate, Outcome, Refusal};
 use bytes::Bytes;
-use std::collections::BTreeSet;
 
 /// See the module.
 pub(super) const ENTRY: DataType = DataType {
@@ -41,11 +40,13 @@ pub(super) fn update(
             };
             let rank = outermost.and_then(|item| item.name.first_chunk());
             let mut rank = rank.map_or(MIDDLE, |rank| u64::from_be_bytes(*rank));
-            for value in values {
+            let stamp = items.next_stamp(by);
+            let placed = values.iter().map(|value| {
                 rank = rank.saturating_add_signed(step);
-                let position = [rank, items.next_stamp(by), by.actor.bits()];
-                items.put(&position.map(u64::to_be_bytes).concat().into(), value, by);
-            }
+                let position = [rank, stamp, by.actor.bits()].map(u64::to_be_bytes);
+                (position.concat().into(), value.clone())
+            });
+            items.put(placed, by);
             Outcome {
                 applied: !values.is_empty(),
                 ..counted(elements.len() + values.len())
@@ -58,7 +59,7 @@ pub(super) fn update(
             elements.truncate(*count as usize);
             Outcome {
                 applied: length > 0,
-                values: elements.iter().map(|item| item.value.clone()).collect(),
+                values: detached(elements.iter().map(|item| &item.value)),
                 ..remove(items, &elements)
             }
         }
@@ -71,7 +72,7 @@ pub(super) fn update(
                 let detail = format!("it is {index}; choose -{length} to {}", length - 1);
                 return Err(Mismatch::OutOfRange.refusal(&detail));
             };
-            items.put(&element.name, value, by);
+            items.put([(element.name.clone(), value.clone())], by);
             counted(1)
         }
         ListUpdate::Remove(count, value) => {
@@ -93,9 +94,7 @@ pub(super) fn update(
 }
 
 fn remove(items: &mut Items, elements: &[Item]) -> Outcome {
-    let positions: BTreeSet<&Bytes> = elements.iter().map(|item| &item.name).collect();
-    items.retain(|item| !positions.contains(&item.name));
-    counted(elements.len())
+    counted(items.remove(elements.iter().map(|item| &item.name)))
 }
 
 /// The rank from which a new list grows in both directions.

@@ -1,4 +1,4 @@
-//! An observed-remove map of strings. Of concurrent writes to a field, the later one wins; concurrent increments all count.
+//! An observed-remove map of strings. The later of two concurrent writes to a field wins; concurrent increments all count.
 //!
 //! If a field is written or removed while an actor increments it, all of that actor's increments of the field survive.
 //!
@@ -32,17 +32,20 @@ pub(super) fn update(
 ) -> Result<Outcome, Refusal> {
     Ok(match update {
         MapUpdate::Put(fields) => {
-            let new = fields.iter().filter(|it| items.put(&it.0, &it.1, by));
+            let new = items.put(fields.iter().cloned(), by);
             Outcome {
                 applied: !fields.is_empty(),
-                ..counted(new.count())
+                ..counted(new)
             }
         }
         MapUpdate::PutIfAbsent(name, value) => {
-            let is_new = items.named(name).is_empty() && items.put(name, value, by);
-            counted(is_new.into())
+            let new = items
+                .named(name)
+                .is_empty()
+                .then(|| (name.clone(), value.clone()));
+            counted(items.put(new, by))
         }
-        MapUpdate::Remove(names) => counted(names.iter().filter(|it| items.remove(it)).count()),
+        MapUpdate::Remove(names) => counted(items.remove(names)),
         MapUpdate::Increment(name, amount) => {
             let group = items.named(name);
             let total = sum(number(&value_of(group))?, *amount)?;

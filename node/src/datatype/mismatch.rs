@@ -1,4 +1,4 @@
-//! The ways in which an update can fail to fit the value that it meets.
+//! The errors for an update that does not fit the key's current value.
 
 use crate::request::{Code, Refusal};
 

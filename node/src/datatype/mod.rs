@@ -1,7 +1,7 @@
-//! The seam of data types, which say how values change and how concurrent ones merge. All functions here are pure.
+//! The seam for data types. A data type defines how a value changes and how concurrent values merge. All functions here are pure.
 //!
-//! A value's type and expiry are part of its bytes, so storage, versioning and repair treat it like any other. Concurrent updates become
-//! siblings, and whoever reads them merges them. A value without a header is *plain*: it is what a put wrote, and it never merges.
+//! A value's type and expiry are part of its bytes, so storage, versioning and repair treat it like any other value. Concurrent updates
+//! become siblings, which are merged on read. A value without a header is *plain*: a put wrote it, and it never merges.
 
 mod applied;
 mod counter;
@@ -34,7 +34,7 @@ pub struct DataType {
     tag: u8,
     /// Joins two encoded states. Commutative, associative, idempotent.
     merge: fn(&Bytes, &Bytes) -> Bytes,
-    /// What a client sees of an encoded state; `None` for an empty collection.
+    /// Decodes a state into the value that a client sees; `None` for an empty collection.
     value: fn(&Bytes) -> Option<Value>,
 }
 
@@ -84,7 +84,7 @@ pub fn visible(versions: &Versions, wall: Timestamp) -> Cow<'_, Versions> {
         return Cow::Borrowed(versions);
     }
     let held = read(values(), wall);
-    // An empty sibling stays beside others of its type, because it says which of their elements were removed.
+    // Keep an empty sibling if others of its type are visible, because it records which of their elements were removed.
     let is_visible = |version: &&StoredVersion| {
         version.value.as_ref().map(Stored::of).is_none_or(|stored| {
             !stored.is_expired(wall) && held.iter().any(|held| held.kind == stored.kind())

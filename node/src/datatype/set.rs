@@ -3,7 +3,7 @@
 //! Reference: Shapiro, Preguiça, Baquero, Zawirski, A comprehensive study of convergent and commutative replicated data types, 2011,
 //! §3.3.5.
 
-use super::applied::counted;
+use super::applied::{counted, detached};
 use super::items::Items;
 use super::stored::decoded;
 use super::{Author, DataType, Value};
@@ -26,21 +26,20 @@ pub(super) const ENTRY: DataType = DataType {
 pub(super) fn update(items: &mut Items, update: &SetUpdate, by: Author) -> Outcome {
     match update {
         SetUpdate::Add(members) => {
-            let new = members.iter().filter(|it| items.put(it, &Bytes::new(), by));
+            let new = items.put(members.iter().map(|it| (it.clone(), Bytes::new())), by);
             Outcome {
                 applied: !members.is_empty(),
-                ..counted(new.count())
+                ..counted(new)
             }
         }
-        SetUpdate::Remove(members) => counted(members.iter().filter(|it| items.remove(it)).count()),
+        SetUpdate::Remove(members) => counted(items.remove(members)),
         SetUpdate::Pop(count) => {
             let (mut values, seed) = (members(items), items.next_stamp(by));
             values.sort_by_cached_key(|member| xxh3_64_with_seed(member, seed));
             values.truncate(*count as usize);
-            let removed = values.iter().filter(|it| items.remove(it)).count();
             Outcome {
-                values,
-                ..counted(removed)
+                values: detached(&values),
+                ..counted(items.remove(&values))
             }
         }
     }

@@ -75,7 +75,7 @@ impl Stored {
     }
 }
 
-/// Drops expired siblings, and merges those of one data type. The merged value expires with the last of them.
+/// Drops expired siblings, and merges siblings of the same data type. The merged value gets the latest of their expiry times.
 pub(super) fn merged<'a>(
     values: impl IntoIterator<Item = &'a Bytes>,
     wall: Timestamp,

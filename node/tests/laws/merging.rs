@@ -1,4 +1,4 @@
-//! The laws of data types: replicas agree in any order, a single replica behaves like the usual collection, and quorums lose nothing.
+//! The laws of data types: replicas agree in any order, a single replica behaves like an ordinary collection, and quorums lose nothing.
 
 use crate::harness::{Cluster, Shape, choice_of, config, get, replies, tries};
 use bytes::Bytes;
@@ -22,7 +22,7 @@ fn word() -> impl Strategy<Value = Bytes> {
     select(&["a", "b", "c", "7"][..]).prop_map(Bytes::from)
 }
 
-/// Digits, which may follow what looks like the header of a counter.
+/// Strings of digits, some with a prefix that looks like the header of a counter.
 fn texts() -> impl Strategy<Value = Bytes> {
     let start = select(vec![&b""[..], b"\xfftidemark\x02"]);
     (start, "[0-9]{0,12}").prop_map(|(start, digits)| [start, digits.as_bytes()].concat().into())
@@ -108,7 +108,7 @@ fn value(siblings: &[Bytes], wall: u64) -> Option<Value> {
     held.pop().map(|held| held.value)
 }
 
-/// The encoded join of siblings. Setting an expiry writes it back unchanged. Empty collections stay separate siblings.
+/// The encoded join of siblings, obtained by setting an expiry and removing it again. Empty collections stay separate siblings.
 fn joined(siblings: &[Bytes]) -> Vec<Bytes> {
     let expiring = after(&Update::Expire(Duration::from_secs(1)), siblings, 0, 0);
     after(&Update::Persist, &expiring, 0, 0)
@@ -291,8 +291,8 @@ proptest! {
         prop_assert_eq!(state(join(a, a)), state(joined(a)));
     }
 
-    /// If this fails, an update that has seen all others returns or stores something else than the usual collection would. It also fails
-    /// if an outdated sibling can undo an update, or if an update changes on the wire.
+    /// If this fails, an update that has seen all earlier ones behaves differently from an ordinary collection. It also fails if an
+    /// outdated sibling can undo an update, or if an update changes on the wire.
     #[test]
     fn updates_in_sequence_match_a_model(
         history in any_type(|update| vec((0..3_usize, update, 0..20_u64), 1..25)),
@@ -374,7 +374,7 @@ proptest! {
                     tickets.push(ticket);
                     outputs.extend(caused);
                 }
-                // A replica's memory storage would lose acknowledged writes.
+                // Replicas are not restarted, because their in-memory storage would lose acknowledged writes.
                 Step::Restart(node) if !replicas.contains(node.get(&ids)) => {
                     cluster.crash(*node.get(&ids));
                     cluster.restart(*node.get(&ids));
@@ -399,4 +399,28 @@ proptest! {
             prop_assert!(times == 1 || times == 0 && !is_acknowledged, "increment {place} was counted {times} times");
         }
     }
+}
+
+/// If this fails, a node that once saw a fast clock's addition has its additions after a delete taken for removed ones.
+#[test]
+fn an_addition_after_a_delete_survives_a_fast_clock() {
+    let add = |member: &'static str| Update::Set(SetUpdate::Add(vec![member.into()]));
+    let old = after(&add("y"), &after(&add("x"), &[], 1, 10_000), 0, 1);
+    let siblings = [
+        after(&add("z"), &[], 0, 2),
+        after(&add("w"), &old, 1, 10_002),
+    ];
+    let all = ["w", "x", "y", "z"].map(Bytes::from).to_vec();
+    assert_eq!(value(&siblings.concat(), 3), Some(Value::Set(all)));
+}
+
+/// If this fails, increments count twice: once in an old counter, and once in the number that replaced it.
+#[test]
+fn a_counter_that_was_overwritten_does_not_add_to_its_successor() {
+    let old = after(&Update::Increment(100), &[], 0, 1);
+    let siblings = [old, vec!["100".into()]].map(|it| after(&Update::Increment(1), &it, 1, 2));
+    assert_eq!(
+        value(&siblings.concat(), 3),
+        Some(Value::String("101".into()))
+    );
 }

@@ -48,7 +48,7 @@ pub(super) const COMMANDS: &[Command] = &[
     command("flushall", -1, flush),
 ];
 
-/// A command that goes through the keys of the cluster.
+/// A command that iterates over the keys of the cluster.
 pub(super) enum Scan {
     Page {
         cursor: u64,
@@ -64,6 +64,14 @@ pub(super) enum Scan {
 
 impl Scan {
     pub(super) async fn run(self, front: &Front, pipeline: &mut Pipeline) -> Result<Frame, Error> {
+        // Matching takes time for every pair of a byte in the pattern and one in the key.
+        let most = front.limits.key_bytes as usize;
+        if let Self::Page { pattern, .. } | Self::Keys(pattern) = &self
+            && pattern.len() > most
+        {
+            let length = pattern.len();
+            return Err(format!("ERR the pattern has {length} bytes; the limit is {most}").into());
+        }
         let (mut cursor, limit) = match self {
             Self::Page { cursor, limit, .. } => (cursor, limit),
             Self::Keys(_) | Self::Count | Self::Flush => (0, PAGE),
@@ -127,7 +135,7 @@ async fn page(front: &Front, cursor: u64, limit: u32) -> Result<(Vec<Bytes>, u64
     Ok((entries.map(|entry| key::shown(entry.key)).collect(), next))
 }
 
-/// A long pattern takes long, so other connections get their turns meanwhile.
+/// Matching a long pattern is slow, so this yields to other connections.
 async fn keep_matching(keys: &mut Vec<Bytes>, pattern: &[u8]) {
     for key in std::mem::take(keys) {
         keys.extend(matches(pattern, &key).then_some(key));
@@ -178,7 +186,7 @@ fn deletion(key: &[u8]) -> Step {
     Step::update(key, Update::Delete, Shape::APPLIED)
 }
 
-/// Adds up the replies. A single step need not wait for the commands before it.
+/// Sums the replies of the steps. A single step becomes [`Action::One`], so it need not wait for earlier commands.
 fn counted(steps: Vec<Step>) -> Action {
     match <[Step; 1]>::try_from(steps) {
         Ok([step]) => Action::One(step),
