@@ -37,7 +37,7 @@ fn main() -> anyhow::Result<ExitCode> {
     fs::create_dir_all(folder)?;
     let watchful = watchful();
     let (mut rows, mut sizes, mut mistakes) = (Vec::new(), Vec::new(), Vec::new());
-    // The last seeds that were tried without a bug: of each kind of plans.
+    // For each kind of plan, the last seed that was tried without a bug.
     let mut sound = [0, 0, 0];
     for bug in BUGS {
         if !wanted.is_empty() && !wanted.iter().any(|name| name == bug.name) {

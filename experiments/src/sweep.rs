@@ -25,7 +25,7 @@ use tidemark_proto::registry::{Options, find};
 pub struct Jobs {
     /// Simulated runs.
     pub simulated: usize,
-    /// Runs on real processes. More than one suits only a light load.
+    /// Runs on real processes. Use more than one only for a light load.
     pub real: usize,
 }
 

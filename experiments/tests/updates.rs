@@ -99,7 +99,7 @@ fn registers_lose_more_increments_than_compare_and_set_and_counters_and_raft_los
     }
 }
 
-/// If this fails, the observer takes an update, a take or an expiry for a stale read or a lost write, or it no longer finds real ones.
+/// If this fails, the observer mistakes an update, a take or an expiry for a stale read or a lost write, or it misses real ones.
 #[test]
 fn reads_after_updates_are_stale_only_if_quorums_do_not_overlap() {
     let workload = "workload={ kind = 'conditional', keys = 5, reads = 0.4, takes = 0.05, expires = 0.1, value_bytes = 16 }";

@@ -55,7 +55,7 @@ pub struct Context<'a> {
     pub(crate) replicas: usize,
     /// During a membership change: the lowest roll number among this node's writes in flight.
     pub(crate) oldest_write: Option<u64>,
-    /// During a membership change: whether a strategy that moves keys itself has done so.
+    /// During a membership change: whether the strategy has finished moving keys, if it moves them itself.
     pub(crate) has_moved: bool,
     /// How many members may be believed down without blocking a membership change.
     pub(crate) may_leave_behind: usize,

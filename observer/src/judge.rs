@@ -198,7 +198,7 @@ impl Judge {
         &self.missed
     }
 
-    /// Whether one write of a key supersedes another, according to the contexts that clients used. An update may have done so.
+    /// Whether one write of a key supersedes another, according to the contexts that clients used. For an update, whether it may have.
     #[must_use]
     pub fn supersedes(&self, newer: OperationId, older: OperationId) -> bool {
         let both = [newer, older].map(|id| self.answers.get(id).filter(|answer| answer.is_write));

@@ -50,7 +50,7 @@ pub struct Row {
     pub backend: String,
     /// The report that compares its cells, relative to the showdown's folder.
     pub report: String,
-    /// A cell for each fault; `None` if the system cannot have that fault.
+    /// A cell for each fault; `None` if the system does not support that fault.
     pub cells: Vec<Option<Cell>>,
 }
 
@@ -70,7 +70,7 @@ pub struct Cell {
 pub struct Counted {
     /// The value, its interval and the number of observations.
     pub estimate: Estimate,
-    /// How many observations a share counts, such as the reads that were stale; `None` for other figures.
+    /// The numerator of a share, such as the number of stale reads; `None` for other figures.
     pub hits: Option<u64>,
 }
 
@@ -85,7 +85,7 @@ pub struct Claim {
     pub reason: String,
     /// The figures behind the verdict.
     pub table: Table,
-    /// The run that shows it best, if there is one.
+    /// The run that best supports the verdict, if there is one.
     pub witness: Option<Witness>,
 }
 

@@ -208,7 +208,7 @@ pub struct Operation {
     pub coordinator: Option<NodeId>,
     /// The replicas that had answered, in the order of their answers.
     pub answered: Vec<NodeId>,
-    /// The writes whose values were returned; several are siblings. A read also lists the expired values that it met.
+    /// The writes whose values were returned; more than one means siblings. A read also lists the expired values that it found.
     pub versions: Vec<OperationId>,
     /// The operation that returned the context it carried; `None` for a read or a blind write. An update names itself.
     pub context_from: Option<OperationId>,
@@ -225,7 +225,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// The status of an update that was answered but changed nothing, such as a compare-and-set that met another value.
+    /// The status of an update that was answered but changed nothing, such as a compare-and-set that found a different value.
     pub const NOT_APPLIED: &str = "NOT_APPLIED";
 
     /// Returns `true` if the store gave a valid answer. An update that did not apply was served, although it failed as a write.

@@ -225,7 +225,7 @@ classes! {
     Vote(wire::Vote) serves |_| 0, asks |_| 0, stores true, claims true;
     /// A host grants or refuses its vote.
     VoteReply(wire::VoteReply) serves |_| 0, asks |_| 0, stores true, claims true;
-    /// A node tells another who hosts and leads a partition.
+    /// A node tells another which nodes host a partition, and which one leads it.
     Leader(wire::Leader) serves |_| 0, asks |_| 0, stores false, claims false;
 }
 

@@ -64,11 +64,11 @@ pub enum Promise {
     SurvivesCrash,
     /// Once messages get through, every node knows which others are up and which stay down.
     DetectsCrashes,
-    /// Every operation on a key takes effect at one moment between its start and its end, while no host loses its storage.
+    /// Every operation on a key takes effect at one moment between its start and its end, unless a host loses its storage.
     Linearizable,
-    /// A term has at most one leader, and no leader replaces a committed entry, while no host loses its storage.
+    /// A term has at most one leader, and no leader replaces a committed entry, unless a host loses its storage.
     OneLog,
-    /// A leader answers no read that began after its successor was elected, while no host loses its storage.
+    /// A leader answers no read that began after its successor was elected, unless a host loses its storage.
     NoDeposedReads,
 }
 

@@ -13,7 +13,7 @@
 //! flight, and then measures latency in an open loop at half of that rate. Here Tidemark's reads ask only as many replicas as
 //! must answer; at R = 1 that is the node itself, as for a serializable read. A call that fails counts as infinitely slow.
 //!
-//! The table `raft` is like the second, but with equal promises: Tidemark runs Raft, and both read by read index.
+//! The table `raft` is like the second, but with equal guarantees: Tidemark runs Raft, and both stores read by read index.
 //!
 //! The last table is about Tidemark alone: the share of its throughput that is left when nodes report to an observer on the same
 //! machine, from operations only up to every arrival and every message.

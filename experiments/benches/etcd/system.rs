@@ -69,7 +69,7 @@ impl System {
             "repair": [{ "kind": "read", "mode": "asynchronous" }], "limits": {},
         }))?;
         if let Setup::Raft(_) = setup {
-            // The times are etcd's defaults.
+            // These timings are etcd's defaults.
             config.replication = serde_json::from_value(json!({
                 "kind": "raft", "n": n, "timeout": "10s", "heartbeat": "100ms", "election": "1s",
             }))?;

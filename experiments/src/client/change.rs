@@ -25,7 +25,7 @@ impl Clients {
         }
     }
 
-    /// Begins a change of the load, with a read if the change needs one.
+    /// Begins a change that the workload asked for, with a read first if the change needs one.
     pub(super) fn change(&mut self, first: Beginning, change: Change, wants: &mut Vec<Want>) {
         if self.workload.records() == 0 && self.begun.insert(first.key.clone()) {
             wants.push(self.placed(&first.key));
@@ -50,7 +50,7 @@ impl Clients {
         }
     }
 
-    /// The write of a change that is based on `seen`.
+    /// Builds the write for a change, based on the read result `seen`.
     pub(super) fn changing(
         &mut self,
         beginning: Beginning,
@@ -96,10 +96,10 @@ pub(super) fn updated(now: Duration, flight: Flight, updated: &Updated) -> Opera
     operation
 }
 
-/// The string that a client continues from after a read. Of siblings, it is the one with the highest total, or else the last.
+/// The string that a client uses after a read. Among siblings, it picks the one with the highest total, or else the last.
 pub(super) fn chosen(answer: &Answer) -> Option<Bytes> {
     let values = answer.versions.iter().map(|version| &version.value);
-    // The coordinator has already dropped what expired.
+    // The coordinator has already dropped expired values.
     let held = datatype::read(values, Timestamp(0)).into_iter();
     let strings = held.filter_map(|held| match held.value {
         Value::String(text) => Some(text),

@@ -51,7 +51,7 @@ impl Clients {
         wants.push(returned(operation));
         match then {
             Then::Write(kind) => {
-                // The load asked for the write, so its latency includes the read before it.
+                // The workload asked for the write, so its latency includes the read before it.
                 let write = self.beginning(now, intended, client, key);
                 self.write(write, kind, Some(seen), wants);
             }

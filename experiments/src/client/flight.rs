@@ -20,7 +20,7 @@ pub(super) struct Flight {
     pub(super) node: Option<NodeId>,
     pub(super) deadline: Duration,
     pub(super) sent: u32,
-    /// The further reads that a scan stands for.
+    /// For a scan: the reads that are recorded besides the first.
     pub(super) others: Vec<(OperationId, Bytes)>,
 }
 
@@ -54,7 +54,7 @@ pub(super) struct Beginning {
 }
 
 impl Beginning {
-    /// The beginning of an operation that nothing follows.
+    /// The beginning of an operation that has no follow-up operation.
     pub(super) fn of(operation: &Operation) -> Self {
         Self {
             id: operation.id,
@@ -148,7 +148,7 @@ impl Flight {
         }
     }
 
-    /// The operations that this flight stands for, given the first.
+    /// All operations to record for this flight: `first`, and for a scan a copy of it for each other key.
     pub(super) fn operations(&self, first: Operation) -> Vec<Operation> {
         let other = |(id, key): &(OperationId, Bytes)| Operation {
             id: *id,

@@ -1,4 +1,4 @@
-//! How clients scan a range, and what the history says of it.
+//! How clients scan a range, and how the history records the scan.
 //!
 //! The history has only operations on single keys. A client knows every key of its range, so it records one read of each, with
 //! the times of the scan. A key that the scan did not return is a read that found nothing.
@@ -33,7 +33,7 @@ impl Scanning {
 }
 
 impl Clients {
-    /// Reads keys that are neighbours in key order. There is one read for each.
+    /// Scans keys that are adjacent in key order. `reads` has one read for each key.
     pub(super) fn scan(&mut self, reads: Vec<Beginning>, wants: &mut Vec<Want>) {
         let Scanning::Range(quorum) = self.scanning else {
             return reads.into_iter().for_each(|read| self.get(read, wants));

@@ -166,7 +166,7 @@ impl<'a> Hand<'a> {
             operation.map_err(|error| Status::invalid_argument(error.to_string()))?;
         self.noted += 1;
         operation.id = OperationId::new(NodeId::client(1), self.noted);
-        // Only an update has a source of its context here, and that is the update itself.
+        // Here only updates have `context_from`, and it names the update itself.
         operation.context_from = operation.context_from.map(|_| operation.id);
         let place = (operation.key.clone(), request.value);
         match operation.kind {

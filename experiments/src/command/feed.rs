@@ -56,7 +56,7 @@ pub(super) struct Scan {
 pub(super) struct Watch {
     /// The key.
     key: String,
-    /// Watch all keys that begin with it.
+    /// Treat KEY as a prefix.
     #[arg(long)]
     prefix: bool,
     #[command(flatten)]
@@ -183,7 +183,7 @@ impl Subscribe {
 }
 
 impl Following {
-    /// Prints changes until there are enough, the time is over, Ctrl-C is pressed, or standard output is closed.
+    /// Prints changes until the count or time limit is reached, Ctrl-C is pressed, or standard output is closed.
     async fn follow(
         &self,
         mut next: impl AsyncFnMut() -> Result<Vec<FeedChange>, Refusal>,
@@ -250,7 +250,7 @@ impl Format {
         }
     }
 
-    /// Decodes siblings, and formats each that remains. The node has already dropped what expired.
+    /// Decodes and merges siblings, and formats each remaining value. The node has already dropped expired values.
     fn values<'a>(&self, values: impl IntoIterator<Item = &'a Bytes>) -> Vec<String> {
         let length = if self.full { Length::Full } else { Length::Cut };
         let one = |value: &Bytes| shown(value, length);

@@ -54,8 +54,7 @@ pub(super) fn draw(seed: u64, base: Option<&Base>) -> Result<(Candidate, Plan), 
     attempt(&[0.0, 0.0, 0.1, 0.3]).or_else(|_| attempt(&[0.0]))
 }
 
-/// Draws a whole plan with quorums. `shares` has the possible shares of options that are drawn. Also returns the time for a request
-/// and its answer.
+/// Draws a whole plan with quorums, and also returns the round-trip time. `shares` lists the choices for the share of options to draw.
 fn whole(seed: u64, dice: &mut Dice, shares: &[f64]) -> (Candidate, Scene, Duration) {
     let leg = match dice.up_to(20) {
         1..=5 => 0.0,
@@ -162,7 +161,7 @@ fn strategies(
     let mut choose = |seam: &'static str, habit: Habit, known: &Value| {
         let mut kinds = forms().kinds(seam);
         if seam == "replication" {
-            // Log strategies come last, and are drawn later.
+            // Log strategies are last in the list. Skip them here, because they are drawn separately.
             kinds =
                 &kinds[..kinds.partition_point(|kind| kind.form["properties"].get("w").is_some())];
         }
@@ -221,7 +220,7 @@ fn workload(dice: &mut Dice, habit: Habit, load: Duration) -> Value {
         "value_bytes": dice.one_of(&[1, 20, 1_000]),
         "immediate": 0.5, "range": span(load / 10), "lead": span(load / 10),
         "read": 0.4, "update": 0.3, "insert": 0.1, "scan": 0.1, "read_modify_write": 0.1, "scan_length": 2,
-        // A scan does not keep the promises of a read.
+        // Scans have weaker guarantees than reads.
         "scan_by": "reads", "preset": null, "file": null, "unhonoured": null,
     });
     let mut workload = habit.choice(dice, forms().kinds("workload"), &known);

@@ -160,7 +160,7 @@ impl Ancestry {
         let place = self.places[&write.id];
         let seen = write.context_from.and_then(|from| self.answers.get(&from));
         let mut past = seen.cloned().unwrap_or_default();
-        // An update, or a delete without a context, supersedes what its coordinator finds.
+        // An update, or a delete without a context, supersedes the versions that its coordinator finds.
         let is_update = write.context_from == Some(write.id);
         if is_update || write.kind == Kind::Delete && past.surely.is_empty() {
             let until = self.writes[place].returned;

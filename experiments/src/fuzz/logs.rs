@@ -19,7 +19,7 @@ use tidemark_observer::recording::Run;
 use tidemark_proto::event::{Event, Kind, Outcome};
 use tidemark_proto::upkeep::{Chore, Upkeep};
 
-/// Turns a drawn plan into one with a log strategy. `beat` is the time for a request and its answer.
+/// Turns a drawn plan into one with a log strategy. `beat` is the round-trip time.
 pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Duration) {
     let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(1) as usize;
     let election = (scene.load / dice.one_of(&[10, 25, 50])).max(beat / 2);
@@ -79,8 +79,8 @@ pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Du
     plan[FAULT] = faults.into();
 }
 
-/// Draws faults that last together until the load ends, and sets the options under which they matter most. Chance alone seldom
-/// brings these together.
+/// Draws faults that overlap until the load ends, and sets the options under which they matter most. Independent draws would rarely produce
+/// these combinations.
 fn storm(dice: &mut Dice, plan: &mut Value, scene: &Scene, election: Duration) -> Vec<Value> {
     let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(0);
     plan["cluster"]["nodes"] = nodes.max(3).into();
@@ -215,7 +215,7 @@ pub(super) fn one_log(trial: &Trial<'_>) -> Record {
     record
 }
 
-/// Checks that each read was answered by a node that won the latest election before the read began, or a later one.
+/// Checks that each read was answered by the last leader elected before the read began, or by a later leader.
 pub(super) fn deposed_reads(trial: &Trial<'_>) -> Record {
     let mut record = Record::default();
     // The elections of each partition, by its first key hash.

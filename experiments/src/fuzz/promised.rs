@@ -108,7 +108,7 @@ pub(super) fn garbles_calls(plan: &Plan) -> bool {
 
 /// Whether messages between nodes get through fast enough for repairs in the quiet phase, in which only the plan's `network` affects them.
 pub(super) fn comes_to_rest(plan: &Plan) -> bool {
-    // A leader stays only if messages take much less time than an election.
+    // A leader is stable only if messages take much less time than the election timeout.
     let patience = plan.log().map(|log| log.election.0 / 4);
     let soon = patience.unwrap_or(Duration::MAX).min(plan.settle.0 / 10);
     plan.network.iter().all(|rule| match rule.kind.as_str() {

@@ -17,14 +17,14 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Asks a node for a watch. It has begun when the first message arrives.
+    /// Asks a node for a watch. The watch is active once its first message arrives.
     pub async fn open(mut node: FeedClient<Channel>, asked: WatchRequest) -> Result<Self, Refusal> {
         let stream = in_time(node.watch(asked)).await?.into_inner();
         let sequence = 0;
         Ok(Self { stream, sequence })
     }
 
-    /// The next message that is newer than all before it.
+    /// The next message with a higher sequence number than all earlier ones.
     pub async fn next(&mut self) -> Result<WatchReply, Refusal> {
         loop {
             let message = in_time(self.stream.message()).await?.ok_or_else(ended)?;

@@ -248,5 +248,5 @@ fn shows_siblings(call: &mut Call) -> bool {
 }
 
 const ON_THE_WAY: Duration = Duration::from_secs(1);
-/// How long to wait for a page, of which the node uses `limits.feed.timeout`.
+/// How long to wait for a page. The node itself may take up to `limits.feed.timeout`.
 const SCANNED_WITHIN: Duration = Duration::from_secs(30);

@@ -9,7 +9,7 @@ use tidemark_node::request::{Answer, ListUpdate, MapUpdate, Outcome, SetUpdate, 
 use tidemark_proto::clock::Clock;
 use tidemark_proto::time::Timestamp;
 
-/// What the number in an update's outcome means; `None` if it means nothing.
+/// The label for the number in an update's outcome; `None` if this update returns no number.
 fn number_name(update: &Update) -> Option<&'static str> {
     match update {
         Update::Increment(_) | Update::Map(MapUpdate::Increment(..)) => Some("total"),
@@ -48,7 +48,7 @@ pub(super) fn decoded(answer: &Answer) -> Vec<Held> {
     if !values.clone().any(|value| datatype::is_encoded(value)) {
         return Vec::new();
     }
-    // The coordinator has already dropped what expired.
+    // The coordinator has already dropped expired values.
     datatype::read(values, Timestamp(0))
 }
 

@@ -38,7 +38,7 @@ pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String
     }
 }
 
-/// How many seconds these plans run with `seeds` seeds each, `jobs` runs at a time.
+/// How many seconds it takes to run these plans with `seeds` seeds each, `jobs` runs at a time.
 pub(crate) fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f64 {
     let time_of = |plan: &&Plan| match backend {
         "real" => (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale,

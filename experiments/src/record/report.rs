@@ -17,7 +17,7 @@ impl Folder {
         self.write_page(record, figures)
     }
 
-    /// Writes the report alone.
+    /// Writes only the HTML report.
     pub(super) fn write_page(&self, record: &RunRecord, figures: &Figures) -> anyhow::Result<()> {
         let events = || anyhow::Ok(Events::new(self.history(record)?)?.map(|event| Ok(event?)));
         let scenes = match figures.causes.known() {

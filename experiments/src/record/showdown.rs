@@ -1,4 +1,4 @@
-//! A showdown's folder, `results/showdown/<UTC time>-<seed>/`, with the folder of a sweep for each system and each plan of a claim.
+//! A showdown's folder, `results/showdown/<UTC time>-<seed>/`. It holds a sweep for each system and for each plan that tests a claim.
 
 use super::{Folder, History, SweepFolder, SweepRecord, fresh, manifest, utc_now};
 use crate::plan::Sweep;
@@ -12,7 +12,7 @@ use tidemark_observer::showdown::Showdown;
 #[derive(Clone, Debug)]
 pub struct ShowdownFolder {
     folder: Folder,
-    /// Its origin, as the report shows it.
+    /// Where the results came from, as shown in the report.
     pub manifest: Manifest,
 }
 
@@ -21,7 +21,7 @@ impl ShowdownFolder {
     pub fn create(out: &Path, seed: u64, replay: String) -> anyhow::Result<Self> {
         let started_utc = utc_now();
         let path = fresh(&out.join("showdown"), &started_utc, seed)?;
-        // Each of its sweeps has a plan of its own.
+        // The showdown has no plan itself; each of its sweeps has one.
         let manifest = manifest(&path, started_utc, String::new(), replay);
         let folder = Folder::at(path);
         folder.write_json("manifest.json", &manifest)?;

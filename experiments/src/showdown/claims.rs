@@ -34,7 +34,7 @@ pub(super) struct Finding {
     verdict: Verdict,
     reason: String,
     table: Table,
-    /// The cell and the seed of the run that shows it best.
+    /// The cell and seed of the run that best supports the verdict.
     witness: Option<(usize, u64)>,
 }
 
@@ -82,10 +82,10 @@ impl Claim {
     }
 }
 
-/// A single violation refutes strong consistency. It is confirmed only if no fault of the matrix causes one.
+/// A single violation refutes strong consistency. The claim is confirmed only if no fault in the matrix causes a violation.
 fn linearizable(swept: &Swept) -> Finding {
     let hits = |cell: usize, metric: &str| swept.counted(cell, metric).hits.unwrap_or(0);
-    // The plainest violation, under the first fault that causes it.
+    // Report the simplest kind of violation, under the first fault that causes it.
     let violation = VIOLATIONS.iter().find_map(|(metric, what)| {
         let cell = swept.cells().find(|cell| hits(*cell, metric) > 0)?;
         Some((cell, metric, what))
@@ -166,7 +166,7 @@ fn survives_a_majority(swept: &Swept) -> Finding {
         format!("{writes} with {}", failed(cell))
     });
     let reason = format!(
-        "With {} of {nodes} nodes down, {} writes succeeded; surviving would take {}. Successful writes by number of failed nodes: {}.",
+        "With {} of {nodes} nodes down, {} writes succeeded; the claim requires {}. Successful writes by number of failed nodes: {}.",
         failed(claimed),
         swept.counted(claimed, WRITES).counts(),
         level(SURVIVING),
@@ -181,7 +181,7 @@ fn survives_a_majority(swept: &Swept) -> Finding {
     }
 }
 
-/// Compares the leader changes of Harpoon with those of Raft, in each partition.
+/// Compares the leader changes of Harpoon with those of Raft, in each network partition.
 fn steadier(swept: &Swept, is_rival: fn(&Plan) -> bool) -> Finding {
     let cells = &swept.sweep.cells;
     let faults = |cell: usize| serde_json::to_value(&cells[cell].plan.fault).ok();
@@ -206,13 +206,13 @@ fn steadier(swept: &Swept, is_rival: fn(&Plan) -> bool) -> Finding {
         let partition = partition.collect::<Vec<_>>().join(" · ");
         let [rival, harpoon] = changes(pair).map(value);
         let [theirs, own] = pair.map(|cell| value(swept.estimate(cell, GOODPUT)));
-        format!("In “{partition}”: {harpoon} against {rival} changes, at {own} against {theirs}.")
+        format!("In “{partition}”: Harpoon {harpoon} and {own}, Raft {rival} and {theirs}.")
     });
     let reason = format!(
-        "Leader changes per minute and successful operations per second, Harpoon first. {}",
+        "Leader changes per minute and successful operations per second. {}",
         each.collect::<Vec<_>>().join(" ")
     );
-    // The widest gap shows it best: by a run of Raft if the claim holds, and by one of Harpoon if it does not.
+    // The witness comes from the pair with the widest gap: a Raft run if the claim holds, and a Harpoon run if it fails.
     let side = usize::from(verdict == Verdict::Fails);
     let gap = |pair: &[usize; 2]| {
         let rates = changes(pair).map(|estimate| estimate.value.unwrap_or(0.0));
@@ -229,7 +229,7 @@ fn steadier(swept: &Swept, is_rival: fn(&Plan) -> bool) -> Finding {
     }
 }
 
-/// Whether the second estimates are lower than the first: clearly so in some pair, and clearly higher in none.
+/// Whether the second estimate is clearly lower than the first in at least one pair, and clearly higher in none.
 fn fewer(pairs: &[[&Estimate; 2]]) -> Verdict {
     let is_below = |one: &Estimate, other: &Estimate| {
         let ends = one.high.zip(other.low);
@@ -267,7 +267,7 @@ impl Swept {
         0..self.sweep.cells.len()
     }
 
-    /// The cell with the seed of its run in which a figure is highest.
+    /// The cell, and the seed of its run with the highest value of `metric`.
     fn highest(&self, cell: usize, metric: &str) -> Option<(usize, u64)> {
         let figure = Figure::named(metric)?;
         let runs = self.samples[cell].iter().rev();

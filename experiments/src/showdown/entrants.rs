@@ -1,4 +1,4 @@
-//! The systems and the faults of a showdown, and the sweep that puts one system under these faults.
+//! The systems and the faults of a showdown, and the sweep that runs one system under these faults.
 
 use crate::plan::{Draft, Plan, Sweep};
 use crate::system::{Nodes, build, installed};
@@ -14,7 +14,7 @@ pub struct System {
     pub name: &'static str,
     /// How it replicates, in a few words.
     pub(super) about: &'static str,
-    /// For another store, the changes that choose it; empty for a preset.
+    /// For another store, the plan overrides that select it; empty for a preset.
     store: &'static [&'static str],
 }
 
@@ -26,7 +26,7 @@ pub struct Fault {
     /// Its name in reports.
     pub(super) label: &'static str,
     about: &'static str,
-    /// The keys of its `[[fault]]`, with `{time}` in the place of its length; empty if nothing goes wrong.
+    /// The keys of its `[[fault]]`, with `{time}` as a placeholder for its duration; empty if nothing goes wrong.
     keys: &'static str,
     extent: Extent,
 }
@@ -56,7 +56,7 @@ impl System {
         self.store.is_empty()
     }
 
-    /// The sweep over those of these faults that the system can have; `None` if it can have none. `backend` applies to presets.
+    /// The sweep over the given faults that the system supports; `None` if it supports none. `backend` applies only to presets.
     pub(super) fn sweep(
         &self,
         faults: &[&Fault],
@@ -66,7 +66,7 @@ impl System {
         if self.is_preset() {
             return self.under(faults, runs, backend).map(Some);
         }
-        // If the store's plan is valid without a fault, only the fault can be the reason why it is refused.
+        // Check the plan without faults first, so that any later error must be due to the fault.
         self.under(&[], runs, REAL)?;
         let is_possible = |fault: &&Fault| self.under(&[fault], runs, REAL).is_ok();
         let possible: Vec<_> = faults.iter().copied().filter(is_possible).collect();
@@ -80,7 +80,7 @@ impl System {
             seed,
             seeds,
         } = runs;
-        // Lost writes need arrivals. Other stores report none; all their keys are read at the end instead.
+        // Finding lost writes needs arrival events. Other stores report none, so all their keys are read at the end instead.
         let (base, events) = match self.is_preset() {
             true => (format!("{PRESETS}{}", self.name), "arrivals"),
             false => ("redis".to_owned(), "faults"),
@@ -131,7 +131,7 @@ impl Fault {
     }
 }
 
-/// Says that the program of a plan's store is not installed; `None` if the plan can run.
+/// A note that the plan's store is not installed; `None` if the plan can run.
 pub(super) fn missing(plan: &Plan) -> anyhow::Result<Option<String>> {
     let Some(Nodes::Servers(system)) = build(&plan.system)?.map(|store| store.nodes) else {
         return Ok(None);

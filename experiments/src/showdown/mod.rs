@@ -178,7 +178,7 @@ impl Request {
         folder: &ShowdownFolder,
         progress: &Arc<Progress>,
     ) -> anyhow::Result<Option<Swept>> {
-        // The folder of a run or a sweep stands for its plan.
+        // `tidemark run` accepts the folder of a run or a sweep in place of a plan.
         let again =
             |path: PathBuf| format!("{} run {}", program(), quoted(&path.to_string_lossy()));
         let begun = folder.begin_sweep(sweep, again(folder.path().join(&sweep.name)));
@@ -261,8 +261,8 @@ impl Swept {
         let name = &self.sweep.name;
         (self.sweep.backend != SIM && !is_well).then(|| {
             format!(
-                "Do not trust the row of {name}: the machine was so busy that it was slow or failed without any fault. Run it again on \
-                 an idle machine, or with --jobs 1."
+                "The results for {name} are unreliable: it was slow or failed without any fault, probably because the machine was busy. \
+                 Run it again on an idle machine, or with --jobs 1."
             )
         })
     }
@@ -278,15 +278,15 @@ fn named<'a>(done: &'a [Swept], name: &str) -> Option<&'a Swept> {
     done.iter().find(|swept| swept.sweep.name == name)
 }
 
-/// The runs of a showdown, unless it asks for others.
+/// The default duration and seeds.
 pub const RUNS: Runs = Runs {
     duration: Span(Duration::from_secs(10)),
     seed: 1,
     seeds: NonZeroUsize::new(5).expect("5 is not 0"),
 };
-/// The back-end for presets, unless a showdown asks for another.
+/// The default back-end for presets.
 pub const SIM: &str = "sim";
-/// In calm conditions, operations take a few network delays of 2 ms. A p99 above this is the machine's doing.
+/// In calm conditions, operations take a few network delays of 2 ms. A p99 above this means that the machine is overloaded.
 const CALM_P99_MS: f64 = 100.0;
 /// The time to start a real cluster, and to analyse its run.
 const START_AND_END: Duration = Duration::from_secs(3);

@@ -55,7 +55,7 @@ pub trait Workload: Send {
         false
     }
 
-    /// How long before the end of the run the arrivals stop, and which keys are read in that time.
+    /// The length of the final period without new operations from the load, and the keys that are read during it.
     fn closing(&self) -> (Duration, Vec<Bytes>) {
         (Duration::ZERO, Vec::new())
     }
@@ -86,7 +86,7 @@ pub enum Intent {
     Insert(Bytes),
     /// Read several keys at once, each separately.
     Scan(Vec<Bytes>),
-    /// Read keys that are neighbours in key order, with one scan.
+    /// Read keys that are adjacent in key order, with one scan.
     Range(Vec<Bytes>),
     /// Write a new key, write it again after the lead, and once that is acknowledged, wait and read it.
     Probe {

@@ -17,7 +17,7 @@ use std::path::Path;
 use std::process::Command;
 use tidemark_node::server::Protocol;
 
-/// If this fails, redis-cli shows other answers for a node than for Redis.
+/// If this fails, redis-cli prints different answers for a node than for Redis.
 #[test]
 fn redis_cli_gets_the_same_answers_as_from_redis() {
     let Some(redis) = Redis::start() else { return };
@@ -42,7 +42,7 @@ fn redis_py_gets_the_same_answers_as_from_redis() {
     });
 }
 
-/// If this fails, a command differs from Redis in a corner, or a pipeline runs out of order.
+/// If this fails, a command differs from Redis in a corner case, or a pipeline runs out of order.
 #[test]
 fn random_commands_get_the_same_answers_as_from_redis() {
     let Some(redis) = Redis::start() else { return };
@@ -212,7 +212,7 @@ fn same_answers(redis: &Redis, run: impl Fn(&str) -> String) {
     assert_eq!(ours.lines().count(), theirs.lines().count());
 }
 
-/// The requests of `dht-node`, each at its own address.
+/// Sends the POST, GET and DELETE of `dht-node`, one to each of `addresses`.
 fn post_get_delete(addresses: [&str; 3]) {
     let Some(()) = installed("curl", ".ci/stores") else {
         return;

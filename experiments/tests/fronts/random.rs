@@ -33,7 +33,7 @@ pub(crate) fn compare(redis: &Redis, nodes: &[&str], seed: u64, count: usize) {
     }
 }
 
-/// Fills the gaps of a form. Most commands use a key that is meant for their type, so that collections grow.
+/// Fills in a random command template. Most commands use a key that is meant for their type, so that collections grow.
 fn command(random: &mut Xoshiro256PlusPlus) -> String {
     let (own, forms) = *FORMS.choose(random).unwrap();
     let words = forms.choose(random).unwrap().split(' ').map(|word| {
@@ -78,7 +78,7 @@ fn command(random: &mut Xoshiro256PlusPlus) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// Removes what may differ: the order of unordered replies, and the time that has passed.
+/// Normalizes the parts of a reply that may differ: the order of unordered items, and the time that has passed.
 fn settled(command: &str, Reply(mut first, mut items): Reply) -> Reply {
     match command.split(' ').next().unwrap() {
         "SMEMBERS" | "SINTER" | "SUNION" | "SDIFF" | "SPOP" | "HKEYS" | "HVALS" | "KEYS" => {
@@ -99,7 +99,7 @@ fn settled(command: &str, Reply(mut first, mut items): Reply) -> Reply {
     Reply(first, items)
 }
 
-/// For each type: its keys, and the forms of its commands.
+/// For each type: its keys, and its command templates.
 #[rustfmt::skip]
 const FORMS: &[(&[&str], &[&str])] = &[
     (&["s", "\"\\xff\"", "\"\""], &[

@@ -195,7 +195,7 @@ pub(crate) fn installed(program: impl AsRef<Path>, installer: &str) -> Option<()
     found.map(drop)
 }
 
-/// What a command prints; it must succeed.
+/// Runs a command that must succeed, and returns its output.
 pub(crate) fn printed(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}: {output:?}");

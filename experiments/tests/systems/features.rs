@@ -1,4 +1,4 @@
-//! Walks `features.toml`: every feature of an original is in its preset, is elsewhere in Tidemark, or is missing for a stated reason.
+//! Checks `features.toml`: every feature of an original is in its preset, is elsewhere in Tidemark, or is missing for a stated reason.
 
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +39,7 @@ fn every_feature_of_the_originals_is_accounted_for() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// A preset with these changes and with every default.
+/// The plan of a preset, with these overrides applied and all defaults filled in.
 fn resolved(preset: &str, sets: &[String]) -> Result<String, String> {
     let plan = load(preset, "sim", sets).map_err(|error| format!("{error:#}"));
     plan.map(|(_, plan)| to_toml(&plan).unwrap())

@@ -51,7 +51,7 @@ fn a_showdown_has_figures_verdicts_and_links() {
     assert!(again.iter().all(|(name, value)| figures[name] == *value));
 }
 
-/// If this fails, a fault that a store cannot have ends the showdown, or looks as if the store had withstood it.
+/// If this fails, an unsupported fault aborts the showdown, or is reported as if the store had withstood it.
 #[test]
 fn a_real_store_skips_the_faults_that_it_cannot_have() {
     let place = tempfile::tempdir().unwrap();

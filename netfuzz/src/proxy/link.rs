@@ -28,7 +28,7 @@ pub(super) struct Link {
     pub(super) datagram: AtomicBool,
     /// Whether it carries the bytes of any TCP connection, rather than gRPC messages.
     tcp: bool,
-    /// The method under which rules and the journal know those bytes.
+    /// The method name that rules and the journal use for the link's raw TCP bytes.
     pub(super) service: String,
     /// Bytes that streams may still hold back.
     pub(super) room: Arc<Semaphore>,
@@ -55,7 +55,7 @@ impl Link {
         }
     }
 
-    /// Names the service that it leads to, unless the name is empty.
+    /// Sets the name of the service that the link leads to, unless the name is empty.
     pub(super) fn leading_to(mut self, service: &str) -> Self {
         if !service.is_empty() {
             service.clone_into(&mut self.service);

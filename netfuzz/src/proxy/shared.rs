@@ -112,10 +112,10 @@ impl Shared {
     }
 }
 
-/// The inode of the socket that connects the first address to the second. The first address alone does not tell: its port can serve
-/// several connections to different places.
+/// The inode of the socket that connects the first address to the second. The first address alone is ambiguous, because one port can have
+/// connections to several destinations.
 fn inode(ends: (SocketAddr, SocketAddr)) -> Option<String> {
-    // Reading the list blocks the proxy for milliseconds, but not every kernel answers the question directly.
+    // Reading the socket list blocks the proxy for milliseconds, so it is only the fallback for kernels without sock_diag.
     diagnosed(ends).or_else(|| listed(ends))
 }
 
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
     use std::net::{TcpListener, TcpStream};
 
-    /// If this fails, the proxy takes a server for a stranger, and spares it all faults.
+    /// If this fails, the proxy does not recognize a server's connections, and injects no faults into them.
     #[test]
     fn both_ways_find_the_socket_of_the_caller() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -105,7 +105,7 @@ impl Cursor {
             .collect()
     }
 
-    /// Takes the reply to a poll, and passes each new change to `deliver` with the position that resumes after it.
+    /// Handles the reply to a poll. Passes each new change to `deliver`, with the position from which to resume after that change.
     pub fn answered(
         &mut self,
         poll: Poll,
@@ -135,7 +135,7 @@ impl Cursor {
         position.advance(poll.partition, reply.through, reply.split);
     }
 
-    /// Takes the refusal of a poll. [`Cursor::polls`] returns the poll again.
+    /// Handles the refusal of a poll. [`Cursor::polls`] will return the poll again.
     ///
     /// # Errors
     /// Polling again would not help.

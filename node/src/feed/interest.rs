@@ -1,4 +1,4 @@
-//! A node's side of the watches of all nodes: remembers for a while what they are interested in, and reports its writes to them.
+//! The reporting side of watches: a node remembers for one lease which keys each watch wants, and sends it the writes to those keys.
 
 use crate::context::Context;
 use crate::shelf::Written;
@@ -24,7 +24,7 @@ impl Interests {
         let (limits, watch) = (context.limits, interest.watch);
         let others = self.0.range((from, 0)..=(from, u64::MAX));
         let others = others.filter(|((_, other), _)| *other != watch).count();
-        // An interest outlives its watch by up to one lease, in which the node can begin as many new watches.
+        // Allow twice the limit: an interest outlives its watch by up to one lease, in which its node can replace all its watches.
         if others >= 2 * limits.feed.watches as usize
             || interest.key.len() > limits.key_bytes as usize
         {
@@ -41,7 +41,7 @@ impl Interests {
         })
     }
 
-    /// The notices about the writes of the current input, and the node that each is for.
+    /// The notices about the writes of the current input, each with its recipient.
     pub(super) fn notices(&mut self, context: &mut Context<'_>) -> Vec<(NodeId, Notice)> {
         let written = context.shelf.written.as_mut().map(std::mem::take);
         let Some(written) = written.filter(|written| !written.is_empty()) else {
@@ -75,7 +75,7 @@ impl Interests {
     }
 }
 
-/// Whether a client's write was stored. Repairs, hand-overs and snapshots copy writes that may be older than any watch.
+/// Whether the write came from a client. Repairs, hand-overs and snapshots copy writes that may be older than any watch.
 fn is_news(write: &Written) -> bool {
     use Method::{BulkReply, Collect, Handoff, Move, Repair, Snapshot, Sweep};
     let is_copy = [Repair, Handoff, Sweep, BulkReply, Move, Snapshot, Collect].contains(&write.by);

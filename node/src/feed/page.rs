@@ -22,7 +22,7 @@ pub(super) fn answer(context: &mut Context<'_>, range: &Range) -> RangeReply {
     reply
 }
 
-/// Where a key stands in the order of a scan. Ranks compare as bytes. Keys with the same hash have the same rank in hash order.
+/// A key's sort position in a scan. Ranks compare as bytes. Keys with the same hash have the same rank in hash order.
 pub(super) fn rank(range: &Range, key: &Bytes) -> Bytes {
     match range.by_hash {
         true => rank_of_hash(place(key)),

@@ -1,8 +1,7 @@
 //! The coordinator's side of a scan: asks every member for a page, and joins the pages as a read joins its answers.
 //!
-//! The coordinator does not know where keys are, only that each is on N members. If at most N − R members are missing, R replicas
-//! of every key have answered. A page ends where the shortest answer ends, because only up to there has every answer listed all
-//! its keys.
+//! The coordinator does not know where keys are, only that each is on N members. If at most N − R members are missing, R replicas of every
+//! key have answered. A page ends where the shortest answer ends, because all answers are complete only up to that point.
 
 use super::page::{self, SAME_HASH, hash_of_rank, rank, rank_of_hash};
 use super::refuse;
@@ -30,7 +29,7 @@ struct Flight {
     /// How many members may be missing: N − R.
     spare: usize,
     pages: Vec<(NodeId, RangeReply)>,
-    /// The members without a page, and the last refusal of each.
+    /// The members that have not sent a page, each with its last refusal.
     missing: BTreeMap<NodeId, Option<Refusal>>,
     /// When the missing members are asked again.
     again: Duration,
@@ -253,7 +252,7 @@ impl Flight {
         })
     }
 
-    /// What a read of these copies would return. An empty copy is a damaged one.
+    /// The result that a read of these copies would return. An empty copy means that the key is damaged on that node.
     fn read(
         &self,
         context: &mut Context<'_>,

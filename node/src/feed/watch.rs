@@ -1,8 +1,7 @@
 //! The watches of a node's clients: each asks all members to report their writes, and passes every write on at most once.
 //!
-//! All replicas of a key report the same write. A watch therefore joins the reported versions of each key, as one more replica
-//! would, and passes a write on only if it survives the join and was not passed on before. A write that arrives after one that
-//! supersedes it is never seen.
+//! All replicas of a key report the same write. A watch therefore joins the reported versions of each key, like an extra replica. It passes
+//! a write on only if the write survives the join and was not passed on before. A write that arrives after its successor is dropped.
 
 use super::refuse;
 use crate::context::Context;
@@ -27,11 +26,11 @@ struct Watch {
     changes: Vec<WatchedChange>,
     bytes: usize,
     dropped: u64,
-    /// Why the watch has ended, until a poll learns it.
+    /// Why the watch ended. It is kept until a poll returns it.
     failure: Option<Refusal>,
     /// The request that waits for a reply.
     poll: Option<Ticket>,
-    /// When that request is answered at the latest. Without one, when the watch ends.
+    /// The deadline for answering `poll`. If there is no poll, the time at which the watch ends.
     due: Duration,
     /// When the interest is sent again.
     renewal: Duration,
@@ -42,12 +41,12 @@ struct Watch {
 struct Seen {
     /// The join of all reported versions, without their values.
     versions: Versions,
-    /// The writes among them that were passed on.
+    /// The writes in `versions` that were passed on to the client.
     told: Vec<u64>,
 }
 
 impl Watches {
-    /// Begins a watch. The client gets its reply when all members have confirmed it, or when patience runs out.
+    /// Begins a watch. The client gets its reply when all members have confirmed the watch, or after `limits.feed.patience`.
     pub(super) fn begin(&mut self, context: &mut Context<'_>, ticket: Ticket, interest: Interest) {
         let (limits, now) = (&context.limits.feed, context.now.elapsed);
         if self.0.len() >= limits.watches as usize {
@@ -108,7 +107,7 @@ impl Watches {
             if remembered < most as usize || watch.seen.contains_key(&notice.key) {
                 watch.join(context, notice);
             } else {
-                // Forgetting a key instead could repeat one of its writes.
+                // End the watch: if it forgot a key instead, it could report a write twice.
                 let message = format!(
                     "the node's watches have seen {most} different keys, which is the limit; begin a new watch"
                 );
@@ -145,7 +144,7 @@ impl Watches {
         self.0.values().map(due).min()
     }
 
-    /// Replies to the poll of a watch if there is something to say.
+    /// Replies to the poll of a watch if there is anything to report.
     fn answer(&mut self, context: &mut Context<'_>, number: u64) {
         let Some(watch) = self.0.get_mut(&number) else {
             return;

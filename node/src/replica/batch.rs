@@ -1,4 +1,4 @@
-//! The end of a batch of inputs: pending writes go to the disk, and the outputs that waited for them leave.
+//! The end of a batch of inputs: pending writes go to the disk, and the outputs that waited for them are sent.
 
 use super::Replica;
 use crate::durability::{Due, Sync, claims_durability, is_reply};

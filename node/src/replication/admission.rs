@@ -20,7 +20,7 @@ pub(super) fn check(
         );
         return refuse(Code::ResourceExhausted, message);
     }
-    // The key of a poll is a prefix.
+    // The key of a poll is a prefix, so it may be empty.
     if request.key.is_empty() && !matches!(request.call, Call::Changes { .. }) {
         return refuse(Code::InvalidArgument, "the key is empty".to_owned());
     }

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use tidemark_proto::id::{NodeId, OperationId, Role};
 use tidemark_proto::wire::StoredVersion;
 
-/// Builds an answer that lists `versions` with the context `covered`. A retried write that was stamped twice is listed once, and an
-/// expired value not at all.
+/// Builds an answer that lists `versions` with the context `covered`. A retried write that was stamped twice is listed once. Expired values
+/// are left out.
 pub(crate) fn answer(
     context: &Context<'_>,
     key: &[u8],

@@ -33,7 +33,7 @@ pub trait Replication: Send {
         None
     }
 
-    /// If the strategy moves keys itself: whether it has done so for the membership change in progress.
+    /// Whether the strategy has moved its keys for the current membership change; `None` if it does not move keys itself.
     fn has_moved(&self, _view: &View) -> Option<bool> {
         None
     }

@@ -1,4 +1,4 @@
-//! Raft: a leader orders all writes of a partition in a log, and a write is committed once most hosts have stored it.
+//! Raft: a leader orders all writes of a partition in a log, and a write is committed once a majority of the hosts has stored it.
 //!
 //! Reference: Ongaro and Ousterhout, In search of an understandable consensus algorithm, USENIX ATC 2014; Ongaro, Consensus:
 //! bridging theory and practice, 2014, §9.6 (pre-vote).

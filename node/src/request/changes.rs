@@ -11,9 +11,9 @@ pub struct Changes {
     pub changes: Vec<Change>,
     /// The last index that the poll covered. The next poll continues after it.
     pub through: u64,
-    /// The partition that split off at index `through`. Both continue after that index.
+    /// The partition that split off at index `through`. Parent and child both continue after that index.
     pub split: Option<u64>,
-    /// The partitions that the cluster began with or, if the poll began now, those that exist now.
+    /// The cluster's initial partitions, or the current ones if the poll had no `after`.
     pub partitions: Vec<u64>,
 }
 

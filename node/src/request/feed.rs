@@ -171,7 +171,7 @@ impl From<Scanned> for wire::ScanReply {
 }
 
 impl From<wire::ScanReply> for Scanned {
-    /// The reply does not repeat the end of the range, so `next` has none.
+    /// The reply does not repeat the end of the range, so `next` has no `until`.
     fn from(page: wire::ScanReply) -> Self {
         let entries = page.entries.into_iter().map(|entry| ScannedKey {
             key: entry.key.into(),

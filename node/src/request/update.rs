@@ -19,7 +19,7 @@ pub enum Update {
     Take,
     /// Deletes a value of any type.
     Delete,
-    /// Appends to a string. The number is its new length.
+    /// Appends to a string. Returns its new length.
     Append(Bytes),
     /// Makes the key expire after this time. Zero deletes it.
     Expire(Duration),
@@ -27,7 +27,7 @@ pub enum Update {
     Persist,
     /// Writes a last-write-wins register, which never has siblings.
     Register(Bytes),
-    /// Adds to a counter. A string that holds an integer becomes a counter. The number is the new total.
+    /// Adds to a counter. A string that holds an integer becomes a counter. Returns the new total.
     Increment(i64),
     /// Changes a set.
     Set(SetUpdate),
@@ -38,7 +38,7 @@ pub enum Update {
 }
 
 impl Update {
-    /// Writes `value` if the key holds `expected`, or nothing if that is `None`. Returns what the key held.
+    /// Writes `value` if the key holds `expected`. If `expected` is `None`, the key must be absent. Returns the previous value.
     #[must_use]
     pub fn compare_and_set(expected: Option<Bytes>, value: Bytes) -> Self {
         Self::Swap(Assign {
@@ -57,7 +57,7 @@ impl Update {
         )
     }
 
-    /// The kind and the source of the context in the history. An update that always deletes is a delete without a context.
+    /// The `kind` and `context_from` to record in the history. An update that always deletes is recorded as a delete without a context.
     #[must_use]
     pub fn recorded_as(&self, operation: OperationId) -> (Kind, Option<OperationId>) {
         match self.deletes() {
@@ -87,7 +87,7 @@ pub enum Condition {
     Absent,
     /// Any value.
     Present,
-    /// This string. If the key has siblings, one of them is enough.
+    /// This string. If the key has siblings, it is enough that one of them matches.
     Equals(Bytes),
 }
 
@@ -105,9 +105,9 @@ pub enum Expiry {
 /// A change of a set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SetUpdate {
-    /// Adds members. The number counts the new ones.
+    /// Adds members. Returns how many were new.
     Add(Vec<Bytes>),
-    /// Removes members. The number counts those that were present.
+    /// Removes members. Returns how many were present.
     Remove(Vec<Bytes>),
     /// Removes up to this many arbitrary members and returns them.
     Pop(u32),
@@ -116,26 +116,26 @@ pub enum SetUpdate {
 /// A change of a map.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MapUpdate {
-    /// Writes fields and their values. The number counts the new fields.
+    /// Writes fields and their values. Returns how many fields were new.
     Put(Vec<(Bytes, Bytes)>),
     /// Writes a field and its value, unless the field exists.
     PutIfAbsent(Bytes, Bytes),
-    /// Removes fields. The number counts those that were present.
+    /// Removes fields. Returns how many were present.
     Remove(Vec<Bytes>),
-    /// Adds to the integer in a field. The number is the new total.
+    /// Adds to the integer in a field. Returns the new total.
     Increment(Bytes, i64),
 }
 
 /// A change of a list. Indexes count from 0 at the front, and from -1 at the back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListUpdate {
-    /// Adds elements one by one. The number is the new length.
+    /// Adds elements one by one. Returns the new length.
     Push(End, Vec<Bytes>),
     /// Removes up to this many elements and returns them. It applies if the list exists.
     Pop(End, u32),
     /// Replaces the element at an index.
     Put(i64, Bytes),
-    /// Removes this many occurrences of an element: from the back if negative, and all if 0. The number counts them.
+    /// Removes this many occurrences of an element: from the back if negative, and all if 0. Returns how many were removed.
     Remove(i64, Bytes),
     /// Keeps only the elements from the first index through the second.
     Trim(i64, i64),
@@ -155,9 +155,9 @@ pub enum End {
 pub struct Outcome {
     /// Whether the condition held and there was something to change.
     pub applied: bool,
-    /// A total, length or count, as the update describes; otherwise 0.
+    /// The total, length or count that the update returns; 0 if it returns none.
     pub number: i64,
-    /// The previous string (several are siblings), or the removed elements.
+    /// The previous string (more than one if the key had siblings), or the removed elements.
     pub values: Vec<Bytes>,
 }
 
@@ -166,7 +166,7 @@ pub struct Outcome {
 pub struct Updated {
     /// What the update returns.
     pub outcome: Outcome,
-    /// The writes whose versions the update read, tombstones included. If it applied, it superseded them.
+    /// The writes whose versions the update read, tombstones included. If the update applied, it superseded these writes.
     pub read: Vec<OperationId>,
     /// The context after the update, and the nodes that took part. It lists no versions.
     pub answer: Answer,

@@ -22,7 +22,7 @@ enum State {
     /// No scan has asked for the index, or it was dropped because it reached its limit.
     #[default]
     Unused,
-    /// The index has the keys up to this one in hash order, and those that were written since it was begun.
+    /// The index has the keys up to this one in hash order, and all keys written since the build began.
     Building(Option<Bytes>),
     Complete,
 }

@@ -81,7 +81,7 @@ pub trait Versioning: Send {
         Some(first)
     }
 
-    /// Whether stored versions only stand in for a copy that was damaged.
+    /// Whether the stored versions are only a placeholder for a damaged copy.
     fn is_lost(&self, versions: &Versions) -> bool {
         let _ = versions;
         false

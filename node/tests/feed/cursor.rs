@@ -113,7 +113,7 @@ impl Run {
         self.logs[partition].insert(self.ends[partition], entry);
     }
 
-    /// Moves a poll one leg further. The subscriber takes only `taken` changes of a reply, and then starts again from the last.
+    /// Delivers a poll or its reply. The subscriber takes only `taken` changes of a reply, and then resumes after the last one it took.
     fn advance(&mut self, which: usize, taken: usize) {
         let (poll, reply) = self.polls.remove(which);
         let Some(reply) = reply else {

@@ -33,7 +33,7 @@ proptest! {
         let mut cluster = Cluster::new(config);
         let mut expected = BTreeMap::new();
         for (number, (key, is_put, absent)) in (1_u64..).zip(writes) {
-            // The absent node misses this write for good. The index is begun halfway, and must follow later writes.
+            // The absent node never gets this write. The index is built halfway through the test, and must track later writes.
             if number == 20 {
                 scanned(&mut cluster, "", in_key_order("", None), 1, None).unwrap();
             }

@@ -23,7 +23,7 @@ pub(crate) struct Tally {
     pub(crate) unknown: u64,
     pub(crate) delivered: u64,
     pub(crate) crashes: u64,
-    /// How often the coordinator that acknowledged the writes of a key changed.
+    /// How often a key's write was acknowledged by a different coordinator than its previous write.
     pub(crate) leader_changes: u64,
     pub(crate) resumptions: u64,
     pub(crate) partitions: usize,
@@ -82,7 +82,7 @@ struct Run {
 
 struct Write {
     key: usize,
-    /// How many writes had begun when it was acknowledged. It must be delivered before all later ones of its key.
+    /// How many writes had begun when this one was acknowledged. It must be delivered before any write of its key that began later.
     acknowledged: Option<usize>,
     is_failed: bool,
     is_delivered: bool,
@@ -249,7 +249,7 @@ impl Run {
                 self.tally.acknowledged += 1;
                 self.owed += u64::from(!write.is_delivered);
                 self.leader = answer.coordinator.expect("an answer names its coordinator");
-                // One key stands for its partition, so that each change of leader counts once at most.
+                // Count only one key, so that each change of leader counts at most once.
                 let before = self.keys[write.key].leader.replace(self.leader);
                 let has_changed = before.is_some_and(|before| before != self.leader);
                 self.tally.leader_changes += u64::from(has_changed && write.key == 0);

@@ -11,7 +11,7 @@ use tidemark_proto::time::Timestamp;
 use tidemark_proto::upkeep::Chore;
 use tidemark_proto::wire::log_entry::Body;
 
-/// If this fails, a follower that misses only the leader cannot depose it in Raft, or can with pre-vote or leases.
+/// If this fails, a follower that is cut off only from the leader cannot depose it in plain Raft, or can with pre-vote or leases.
 #[test]
 fn only_plain_raft_lets_one_follower_depose_the_leader() {
     let changes = elections().map(|options| {
@@ -41,7 +41,7 @@ fn a_leader_that_reaches_a_minority_abdicates_only_in_harpoon() {
     assert_eq!(works, [false, true]);
 }
 
-/// If this fails, a way of reading costs more or less than it should.
+/// If this fails, a read mode costs more or less than it should.
 #[test]
 fn reads_cost_an_entry_a_round_of_messages_or_nothing() {
     let costs = ["leader", "read-index", "lease", "any"].map(|reads| {
@@ -73,7 +73,7 @@ fn without_waiting_writes_can_be_lost_and_any_host_may_read_stale_values() {
     }
 }
 
-/// If this fails, `batch` and `pipeline` do not bound what is on its way to a follower.
+/// If this fails, `batch` and `pipeline` do not limit the entries in flight to a follower.
 #[test]
 fn entries_travel_in_batches_and_several_batches_at_once() {
     for (pipeline, sizes) in [(1, &[1][..]), (3, &[1, 4, 4]), (16, &[1, 4, 4, 4, 4, 3])] {
@@ -133,7 +133,7 @@ fn a_partition_with_too_few_hosts_is_reassigned() {
     assert_eq!(net.holders("k"), [1, 2, 3]);
 }
 
-/// If this fails, a host that was away can win the votes of nodes that have given up their copies, and lead a second log.
+/// If this fails, a host that was away can win the votes of former hosts that have dropped their copies, and lead a second log.
 #[test]
 fn former_hosts_cannot_elect_a_leader_of_their_own() {
     let mut net = Net::new(6, json!({ "n": 3, "reassign_after": "1s" }));
@@ -186,7 +186,7 @@ fn of_concurrent_compare_and_sets_exactly_one_applies() {
     assert_eq!(outcomes, [(true, vec![]), lost.clone(), lost.clone(), lost]);
 }
 
-/// If this fails, a put does the same in every kind of collection.
+/// If this fails, a put behaves the same in every kind of collection.
 #[test]
 fn a_put_replaces_appends_or_creates() {
     let collections = [

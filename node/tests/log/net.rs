@@ -27,7 +27,7 @@ pub(crate) struct Net {
 }
 
 impl Net {
-    /// Raft on all of `nodes` nodes, unless `options` say otherwise, and two spare nodes. The first leaders are elected.
+    /// Starts Raft on `nodes` nodes, unless `options` say otherwise, plus two spare nodes. Returns after the first elections.
     pub(crate) fn new(nodes: u16, options: Value) -> Self {
         Self::seeded(1, nodes, options)
     }

@@ -368,7 +368,7 @@ fn s8_a_deposed_leader_answers_no_reads() {
     }
 }
 
-/// Whether n2 votes for a candidate with this term, and this last term and index.
+/// Whether n2 votes for a candidate with the given term, last log term and last log index.
 fn grants(net: &mut Net, from: NodeId, (term, last_term, last_index): (u64, u64, u64)) -> bool {
     let vote = Vote {
         term,

@@ -341,7 +341,7 @@ const IS_ABOUT_MEMBERS: [Method; 4] = [
     Method::Move,
     Method::MoveReply,
 ];
-/// `tests/log/` sends nonsense of these classes.
+/// `tests/log/` sends malformed messages for these methods.
 const IS_ABOUT_LOGS: [Method; 6] = [
     Method::Append,
     Method::AppendReply,

@@ -1,5 +1,5 @@
-//! What the network held back of a replicated log. One message carries many writes, and a follower needs every earlier entry too, so
-//! any message that a follower missed since a write began may be why it lacks that write.
+//! Finds the lost or delayed messages that kept a write from a follower. One message carries many writes, and a follower also needs every
+//! earlier entry. Any message that it missed since a write began may therefore explain why it lacks that write.
 
 use super::evidence::{Evidence, Way};
 use super::{Blame, Cause};
@@ -14,7 +14,7 @@ use tidemark_proto::message::Method;
 pub(super) struct Appends(BTreeMap<NodeId, VecDeque<(Duration, Way)>>);
 
 impl Appends {
-    /// Whether a leader sent this to a follower.
+    /// Whether this is a message from a leader to a follower.
     pub(super) fn carry(passage: &Passage) -> bool {
         [Method::Append, Method::Snapshot]
             .iter()
@@ -36,7 +36,7 @@ impl Appends {
         }
     }
 
-    /// The first message since a write began that had not reached a node at this time.
+    /// The first message that was sent to `node` since `begun` and had not arrived by `at`.
     pub(super) fn missing(&self, node: NodeId, begun: Duration, at: Duration) -> Option<&Way> {
         let held_up = self.0.get(&node)?;
         let since = held_up.range(held_up.partition_point(|(entered, _)| *entered < begun)..);
@@ -68,6 +68,6 @@ impl Evidence {
     }
 }
 
-/// A write is not merely in flight after this part of the run's memory: half a second.
+/// A write no longer counts as in flight after `memory / LONG`, which is half a second.
 const LONG: u32 = 120;
 const MOST: usize = 1 << 16;

@@ -7,7 +7,7 @@ use tidemark_proto::event::{FaultSpan, MachineChange};
 use tidemark_proto::id::NodeId;
 
 impl Evidence {
-    /// Blames the death of a machine between these times.
+    /// Blames a crash of the node's machine between `held` and `asked`.
     pub(super) fn restarted_without(
         &self,
         node: NodeId,
@@ -34,7 +34,7 @@ impl Evidence {
         Some(self.machine(Cause::SkewedClock, node, at, change))
     }
 
-    /// The last change at or before `at` that set whether the machine is up, down or paused.
+    /// The last change at or before `at` that left the machine up, down or paused.
     pub(super) fn state(&self, node: NodeId, at: Duration) -> Option<(Duration, MachineChange)> {
         let changes = self.machines.get(&node)?.iter();
         let mut states = changes.filter(|(_, change)| is_state(*change));

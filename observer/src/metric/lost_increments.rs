@@ -1,8 +1,8 @@
 //! Lost increments: acknowledged increments that are missing from the total of their key.
 //!
 //! Each key is judged by its last answered read. That read must count every increment that was acknowledged before it began. An increment
-//! with an unknown outcome may make up for a lost one, so the figure is a lower bound. Increments are *doubled* as far as the total exceeds
-//! the number that did not fail. Only totals are compared, so the intervals resample keys instead of blocks of time.
+//! with an unknown outcome may make up for a lost one, so the figure is a lower bound. If the total exceeds the number of increments that
+//! did not fail, the excess counts as *doubled*. Only totals are compared, so the intervals resample keys instead of blocks of time.
 //!
 //! Reference: K. Kingsbury, Jepsen, `jepsen.checker/counter`, which uses the same two bounds.
 
@@ -102,7 +102,7 @@ impl Metric for LostIncrements {
 }
 
 impl LostIncrements {
-    /// `wrong` returns how many increments of a key are wrong, and of how many, given its total.
+    /// Given a key and its total, `wrong` returns the number of wrong increments and the number that were checked.
     fn share(
         &self,
         name: &str,

@@ -128,7 +128,7 @@ pub fn showdown_markdown(showdown: &Showdown, manifest: &Manifest, links: Links)
     parts.join("\n\n") + "\n"
 }
 
-/// A sentence about the systems without stale reads or lost writes, one about the verdicts, and the notes.
+/// The report's summary: the systems without stale reads or lost writes, the verdicts, and the notes.
 fn findings(showdown: &Showdown) -> Vec<String> {
     let verdicts = [Verdict::Holds, Verdict::Fails, Verdict::Unknown];
     let verdicts = verdicts.into_iter().filter_map(|verdict| {
@@ -300,7 +300,7 @@ fn interval(figure: &Counted) -> String {
     }
 }
 
-/// The class that shades a share by how far it is from the best possible value.
+/// The CSS class that shades a share by its distance from the best possible value.
 fn shade(figure: &Counted, short: &str) -> String {
     let share = figure.estimate.value.filter(|_| figure.hits.is_some());
     let distance = share.map_or(0.0, |share| match short {

@@ -111,7 +111,7 @@ impl Process {
         }
     }
 
-    /// Where its front ends listen, once it has its orders.
+    /// Where its front ends listen, once it has been configured.
     pub(super) fn fronts(&self) -> &[(Protocol, SocketAddr)] {
         &self.fronts
     }

@@ -229,10 +229,7 @@ impl Log {
 
     fn hear(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
         let Some(partition) = sense::partition(context, &message) else {
-            let reason = format!(
-                "a {} message from {from} makes no sense here",
-                message.method()
-            );
+            let reason = format!("unexpected {} message from {from}", message.method());
             return context.refuse(message.operation(), reason);
         };
         let shared = &mut self.shared;

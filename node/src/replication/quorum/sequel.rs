@@ -9,7 +9,7 @@ use crate::versioning::Versions;
 pub(super) enum Then {
     /// Return the result to the client.
     Reply,
-    /// Find the versions that an update must supersede or, without one, a delete that has no context.
+    /// Find the versions that a write must supersede. The write is an update, or a delete without a context if the update is `None`.
     Write(Writing, Option<Box<Update>>),
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The coordinator adds its own copy to what it read, and stores the result before it handles anything else. Updates at one coordinator
 //! therefore see each other. Updates at different coordinators may not: both succeed, and their results become siblings. Data types merge
-//! these. Compare-and-set cannot, so two clients may both be told that theirs applied, even if R + W > N.
+//! such siblings. Compare-and-set cannot, so two clients may both be told that they succeeded, even if R + W > N.
 //!
 //! Reference: Brown, Cribbs, Meiklejohn, Elliott, Riak DT map, PaPEC 2014, where a replica also applies each operation.
 
@@ -29,7 +29,7 @@ pub(super) struct Outcomes {
 
 impl Outcomes {
     fn remember(&mut self, context: &Context<'_>, operation: OperationId, updated: &Updated) {
-        // A request that this node named has crossed no network since, so it has no duplicates.
+        // This node assigned the operation id, and the request has not crossed the network since, so it cannot have duplicates.
         if operation.issuer() == context.id {
             return;
         }
@@ -65,7 +65,7 @@ impl Coordinator {
             let read = context.shelf.versioning.sync(&read, &own);
             (read, self.counters.replica(context))
         } else {
-            // The read may lack this node's earlier updates, so their actor must not be used again.
+            // The read may lack this node's earlier updates, so this update needs a new actor.
             (read, self.counters.new_actor(context))
         };
         let seen = context.shelf.versioning.resolve(&read);
@@ -74,7 +74,7 @@ impl Coordinator {
                 reply(context, &header, updated, &read);
                 return Ok(());
             }
-            // The first copy may not have reached its quorum yet, so its result is written again.
+            // The original request may not have reached its quorum yet, so its result is written again.
             let again = versioning::Updated {
                 held: read.clone(),
                 sent: read,

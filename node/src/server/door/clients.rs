@@ -91,7 +91,7 @@ impl Clients {
 fn decode_values(got: &mut wire::GetReply) {
     let values = got.versions.iter().map(|version| &version.value);
     if values.clone().any(|value| datatype::is_encoded(value)) {
-        // The coordinator has already dropped what expired.
+        // The coordinator has already dropped expired values.
         let held = datatype::read(values, Timestamp(0));
         got.held = held.into_iter().map(Into::into).collect();
     }

@@ -1,6 +1,6 @@
 //! The streams of the feed service. Each is a task that polls the core and forwards the changes.
 //!
-//! A stream polls again only when its client has taken the previous messages, and those count towards the connection's limits.
+//! A stream polls again only when its client has taken the previous messages. Unread messages count towards the connection's limits.
 
 use super::clients::refused;
 use super::messages::{Incoming, Outgoing, stream};
@@ -120,7 +120,7 @@ impl Streams {
 
     async fn subscribe(&self, prefix: Bytes, start: Start, out: &Outgoing) -> Result<(), Status> {
         let (mut cursor, mut polls) = (Cursor::new(start), JoinSet::new());
-        // Since when the polls of a partition have failed.
+        // For each failing partition, when its polls began to fail.
         let mut failing: BTreeMap<u64, Duration> = BTreeMap::new();
         let (mut sequence, mut next_message) = (0, Duration::ZERO);
         loop {
@@ -183,7 +183,7 @@ impl Streams {
         }
     }
 
-    /// Splits changes into messages of about a page, each with the position after it. `end` is the position after the last.
+    /// Splits changes into messages of about one page, each with its resume position. `end` is the position after the last change.
     fn batches(&self, changes: Vec<FeedChange>, end: String) -> Vec<(Vec<FeedChange>, String)> {
         let (mut batches, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
         for change in changes {
@@ -222,7 +222,7 @@ async fn ask(inbox: &Inbox, request: Request) -> Result<Reply, Refusal> {
     }
 }
 
-/// A change as it is sent, without a position.
+/// Builds the wire message for a change, without a position.
 fn sent(key: &[u8], value: Option<Bytes>, operation: OperationId) -> FeedChange {
     let encoded = value.iter().filter(|value| datatype::is_encoded(value));
     FeedChange {

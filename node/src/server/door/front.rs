@@ -1,4 +1,4 @@
-//! What the front ends share: accepting connections, and asking the node.
+//! Code that the front ends share: accepting connections, and sending requests to the node.
 
 use super::{Reception, SHUTTING_DOWN, STOPPED, by_hand, unavailable};
 use crate::conditions::Shared;
@@ -29,7 +29,7 @@ pub(in crate::server) struct Front {
     pub(in crate::server) connections: Arc<Connections>,
 }
 
-/// A request that is on its way.
+/// A request in flight.
 pub(super) enum Pending {
     Refused(Reply),
     Asked(oneshot::Receiver<Reply>, OwnedRwLockReadGuard<()>),
@@ -76,7 +76,7 @@ impl Front {
             tokio::select! {
                 accepted = listener.accept(), if has_room => match accepted {
                     Ok((stream, _)) => {
-                        // It fails only if the client has gone already, which the first read notices.
+                        // This fails only if the client has already disconnected, which the first read will detect.
                         let _ = stream.set_nodelay(true);
                         let connection = self.connections.open();
                         open.spawn(converse(Socket::new(stream, Arc::clone(&connection)), connection));
@@ -104,7 +104,7 @@ impl Pending {
     }
 }
 
-/// A request that the node names, with the cluster's timeout.
+/// Builds a request with the cluster's timeout. The node assigns its operation id.
 pub(super) fn request(key: Bytes, call: Call) -> Request {
     Request {
         operation: OperationId::NONE,
@@ -115,7 +115,7 @@ pub(super) fn request(key: Bytes, call: Call) -> Request {
     }
 }
 
-/// Why a reply does not have the expected result. Only a faulty coordinator sends a reply of another kind.
+/// The refusal for a reply that lacks the expected result. Only a faulty coordinator sends a reply of the wrong kind.
 pub(super) fn refusal(reply: Reply) -> Refusal {
     match reply {
         Reply::Refused(refusal) => refusal,

@@ -1,5 +1,5 @@
-//! The keys of front ends. They are any sequence of bytes, but the store's keys are text that is not empty. A byte that is not valid
-//! UTF-8 is stored as a character from the end of Unicode's last private use area.
+//! Maps the keys of front ends to the store's keys. A client's key is any sequence of bytes, but the store needs non-empty text. A byte
+//! that is not valid UTF-8 is stored as a character from the end of Unicode's last private use area.
 
 use bytes::Bytes;
 

@@ -1,8 +1,8 @@
-//! What an update may have superseded.
+//! Tracks which writes an update may have superseded.
 //!
 //! An update reads its context at the store, so only its answer says what it superseded. Without an answer, it may have superseded every
-//! write that began before a read first returned it. A write that supersedes such an update inherits this doubt. Doubt can excuse a read, but it
-//! never counts against one.
+//! write that began before a read first returned the update. This uncertainty is its *doubt*, and a write that supersedes the update
+//! inherits it. Doubt can excuse a read, but never makes one stale.
 
 use super::{State, Told, Writes};
 use crate::ranges::Ranges;
@@ -13,7 +13,7 @@ impl Writes {
     /// Records what an update had read. Call it before [`Writes::end`].
     pub(in crate::judge) fn resolve(&mut self, index: u32, read: &Told<'_>, outcome: Outcome) {
         let (ancestors, doubt) = match outcome {
-            // An update that found nothing may have met a collected tombstone.
+            // An update that found nothing may have followed a tombstone that was already collected.
             Outcome::Ok if read.versions.is_empty() && !read.has_forgotten => {
                 (Ranges::default(), index)
             }
@@ -33,7 +33,7 @@ impl Writes {
         }
     }
 
-    /// Records that a read returned a write. If it is an update without an answer, it cannot supersede later writes any more.
+    /// Records that a read returned a write. If that write is an unanswered update, it cannot supersede writes that begin after this point.
     pub(super) fn see(&mut self, index: u32, at: Duration) {
         let next = self.next_index();
         if let Some(write) = self.get_mut(index) {
@@ -44,7 +44,7 @@ impl Writes {
         }
     }
 
-    /// These versions may have superseded every write with a lower index than the result.
+    /// Returns an index such that these versions may have superseded every write below it.
     pub(super) fn doubt(&self, versions: &[u32]) -> u32 {
         let writes = versions.iter().filter_map(|version| self.get(*version));
         let doubt = writes.map(|write| write.doubt).max();

@@ -152,8 +152,8 @@ impl Cluster {
     }
 }
 
-/// Starts the process of a node. It lets go of its port before it becomes a foreign server, so that port must be one that Linux does not
-/// assign to another cluster meanwhile.
+/// Starts the process of a node. The process releases its port before it becomes a foreign server, so the port must be one that Linux will
+/// not assign to another cluster in the meantime.
 pub(super) fn start_node(id: NodeId, foreign: Option<&ForeignServers>) -> anyhow::Result<Process> {
     let listen = foreign.map(|_| free_port()).transpose()?;
     Process::start("node", &id.to_string(), listen)

@@ -92,7 +92,7 @@ impl Cluster {
         self.fronts.clone()
     }
 
-    /// Opens the links from client c1 to the front ends of a member that has its orders, or redirects open ones.
+    /// Opens the links from client c1 to the front ends of a configured member, or redirects them if they are already open.
     pub(super) fn open_fronts(&mut self, id: NodeId, process: &Process) -> anyhow::Result<()> {
         let members = u32::try_from(self.plan.members().len())?;
         for (block, (protocol, upstream)) in (1..).zip(process.fronts()) {

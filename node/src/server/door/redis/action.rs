@@ -20,7 +20,7 @@ pub(super) struct Command {
     pub(super) parse: Parse,
 }
 
-/// Gets a command whose arity is right.
+/// Parses a command whose arity has already been checked.
 pub(super) type Parse = fn(Words<'_>) -> Result<Action, Error>;
 
 pub(super) const fn command(name: &'static str, arity: i8, parse: Parse) -> Command {
@@ -30,9 +30,9 @@ pub(super) const fn command(name: &'static str, arity: i8, parse: Parse) -> Comm
 pub(super) enum Action {
     /// One request. It may overlap with the commands around it.
     One(Step),
-    /// Requests for several keys, and how their replies are combined. They are not atomic together.
+    /// Requests for several keys, and a function that combines their replies. The command as a whole is not atomic.
     Each(Vec<Step>, fn(Vec<Frame>) -> Frame),
-    /// Goes through the keys of the cluster.
+    /// Iterates over the keys of the cluster.
     Scan(super::keyspace::Scan),
     /// Concerns the connection or the node.
     Session(super::session::Order),
@@ -58,7 +58,7 @@ pub(super) enum Shape {
 
 /// What a read found.
 pub(super) struct Found {
-    /// Several are siblings.
+    /// More than one if the key has siblings.
     held: Vec<Held>,
     wall: Timestamp,
     policy: SiblingPolicy,
@@ -240,7 +240,7 @@ pub(super) fn sum(frames: Vec<Frame>) -> Frame {
     Frame::Integer(numbers.sum())
 }
 
-/// The places from `first` through `last` that exist. Negative ones count from the end.
+/// The indexes from `first` through `last`, clamped to `length`. Negative indexes count from the end.
 pub(super) fn places(first: i64, last: i64, length: usize) -> Range<usize> {
     let length = length as i64;
     let place = |index: i64| if index < 0 { index + length } else { index };

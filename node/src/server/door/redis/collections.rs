@@ -225,7 +225,7 @@ fn read_sets(words: Words<'_>, combine: fn(Vec<Frame>) -> Frame) -> Result<Actio
     Ok(Action::Each((1..words.len()).map(read).collect(), combine))
 }
 
-/// Applies each further set to the first.
+/// Combines the first set with each of the others, using `apply`.
 fn fold(sets: Vec<Frame>, apply: fn(&mut Vec<Bytes>, Vec<Bytes>)) -> Frame {
     let mut sets = sets.into_iter().map(|set| match set {
         Frame::Set(members) => members,

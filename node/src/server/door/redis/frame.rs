@@ -79,7 +79,7 @@ impl Frame {
             }
             (Self::Error(Error(text)), _) => {
                 out.put_u8(b'-');
-                // Errors quote what the client sent, which must not end the line.
+                // Errors quote the client's input, so line breaks in it must not end the reply early.
                 line(text.replace(['\r', '\n'], " ").as_bytes(), out);
             }
             (Self::Integer(number), _) => {

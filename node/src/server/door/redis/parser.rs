@@ -6,7 +6,7 @@ use crate::server::door::front::hexadecimal;
 use bytes::{Buf as _, Bytes, BytesMut};
 use std::ops::Range;
 
-/// Keeps its place in an unfinished command, so that a long command is read only once.
+/// An incremental parser. It keeps its position in an unfinished command, so that a long command is read only once.
 pub(super) struct Parser {
     /// Received bytes, beginning with the current command.
     pub(super) input: BytesMut,
@@ -17,7 +17,7 @@ pub(super) struct Parser {
     /// How many of its words have yet to be read.
     missing: usize,
     words: Vec<Range<usize>>,
-    /// Whether a long command has enlarged the buffer, which is then given back.
+    /// Whether a long command has enlarged the buffer. If so, the buffer is freed afterwards.
     has_grown: bool,
 }
 
@@ -114,7 +114,7 @@ impl<'a> Words<'a> {
         self.words.len()
     }
 
-    /// A word; empty if there is none at this place.
+    /// The word at this index; empty if there is none.
     pub(super) fn at(self, place: usize) -> &'a [u8] {
         let word = self.words.get(place);
         word.map_or(&[], |word| &self.input[word.clone()])
@@ -125,7 +125,7 @@ impl<'a> Words<'a> {
         Bytes::copy_from_slice(self.at(place))
     }
 
-    /// Copies of the words from this place on.
+    /// Copies of the words from this index on.
     pub(super) fn rest(self, place: usize) -> Vec<Bytes> {
         (place..self.len()).map(|place| self.bytes(place)).collect()
     }

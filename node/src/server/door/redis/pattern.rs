@@ -2,7 +2,7 @@
 
 /// Whether a pattern with `*`, `?`, `[a-z]`, `[^a]` and `\` matches the whole text.
 pub(super) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
-    // Only the last star is ever tried again, so that no pattern takes exponential time.
+    // Only the last star backtracks, so that no pattern takes exponential time.
     let mut star = None;
     while let Some((byte, rest)) = text.split_first() {
         if let [b'*', after @ ..] = pattern {

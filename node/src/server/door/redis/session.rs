@@ -66,7 +66,7 @@ pub(super) struct Session {
     totals: Arc<Totals>,
 }
 
-/// What INFO says about all connections.
+/// The statistics over all connections that INFO reports.
 pub(super) struct Totals {
     port: u16,
     started: Duration,

@@ -144,7 +144,7 @@ fn range(words: Words<'_>) -> Result<Action, Error> {
         if last < first && first < 0 {
             return Ok(Frame::bulk(""));
         }
-        // Unlike in a list, an end before the string stands for its first byte.
+        // Unlike LRANGE, GETRANGE clamps an end before the start of the string to its first byte.
         let last = last.max(-(string.len() as i64));
         Ok(Frame::Bulk(string.slice(places(first, last, string.len()))))
     })

@@ -117,7 +117,7 @@ async fn answer(front: &Front, connection: &Arc<Connection>, asked: Request<Inco
     }
 }
 
-/// Without a context, the value replaces whatever the key holds.
+/// Without a context, the write replaces all versions of the key.
 fn write(value: Bytes, context: Option<Bytes>, needs: WriteNeeds) -> Call {
     match context {
         Some(context) => Call::Put {
@@ -193,7 +193,7 @@ fn context(headers: &HeaderMap) -> Result<Option<Bytes>, Problem> {
     }
 }
 
-/// Reads a query that is empty or sets the quorum with this name.
+/// Parses a query string, which must be empty or set the quorum called `name`.
 fn quorum(query: &str, name: &str, replicas: usize) -> Result<Option<u32>, Problem> {
     if query.is_empty() {
         return Ok(None);
@@ -227,7 +227,7 @@ fn unescaped(text: &str, most: u32) -> Result<Bytes, Problem> {
     Ok(key)
 }
 
-/// Reads a request's body, which counts towards the limits on connections meanwhile.
+/// Reads a request's body. While it is being read, it counts towards the connection limits.
 async fn value(
     mut body: Incoming,
     connection: &Arc<Connection>,
@@ -252,7 +252,7 @@ async fn value(
 
 fn status(code: Code) -> StatusCode {
     match code {
-        // The request itself has been checked, so it does not fit the key's state or the cluster's.
+        // The request was already validated, so these codes mean a conflict with the state of the key or the cluster.
         Code::InvalidArgument | Code::FailedPrecondition => StatusCode::CONFLICT,
         Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
         Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
