@@ -9,7 +9,6 @@ use super::mismatch::Mismatch;
 use super::stored::decoded;
 use super::{Author, DataType, Value};
 use crate::request::{End, ListUpdate, Outcome, Refusal};
-use bytes::Bytes;
 
 /// See the module.
 pub(super) const ENTRY: DataType = DataType {

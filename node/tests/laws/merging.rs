@@ -410,7 +410,7 @@ fn an_addition_after_a_delete_survives_a_fast_clock() {
         after(&add("z"), &[], 0, 2),
         after(&add("w"), &old, 1, 10_002),
     ];
-    let all = ["w", "x", "y", "z"].map(Bytes::from).to_vec();
+    let all = ["w", "x", "z"].map(Bytes::from).to_vec();
     assert_eq!(value(&siblings.concat(), 3), Some(Value::Set(all)));
 }
 

@@ -268,7 +268,7 @@ fn a_split_stays_in_the_log_until_the_new_partition_has_committed() {
     net.until("a split", |net| !net.chores(Chore::Reshaped).is_empty());
     let has_split = |net: &mut Net| {
         // About half of the keys are still in the first partition.
-        (0..30).for_each(|key| drop(net.begin_put(n(1), &key.to_string(), "v")));
+        (0..30).for_each(|key| _ = net.begin_put(n(1), &key.to_string(), "v"));
         net.run(100);
         let mut log = net.log(n(1)).into_iter();
         log.any(|entry| matches!(entry.body, Some(Body::Shape(_))))
