@@ -10,7 +10,9 @@ use crate::replication;
 use crate::replication::log::{LogOptions, Placement};
 use crate::storage::{self, Storage, modelled};
 use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
 use std::path::Path;
+use std::sync::{Arc, Weak};
 use tidemark_proto::event::Detail;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options, Promise, UnknownKind, find, parse};
@@ -122,6 +124,28 @@ pub fn partitioner_of(
     let choice = &config.partitioner;
     build("partitioner", partitioner::ENTRIES, choice, |build| {
         build(&choice.options, config.seed, roster)
+    })
+}
+
+/// Like [`partitioner_of`], but the nodes of a simulation share the result. A ring for each of them would take quadratic time and memory.
+pub(crate) fn shared_partitioner(
+    config: &Config,
+    roster: &Roster,
+) -> Result<Arc<dyn Partitioner>, ConfigError> {
+    type Built = (Config, Roster, Weak<dyn Partitioner>);
+    thread_local! {
+        static LATEST: RefCell<Option<Built>> = const { RefCell::new(None) };
+    }
+    LATEST.with_borrow_mut(|latest| {
+        let same = latest
+            .as_ref()
+            .filter(|it| (&it.0, &it.1) == (config, roster));
+        if let Some(shared) = same.and_then(|it| it.2.upgrade()) {
+            return Ok(shared);
+        }
+        let new = Arc::from(partitioner_of(config, roster)?);
+        *latest = Some((config.clone(), roster.clone(), Arc::downgrade(&new)));
+        Ok(new)
     })
 }
 

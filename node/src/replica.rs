@@ -3,7 +3,7 @@
 mod batch;
 
 use crate::admission::Admission;
-use crate::config::{Config, ConfigError, build, partitioner, partitioner_of};
+use crate::config::{Config, ConfigError, build, partitioner, shared_partitioner};
 use crate::context::Context;
 use crate::deletion::{self, Deletion};
 use crate::durability::Durability;
@@ -431,7 +431,7 @@ impl Replica {
 fn view(config: &Config, storage: &dyn Storage) -> Result<View, ConfigError> {
     let own = config.clone();
     let lists =
-        move |roster: &Roster| partitioner_of(&own, roster).map_err(|error| error.to_string());
+        move |roster: &Roster| shared_partitioner(&own, roster).map_err(|error| error.to_string());
     let first = Roll::of(Roster::of(config.nodes.iter().copied()));
     let known = storage
         .record(ROLL)

@@ -5,7 +5,8 @@
 
 use crate::partitioner::{Partitioner, PreferenceList, Roster};
 use crate::roll::{Roll, UnderWay};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use tidemark_proto::id::NodeId;
 
 /// One node's view of the cluster.
@@ -15,18 +16,20 @@ pub struct View {
     known: Vec<NodeId>,
     /// The members before and after the change that is under way.
     nodes: Vec<NodeId>,
+    /// The members after it.
+    coming: Vec<NodeId>,
     gateways: Vec<NodeId>,
     build: BuildLists,
     /// The partitioner for the members before the change in progress.
-    before: Box<dyn Partitioner>,
+    before: Arc<dyn Partitioner>,
     /// The partitioner for the members after it.
-    after: Option<Box<dyn Partitioner>>,
+    after: Option<Arc<dyn Partitioner>>,
     /// The nodes that are suspected or believed to be down.
     doubted: BTreeMap<NodeId, Belief>,
 }
 
 /// Builds a partitioner for the members of a roster.
-pub type BuildLists = Box<dyn Fn(&Roster) -> Result<Box<dyn Partitioner>, String> + Send>;
+pub type BuildLists = Box<dyn Fn(&Roster) -> Result<Arc<dyn Partitioner>, String> + Send>;
 
 /// One node's belief about another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,6 +58,7 @@ impl View {
             before: build(&roll.roster)?,
             after: None,
             nodes: Vec::new(),
+            coming: Vec::new(),
             roll: Roll::of(roll.roster.clone()),
             known,
             gateways,
@@ -81,6 +85,12 @@ impl View {
     #[must_use]
     pub fn nodes(&self) -> &[NodeId] {
         &self.nodes
+    }
+
+    /// The members once the change that is under way, if any, is complete.
+    #[must_use]
+    pub fn coming(&self) -> &[NodeId] {
+        &self.coming
     }
 
     /// The gateways, in configuration order.
@@ -125,7 +135,7 @@ impl View {
     ///
     /// # Errors
     /// The partitioner rejects the roster.
-    pub fn lists(&self, roster: &Roster) -> Result<Box<dyn Partitioner>, String> {
+    pub fn lists(&self, roster: &Roster) -> Result<Arc<dyn Partitioner>, String> {
         (self.build)(roster)
     }
 
@@ -169,20 +179,18 @@ impl View {
             self.before = before;
         }
         self.nodes = roll.roster.nodes().to_vec();
-        let more = coming
-            .nodes()
-            .iter()
-            .filter(|node| !self.nodes.contains(node));
-        let more: Vec<_> = more.copied().collect();
-        self.nodes.extend(more);
-        self.roll = roll;
+        let members: BTreeSet<_> = roll.roster.nodes().iter().collect();
+        let newcomers = coming.nodes().iter().filter(|node| !members.contains(node));
+        self.nodes.extend(newcomers);
+        (self.coming, self.roll) = (coming.nodes().to_vec(), roll);
         Ok(())
     }
 
     /// Refuses a roll that no registrar of this cluster could have made.
     fn check(&self, roll: &Roll, coming: &Roster) -> Result<(), String> {
         let mut members = roll.roster.nodes().iter().chain(coming.nodes());
-        if let Some(stranger) = members.find(|node| !self.known.contains(node)) {
+        let known: BTreeSet<_> = self.known.iter().collect();
+        if let Some(stranger) = members.find(|node| !known.contains(node)) {
             let known: Vec<_> = self.known.iter().map(NodeId::to_string).collect();
             let known = known.join(", ");
             return Err(format!(
@@ -242,7 +250,7 @@ mod tests {
     fn view(roll: &Roll) -> View {
         let build = |roster: &Roster| {
             let lists = (ENTRIES[0].build)(&Options::new(), 1, roster);
-            lists.map_err(|error| error.to_string())
+            lists.map(Arc::from).map_err(|error| error.to_string())
         };
         let known = (1..=4).map(NodeId::node).collect();
         View::new(roll.clone(), known, Vec::new(), Box::new(build)).unwrap()

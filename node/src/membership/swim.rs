@@ -111,6 +111,8 @@ struct Group {
     chance: Xoshiro256PlusPlus,
     incarnation: u64,
     members: BTreeMap<NodeId, Member>,
+    /// The number of the roll that they come from.
+    roll: Option<u64>,
     /// Members still to be probed in this round, in reverse order.
     round: Vec<NodeId>,
     probe: Probe,
@@ -199,6 +201,7 @@ impl Group {
             chance: seat.chance("swim"),
             incarnation: seat.first_number(),
             members: BTreeMap::new(),
+            roll: None,
             round: Vec::new(),
             probe: Probe::default(),
             period: None,
@@ -208,6 +211,10 @@ impl Group {
 
     /// Adds members that have joined and removes members that have left.
     fn admit(&mut self, context: &mut Context<'_>) {
+        let roll = Some(context.view.roll().number);
+        if std::mem::replace(&mut self.roll, roll) == roll {
+            return;
+        }
         self.members.retain(|node, _| is_member(context, *node));
         for node in newcomers(context, |node| self.members.contains_key(&node)) {
             let member = Member {

@@ -11,6 +11,7 @@ use md5::{Digest, Md5};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 use tidemark_proto::id::NodeId;
@@ -20,7 +21,7 @@ use tidemark_proto::registry::{Entry, OptionError, Options};
 pub type PreferenceList = SmallVec<[NodeId; 5]>;
 
 /// Assigns keys to nodes.
-pub trait Partitioner: Send {
+pub trait Partitioner: Send + Sync {
     /// The first `n` distinct nodes for a key, or all nodes if there are fewer.
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList;
 }
@@ -68,7 +69,17 @@ impl Roster {
     /// The roster of a cluster's initial nodes.
     #[must_use]
     pub fn of(nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        nodes.into_iter().map(Change::Join).collect()
+        // The same as joining one by one, which takes quadratic time.
+        let mut seen = BTreeSet::new();
+        let nodes: Vec<_> = nodes
+            .into_iter()
+            .filter(|node| seen.insert(*node))
+            .collect();
+        Self {
+            history: nodes.iter().copied().map(Change::Join).collect(),
+            places: nodes.clone(),
+            nodes,
+        }
     }
 
     /// The roster after one more change. A change without effect is not recorded, such as adding a member again, or removing or replacing a

@@ -255,7 +255,7 @@ fn s6_a_leader_that_is_removed_steps_down() {
     assert!(net.put(n(1), "k", "v"));
     net.enrol(Change::Leave(n(1)));
     assert_eq!(net.leaders().len(), 2);
-    net.run(2_000);
+    net.run(4_000);
     assert_eq!(net.holders("k"), [2, 3, 4]);
     assert_eq!(net.get(n(1), "k"), "v");
 }

@@ -92,7 +92,13 @@ impl Group {
             None => return Ok((Verdict::Differs, self.journal.last().index)),
             Some(term) if term == append.previous_term || planted!("append-without-match") => {}
             // Possible only after most hosts lost their storage.
-            Some(_) if index == base => return Ok((Verdict::NeedsSnapshot, 0)),
+            Some(_) if index == base => {
+                // With its base, this node would take the leader's snapshot for an old one.
+                self.note(context, Chore::CommitUndone, from, index);
+                (self.journal).restart_from(&mut *context.shelf.storage, None, Vec::new())?;
+                (self.commit, self.applied) = (0, 0);
+                return Ok((Verdict::NeedsSnapshot, 0));
+            }
             // Skip the rest of the conflicting term, so that the leader need not go back entry by entry.
             Some(term) => {
                 let floor = self.commit.clamp(base, index - 1);

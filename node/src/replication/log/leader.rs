@@ -36,6 +36,8 @@ pub(super) struct Leader {
     heartbeat_due: Duration,
     /// When to tell the other nodes where the partition is.
     pub(super) announcement_due: Duration,
+    /// The index of the first node to tell.
+    next_told: usize,
     /// Whether something waits to be sent or committed once the current batch of inputs is over.
     has_work: bool,
     pub(super) waiting: Waiting,
@@ -112,6 +114,7 @@ impl Group {
             elected: now,
             heartbeat_due: now,
             announcement_due: now,
+            next_told: 0,
             has_work: false,
             waiting: Waiting::default(),
             successor: None,
@@ -265,8 +268,17 @@ impl Group {
             && leader.announcement_due <= now
             && let Some(known) = shared.directory.of(partition)
         {
+            let all = context.view.known().iter().chain(context.view.gateways());
+            let count = all.clone().count();
+            // Everyone hears of a new shape. Otherwise nodes take turns, or a large cluster would send a quadratic number of messages.
+            let most = match leader.announcement_due {
+                Duration::ZERO if known.shape.index > 0 => count,
+                _ => count.min(MOST_TOLD),
+            };
+            let told = all.cycle().skip(leader.next_told % count).take(most);
+            leader.next_told = (leader.next_told + most) % count;
             leader.announcement_due = now + 2 * shared.options.election.0;
-            for node in [context.view.known(), context.view.gateways()].concat() {
+            for node in told.copied().collect::<Vec<_>>() {
                 // A new host learns of a partition that split off from this message.
                 let is_informed = self.is_voter(node) && known.shape.index == 0;
                 if node != context.id && !is_informed {
@@ -282,3 +294,6 @@ fn storage_is_done(context: &Context<'_>) -> bool {
     let storage = &context.shelf.storage;
     storage.durability().sync == Sync::Off || !storage.is_dirty()
 }
+
+/// How many nodes a leader reminds of its partition at a time.
+const MOST_TOLD: usize = 32;

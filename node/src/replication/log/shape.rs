@@ -98,7 +98,7 @@ impl Group {
         let Role::Leader(leader) = &mut self.role else {
             return Vec::new();
         };
-        let placement = Placement::new(options, context.view.roll().coming().nodes());
+        let placement = Placement::new(options, context.view.coming());
         let (mut wanted, mut asked) = (Vec::new(), Vec::new());
         for node in placement.order(self.journal.start) {
             if wanted.len() == options.n {
@@ -204,9 +204,7 @@ impl Group {
         }
         // A node that is catching up keeps what it has through a few elections.
         let (_, promised) = self.promise;
-        if hosted.is_none()
-            && context.now.elapsed < promised + ELECTIONS * shared.options.election.0
-        {
+        if context.now.elapsed < promised + ELECTIONS * shared.options.election.0 {
             return true;
         }
         let (end, storage) = (base.end, &mut *context.shelf.storage);
