@@ -39,7 +39,7 @@ pub struct Request {
     pub runs: Runs,
     /// The back-end for presets.
     pub backend: String,
-    /// Runs at a time; `None` for one simulated run per core, or three real ones per two cores.
+    /// Runs at a time; `None` for one simulated run per core, or a real one per two cores.
     pub jobs: Option<NonZeroUsize>,
     /// The folder for results.
     pub out: PathBuf,
@@ -149,8 +149,8 @@ impl Request {
 
     fn jobs(&self) -> Jobs {
         let simulated = jobs(SIM, self.jobs);
-        // At the showdown's low rate, a real cluster needs about a quarter of a core.
-        let real = self.jobs.map_or(simulated * 3 / 2, usize::from);
+        // On two cores, a second real cluster doubled etcd's p99, and a third made it ten times as long.
+        let real = self.jobs.map_or((simulated / 2).max(1), usize::from);
         Jobs { simulated, real }
     }
 
