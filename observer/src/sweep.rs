@@ -11,6 +11,7 @@ mod price;
 mod relabel;
 pub mod rows;
 mod sample;
+mod steps;
 mod verdict;
 pub mod words;
 

@@ -1,6 +1,7 @@
 //! A figure over any selection of seeds.
 
 use super::Sample;
+use super::steps::Steps;
 use crate::figure::{Figure, OverSeeds};
 use crate::jackknife::Replicates;
 use crate::spread::{MS, NEVER};
@@ -12,10 +13,8 @@ pub(super) enum Pool {
     /// The seeds' distributions.
     Times {
         quantile: f64,
-        /// Every time that occurs, in ascending order, in milliseconds.
-        times: Vec<f64>,
-        /// For each time, the number of observations up to it, by seed.
-        up_to: Vec<Vec<u64>>,
+        all: Steps,
+        by_seed: Vec<Steps>,
     },
 }
 
@@ -32,72 +31,64 @@ impl Pool {
             };
             return Self::Means(seeds.map(mean).collect());
         };
-        let mut counts = Vec::new();
-        let mut seeds_so_far = 0;
-        for runs in seeds {
-            for histogram in runs.iter().filter_map(|run| run.histogram(name)) {
-                let steps = histogram.iter_recorded();
-                let steps = steps.map(|step| (step.value_iterated_to(), step.count_at_value()));
-                counts.extend(steps.map(|(time, count)| (time, seeds_so_far, count)));
-            }
-            seeds_so_far += 1;
-        }
-        counts.sort_unstable();
-        let mut sums = vec![0; seeds_so_far];
-        let (times, up_to) = counts
-            .chunk_by(|one, other| one.0 == other.0)
-            .map(|equal| {
-                for (_, seed, count) in equal {
-                    sums[*seed] += count;
-                }
-                let time = match equal[0].0 {
-                    NEVER.. => f64::INFINITY,
-                    time => time as f64 / MS,
-                };
-                (time, sums.clone())
-            })
-            .unzip();
+        let merged =
+            |runs: &Vec<&Sample>| Steps::merged(runs.iter().filter_map(|run| run.histogram(name)));
+        let by_seed: Vec<_> = seeds.map(merged).collect();
         Self::Times {
             quantile,
-            times,
-            up_to,
+            all: Steps::merged(by_seed.iter()),
+            by_seed,
         }
     }
 
     /// The figure over these seeds. Not finite if they have no values, or if the quantile was never reached.
     pub(super) fn value(&self, seeds: &[usize]) -> f64 {
         match self {
-            Self::Means(means) => {
-                let sum: f64 = seeds.iter().map(|seed| means[*seed]).sum();
-                sum / seeds.len() as f64
-            }
+            Self::Means(means) => sum(means, seeds) / seeds.len() as f64,
             Self::Times {
                 quantile,
-                times,
-                up_to,
+                all,
+                by_seed,
             } => {
-                let count = |up_to: &Vec<u64>| seeds.iter().map(|seed| up_to[*seed]).sum::<u64>();
-                let all = up_to.last().map_or(0, count);
-                if all == 0 {
-                    return f64::NAN;
-                }
-                let rank = ((quantile * all as f64).ceil() as u64).max(1);
-                times[up_to.partition_point(|up_to| count(up_to) < rank)]
+                let up_to = |time| seeds.iter().map(|seed| by_seed[*seed].up_to(time)).sum();
+                milliseconds(all.quantile(*quantile, up_to))
             }
         }
     }
 
     /// The figure over `seeds`, and without each of them. `None` if it has no value.
     pub(super) fn replicates(&self, seeds: &[usize]) -> Option<Replicates> {
-        let all = self.value(seeds);
-        let mut others = seeds.to_vec();
-        let mut without = Vec::with_capacity(seeds.len());
-        for place in 0..seeds.len() {
-            let own = others.swap_remove(place);
-            without.push(self.value(&others));
-            others.push(own);
-            others.swap(place, seeds.len() - 1);
-        }
-        all.is_finite().then_some(Replicates { all, without })
+        let all = Some(self.value(seeds)).filter(|all| all.is_finite())?;
+        // Each seed is subtracted from the total. Adding up all others instead would take quadratic time.
+        let without = match self {
+            Self::Means(means) => {
+                let (sum, others) = (sum(means, seeds), seeds.len() as f64 - 1.0);
+                let without = seeds.iter().map(|seed| (sum - means[*seed]) / others);
+                without.collect()
+            }
+            Self::Times {
+                quantile, by_seed, ..
+            } => {
+                let each = || seeds.iter().map(|seed| &by_seed[*seed]);
+                let total = Steps::merged(each());
+                let without = |own: &Steps| {
+                    total.quantile(*quantile, |time| total.up_to(time) - own.up_to(time))
+                };
+                each().map(without).map(milliseconds).collect()
+            }
+        };
+        Some(Replicates { all, without })
+    }
+}
+
+fn sum(means: &[f64], seeds: &[usize]) -> f64 {
+    seeds.iter().map(|seed| means[*seed]).sum()
+}
+
+fn milliseconds(time: Option<u64>) -> f64 {
+    match time {
+        None => f64::NAN,
+        Some(NEVER..) => f64::INFINITY,
+        Some(time) => time as f64 / MS,
     }
 }

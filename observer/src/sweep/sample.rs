@@ -1,11 +1,12 @@
 //! The figures and distributions that a sweep keeps of each run or prediction.
 
+use super::steps::Steps;
 use crate::figure::{DURING, Figure, OverSeeds, T_STAR, Unit};
 use crate::figures::{Figures, WHOLE};
 use crate::hlog::{self, HlogError};
 use crate::interval::wilson;
 use crate::rows::rows;
-use crate::spread::{MS, NEVER};
+use crate::spread::NEVER;
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
 use tidemark_proto::time::nanoseconds;
@@ -14,7 +15,7 @@ use tidemark_proto::time::nanoseconds;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sample {
     values: BTreeMap<String, Known>,
-    histograms: BTreeMap<String, Histogram<u64>>,
+    histograms: BTreeMap<String, Steps>,
     /// Whether this is a prediction, whose trials are independent.
     is_predicted: bool,
 }
@@ -53,15 +54,9 @@ impl Sample {
             };
             Some((name, known))
         });
-        let mut histograms = hlog::read(hlog)?;
-        if scale != 1.0 {
-            for histogram in histograms.values_mut() {
-                *histogram = shortened(histogram, scale);
-            }
-        }
         Ok(Self {
             values: known.collect(),
-            histograms,
+            histograms: steps(hlog, scale)?,
             is_predicted: false,
         })
     }
@@ -72,7 +67,7 @@ impl Sample {
     /// `hlog` is not a valid histogram log.
     pub fn predicted(hlog: &str) -> Result<Self, HlogError> {
         Ok(Self {
-            histograms: hlog::read(hlog)?,
+            histograms: steps(hlog, 1.0)?,
             is_predicted: true,
             ..Self::default()
         })
@@ -81,18 +76,18 @@ impl Sample {
     /// The value of a figure, and the number of observations behind it.
     #[must_use]
     pub fn value(&self, figure: &Figure<'_>) -> (Option<f64>, u64) {
-        let times = |name| self.histogram(name).filter(|times| !times.is_empty());
+        let times = |name| self.histogram(name).filter(|times| times.len() > 0);
         let known = || {
             let known = self.values.get(figure.name).copied().unwrap_or_default();
             (known.value, known.count)
         };
         match figure.over_seeds {
             OverSeeds::FreshAt(age) => times(T_STAR).map_or_else(known, |times| {
-                let fresh = times.count_between(0, nanoseconds(age.0));
+                let fresh = times.through(nanoseconds(age.0));
                 (Some(fresh as f64 / times.len() as f64), times.len())
             }),
             OverSeeds::Quantile(name, quantile) if self.is_predicted => {
-                times(name).map_or((None, 0), |times| (Some(at(times, quantile)), times.len()))
+                times(name).map_or((None, 0), |times| (Some(times.at(quantile)), times.len()))
             }
             OverSeeds::Quantile(..) | OverSeeds::Mean | OverSeeds::FreshAfter(_) => known(),
         }
@@ -108,20 +103,25 @@ impl Sample {
             OverSeeds::Quantile(name, quantile) => {
                 let times = self.histogram(name)?;
                 let (low, high) = wilson(quantile, count as f64);
-                value.map(|_| (at(times, low), at(times, high)))
+                value.map(|_| (times.at(low), times.at(high)))
             }
             OverSeeds::Mean | OverSeeds::FreshAfter(_) => None,
         }
     }
 
-    pub(super) fn histogram(&self, name: &str) -> Option<&Histogram<u64>> {
+    pub(super) fn histogram(&self, name: &str) -> Option<&Steps> {
         self.histograms.get(name)
     }
 }
 
-/// A quantile in milliseconds.
-fn at(times: &Histogram<u64>, quantile: f64) -> f64 {
-    times.value_at_quantile(quantile) as f64 / MS
+/// The distributions of a histogram log, in the plan's time.
+fn steps(hlog: &str, scale: f64) -> Result<BTreeMap<String, Steps>, HlogError> {
+    let histograms = hlog::read(hlog)?.into_iter();
+    let steps = histograms.map(|(name, times)| match scale == 1.0 {
+        true => (name, Steps::of(&times)),
+        false => (name, Steps::of(&shortened(&times, scale))),
+    });
+    Ok(steps.collect())
 }
 
 /// The factor that converts a figure of a stretched run back to the plan's time.
@@ -181,7 +181,7 @@ impl Sample {
                 .collect(),
             histograms: times
                 .iter()
-                .map(|(name, times)| ((*name).to_owned(), histogram(times)))
+                .map(|(name, times)| ((*name).to_owned(), Steps::of(&histogram(times))))
                 .collect(),
             is_predicted: false,
         }
@@ -194,9 +194,12 @@ mod tests {
 
     #[test]
     fn stretched_times_are_shortened_again() {
-        let sample = Sample::made(&[], &[("latency_get_ok", &[2, 4, 400])]);
-        let times = shortened(sample.histogram("latency_get_ok").unwrap(), 2.0);
-        let found = [0.3, 0.6, 1.0].map(|quantile| at(&times, quantile));
+        let mut times = Histogram::new(3).unwrap();
+        for ms in [2, 4, 400] {
+            times.record(ms * 1_000_000).unwrap();
+        }
+        let times = Steps::of(&shortened(&times, 2.0));
+        let found = [0.3, 0.6, 1.0].map(|quantile| times.at(quantile));
         for (found, expected) in found.into_iter().zip([1.0, 2.0, 200.0]) {
             assert!((found / expected - 1.0).abs() < 2e-3, "{found}");
         }
