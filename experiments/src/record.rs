@@ -9,13 +9,17 @@ mod promises;
 mod recorder;
 mod recordings;
 mod report;
+mod running;
+mod shards;
 mod showdown;
 mod stored;
 mod sweep;
 
 pub use ledger::{Begun, Ledger, Unwritable};
 pub use recorder::Recorder;
+pub use shards::{Claim, Shards, ShardsRecord, Work};
 pub use showdown::ShowdownFolder;
+pub(crate) use stored::results;
 pub use stored::{Stored, point_latest};
 pub use sweep::{SweepFolder, SweepRecord};
 

@@ -1,13 +1,14 @@
 //! `tidemark run`: loads a plan, has a back-end carry out its runs, and prints the figures.
 
-#![expect(
-    clippy::disallowed_methods,
-    reason = "a shell: the thread that shows progress"
-)]
-
+mod progress;
+mod shards;
+mod steered;
 mod verdict;
 
-use crate::backend::{Backend, ENTRIES, PLANNED_FOR, Progress, Run};
+pub(crate) use progress::{ctrlc, stopped_by_ctrlc};
+pub(crate) use shards::{merge, sharded};
+
+use crate::backend::{ENTRIES, PLANNED_FOR, Run};
 use crate::command::exit::{Class, Classed as _};
 use crate::command::program::program;
 use crate::hand::name::shortened;
@@ -15,17 +16,17 @@ use crate::measure::RUNNING;
 use crate::plan::{Carrier, Cell, Draft, Plan, Sweep};
 use crate::prediction::quorums;
 use crate::record::{Folder, History, RunRecord, SweepFolder, SweepRecord, point_latest};
+use crate::shard::Shard;
 use crate::sweep::{Jobs, carry_out, jobs};
 use crate::terminal::{escaped, harmless};
 use crate::workload::unhonoured;
 use anyhow::{Context as _, anyhow, bail};
-use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use indicatif::MultiProgress;
+use progress::Shown;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 use tidemark_observer::oracle::Oracle;
 use tidemark_observer::overlay::PREDICT;
 use tidemark_observer::report::promises::{self, with_verdict};
@@ -54,6 +55,12 @@ pub struct Request {
     pub history: History,
     /// Simulated runs of a sweep at a time; `None` for one per core.
     pub jobs: Option<NonZeroUsize>,
+    /// The only part of a sweep to run; `None` for all of it.
+    pub shard: Option<Shard>,
+    /// Whether to show the run in a browser, and take faults from there.
+    pub live: bool,
+    /// The file that lists the hosts for the nodes; `None` to run them on this machine.
+    pub hosts: Option<PathBuf>,
     /// The format for the figures.
     pub say: Say,
 }
@@ -77,6 +84,28 @@ impl Say {
 
 /// Runs a plan, with all its cells and seeds, and prints the result. Returns how it ended.
 pub fn run(request: &Request) -> anyhow::Result<Milestone> {
+    if let Some(shard) = request.shard {
+        return shards::run(request, shard);
+    }
+    match planned(request)? {
+        Planned::One(one, backend) => run_single(request, *one, backend),
+        Planned::Sweep(..) if request.live || request.hosts.is_some() => {
+            let plan = &request.plan;
+            Err(anyhow!("{plan} is a sweep, but only a single run can be watched or deployed; choose one with --cell")).class(Class::Usage)
+        }
+        Planned::Sweep(sweep, backends) => run_sweep(request, &backends, &sweep),
+    }
+}
+
+/// What a request asks for.
+enum Planned {
+    /// One run, and its back-end.
+    One(Box<One>, &'static str),
+    /// A sweep, and the back-ends that the command to repeat it names.
+    Sweep(Box<Sweep>, Vec<String>),
+}
+
+fn planned(request: &Request) -> anyhow::Result<Planned> {
     let draft = Draft::read(&request.plan, &request.sets())?;
     let named = request.backends.iter();
     let mut carriers: Vec<_> = named.filter_map(|name| Carrier::whole(name)).collect();
@@ -89,14 +118,14 @@ pub fn run(request: &Request) -> anyhow::Result<Milestone> {
         _ => {
             let asked = (request.cell.as_deref(), request.seed);
             let sweep = draft.beside(&carriers, asked)?;
-            return run_sweep(request, &request.backends, &sweep);
+            return checked(sweep, request.backends.clone());
         }
     };
     let backend = find("back-end", ENTRIES, carrier)?;
     let sweep = draft.sweep(backend.name)?;
     let one = match &request.cell {
         None if sweep.varies() => {
-            return run_sweep(request, &[backend.name.to_owned()], &sweep);
+            return checked(sweep, vec![backend.name.to_owned()]);
         }
         None => One::whole(sweep),
         // Several seeds make a sweep of a single cell.
@@ -105,7 +134,7 @@ pub fn run(request: &Request) -> anyhow::Result<Milestone> {
             let mut sweep = draft.cells(backend.name, |name| name == slug)?;
             let is_of = |oracle: &Oracle| oracle.cell.as_ref().is_none_or(|of| *of == label);
             sweep.oracles.retain(is_of);
-            return run_sweep(request, &[backend.name.to_owned()], &sweep);
+            return checked(sweep, vec![backend.name.to_owned()]);
         }
         Some(cell) if sweep.varies() => {
             One::of(&sweep, cell, request.seed.unwrap_or(sweep.plan.seed))?
@@ -115,6 +144,11 @@ pub fn run(request: &Request) -> anyhow::Result<Milestone> {
             request.plan
         ),
     };
+    Ok(Planned::One(Box::new(one), backend.name))
+}
+
+fn run_single(request: &Request, one: One, backend: &str) -> anyhow::Result<Milestone> {
+    let backend = find("back-end", ENTRIES, backend)?;
     let One {
         name,
         plan,
@@ -124,19 +158,24 @@ pub fn run(request: &Request) -> anyhow::Result<Milestone> {
     say_unhonoured([&plan]);
     let carrier = [backend.name.to_owned()];
     let replayed = replay(request, &carrier, cell.as_deref(), Some(plan.seed));
-    let begun = Folder::create(&request.out, &name, backend.name, &plan, oracles, replayed);
+    let (out, backend_name) = (&request.out, backend.name);
+    let create =
+        || Folder::create(out, &name, backend_name, &plan, oracles, replayed).class(Class::File);
+    if request.live || request.hosts.is_some() {
+        return steered::run(request, &plan, create);
+    }
     let backend = (backend.build)(&Options::new());
     run_one(
-        &*backend,
-        begun.class(Class::File)?,
-        &request.out,
+        &mut |run, folder| backend.run(run, folder),
+        create()?,
+        out,
         request.say,
     )
 }
 
 /// Has a back-end carry out a run, with a progress line, and prints its figures.
 pub(crate) fn run_one(
-    backend: &dyn Backend,
+    carry_out: &mut dyn FnMut(&Run, &Folder) -> anyhow::Result<Milestone>,
     (folder, record): (Folder, RunRecord),
     out: &Path,
     how: Say,
@@ -148,7 +187,8 @@ pub(crate) fn run_one(
     };
     let name = format!("{} · {}", record.name, record.backend);
     let shown = Shown::start(&run.plan, name, progress, &MultiProgress::new());
-    let ended = backend.run(&run, &folder);
+    let _running = folder.mark_running().class(Class::File)?;
+    let ended = carry_out(&run, &folder);
     shown.end();
     // A run that could not start has no history, and so no figures.
     if ended.is_err() && folder.operations().unwrap_or(0) == 0 {
@@ -203,6 +243,23 @@ impl One {
 }
 
 impl Request {
+    /// The manifest of its sweep.
+    fn record(&self, backends: &[String], sweep: &Sweep) -> anyhow::Result<SweepRecord> {
+        // People look at a single run per back-end as at an ordinary run, so its history is kept.
+        let history = match sweep.by_backend && sweep.axes.len() == 1 && sweep.seeds.len() == 1 {
+            true => History::Kept,
+            false => self.history,
+        };
+        let replayed = replay(self, backends, self.cell.as_deref(), self.seed);
+        SweepRecord::new(sweep, history, replayed)
+    }
+
+    /// The command that repeats one run of its sweep.
+    fn replay_of(&self, cell: &Cell, seed: u64) -> String {
+        let backend = std::slice::from_ref(&cell.backend);
+        replay(self, backend, cell.own.as_deref(), Some(seed))
+    }
+
     /// Whether the command line asks for several seeds.
     fn has_seeds(&self) -> bool {
         self.sets.iter().any(|set| set.starts_with(SEEDS))
@@ -218,8 +275,8 @@ impl Request {
     }
 }
 
-/// Carries out a sweep and prints its figures. `backends` are the ones that the command line names.
-fn run_sweep(request: &Request, backends: &[String], sweep: &Sweep) -> anyhow::Result<Milestone> {
+/// Refuses a sweep that cannot be carried out.
+fn checked(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<Planned> {
     if sweep.cells.iter().any(|cell| cell.plan.check_promises) {
         let error = anyhow!(
             "check_promises is true, but sweeps and predictions cannot be checked; make a single run, or add --set check_promises=false"
@@ -231,24 +288,18 @@ fn run_sweep(request: &Request, backends: &[String], sweep: &Sweep) -> anyhow::R
         let told = quorums(&cell.plan).with_context(cannot);
         told.class(Class::Plan)?;
     }
+    Ok(Planned::Sweep(Box::new(sweep), backends))
+}
+
+/// Carries out a sweep and prints its figures.
+fn run_sweep(request: &Request, backends: &[String], sweep: &Sweep) -> anyhow::Result<Milestone> {
     say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
-    let replayed = replay(request, backends, request.cell.as_deref(), request.seed);
-    // People look at a single run per back-end as at an ordinary run, so its history is kept.
-    let is_single = sweep.by_backend && sweep.axes.len() == 1 && sweep.seeds.len() == 1;
-    let history = if is_single {
-        History::Kept
-    } else {
-        request.history
-    };
-    let (folder, record) =
-        SweepFolder::create(&request.out, sweep, history, replayed).class(Class::File)?;
+    let record = request.record(backends, sweep)?;
+    let (folder, record) = SweepFolder::anew(&request.out, record).class(Class::File)?;
     point_latest(&request.out, folder.path());
     let progress = stopped_by_ctrlc()?;
     let jobs = Jobs::simulated(jobs(PLANNED_FOR, request.jobs));
-    let own = |cell: &Cell, seed| {
-        let backend = std::slice::from_ref(&cell.backend);
-        replay(request, backend, cell.own.as_deref(), Some(seed))
-    };
+    let own = |cell: &Cell, seed| request.replay_of(cell, seed);
     let (samples, ended) = carry_out(sweep, (&folder, &record), jobs, &progress, &own);
     let said = say_sweep(&folder, &record, &samples, request.say);
     let cut = || {
@@ -350,8 +401,16 @@ pub(crate) fn style() -> Style {
 
 /// The command that repeats a run, a cell of a sweep, or a whole sweep.
 fn replay(request: &Request, backends: &[String], cell: Option<&str>, seed: Option<u64>) -> String {
-    let mut words = vec![program(), "run".to_owned(), quoted(&request.plan)];
-    if !backends.is_empty() {
+    let mut words = match &request.hosts {
+        Some(hosts) => vec![
+            program(),
+            "deploy".to_owned(),
+            quoted(&hosts.to_string_lossy()),
+        ],
+        None => vec![program(), "run".to_owned()],
+    };
+    words.push(quoted(&request.plan));
+    if !backends.is_empty() && request.hosts.is_none() {
         words.extend(["--backend".to_owned(), backends.join(",")]);
     }
     if let Some(cell) = cell {
@@ -375,92 +434,5 @@ pub(crate) fn quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-fn stopped_by_ctrlc() -> anyhow::Result<Arc<Progress>> {
-    let progress = Arc::new(Progress::default());
-    let stop = Arc::clone(&progress);
-    ctrlc(move || stop.stop())?;
-    Ok(progress)
-}
-
-/// Calls `stop` at the first Ctrl-C. Another one, at least a second later, ends the process at once: `timeout` signals both a
-/// process and its group, which is a single request to stop.
-pub(crate) fn ctrlc(stop: impl Fn() + Send + 'static) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let signals = runtime.block_on(async {
-        use tokio::signal::unix::{SignalKind, signal};
-        anyhow::Ok((
-            signal(SignalKind::interrupt())?,
-            signal(SignalKind::terminate())?,
-        ))
-    });
-    let (mut interrupt, mut terminate) = signals?;
-    std::thread::Builder::new()
-        .name("signals".to_owned())
-        .spawn(move || {
-            runtime.block_on(async {
-                let mut first: Option<Instant> = None;
-                loop {
-                    tokio::select! {
-                        _ = interrupt.recv() => {}
-                        _ = terminate.recv() => {}
-                    }
-                    stop();
-                    if first.get_or_insert_with(Instant::now).elapsed() >= ONE_REQUEST {
-                        break;
-                    }
-                }
-            });
-            std::process::exit(130);
-        })?;
-    Ok(())
-}
-
-struct Shown {
-    over: Arc<AtomicBool>,
-    thread: std::thread::JoinHandle<()>,
-}
-
-impl Shown {
-    fn start(plan: &Plan, name: String, progress: Arc<Progress>, bars: &MultiProgress) -> Self {
-        let total = plan.duration.0 + plan.settle.0;
-        let length = u64::try_from(total.as_millis()).unwrap_or(u64::MAX);
-        let bar = bars.add(ProgressBar::new(length));
-        let template = "{prefix} {bar:40} {msg}";
-        if let Ok(style) = ProgressStyle::with_template(template) {
-            bar.set_style(style);
-        }
-        // Without a terminal, such as in CI, a line takes the bar's place. A simulated run is over at once.
-        if bar.is_hidden() && !name.ends_with(PLANNED_FOR) {
-            eprintln!("{name}: takes {:.0} s", total.as_secs_f64());
-        }
-        bar.set_prefix(name);
-        let over = Arc::new(AtomicBool::new(false));
-        let ended = Arc::clone(&over);
-        let thread = std::thread::spawn(move || {
-            while !ended.load(Ordering::Relaxed) {
-                let (elapsed, operations) = progress.read();
-                bar.set_position(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
-                let (now, end) = (elapsed.as_secs_f64(), total.as_secs_f64());
-                bar.set_message(format!("{now:.1} of {end:.0} s · {operations} operations"));
-                std::thread::park_timeout(SHOWN_EVERY);
-            }
-            bar.finish_and_clear();
-        });
-        Self { over, thread }
-    }
-
-    fn end(self) {
-        self.over.store(true, Ordering::Relaxed);
-        self.thread.thread().unpark();
-        // If the line could not be drawn, the run is still good.
-        let _ = self.thread.join();
-    }
-}
-
 pub(crate) const DEFAULT_BACKEND: &str = "real";
 const SEEDS: &str = "vary.seed";
-const SHOWN_EVERY: Duration = Duration::from_millis(100);
-/// Signals within this time count as one.
-const ONE_REQUEST: Duration = Duration::from_secs(1);

@@ -3,8 +3,9 @@
 use anyhow::Context as _;
 use std::fs::{self, File};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use tempfile::TempDir;
+use tidemark_proto::id::NodeId;
 
 /// A folder for the data of a run. It is deleted at the end or, if the runner is killed, by a later run.
 pub(crate) struct Scratch {
@@ -34,6 +35,25 @@ impl Scratch {
 
     pub(crate) fn path(&self) -> &Path {
         self.folder.path()
+    }
+
+    /// The folder for a node's data.
+    pub(crate) fn of(&self, id: NodeId) -> PathBuf {
+        self.path().join(id.to_string())
+    }
+
+    /// Whether a node has anything on disk. With storage in memory it has not.
+    pub(crate) fn has_data(&self, id: NodeId) -> bool {
+        fs::read_dir(self.of(id)).is_ok_and(|mut files| files.next().is_some())
+    }
+
+    pub(crate) fn wipe(&self, id: NodeId) -> anyhow::Result<()> {
+        match fs::remove_dir_all(self.of(id)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(error).with_context(|| format!("the disk of {id} cannot be wiped"))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        }
     }
 }
 

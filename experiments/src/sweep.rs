@@ -6,17 +6,17 @@
 use crate::backend::{self, Progress, Run};
 use crate::plan::{Cell, Plan, Sweep};
 use crate::record::{SweepFolder, SweepRecord};
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use indicatif::{HumanDuration, ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 use tidemark_observer::overlay::PREDICT;
 use tidemark_observer::report::words::counted;
-use tidemark_observer::sweep::{Sample, Samples};
+use tidemark_observer::sweep::{Sample, Samples, SweepFacts};
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Options, find};
 
@@ -59,28 +59,79 @@ pub fn carry_out(
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
 ) -> (Samples, anyhow::Result<Milestone>) {
-    // Seed by seed, so that a sweep that is cut short has about as many seeds in every cell.
-    let seeds = sweep.seeds.iter();
-    let runs = seeds.flat_map(|seed| (0..sweep.cells.len()).map(|cell| (cell, *seed)));
-    let is_real = |(cell, _): &(usize, u64)| sweep.cells[*cell].backend == REAL;
-    let (real, simulated): (Vec<_>, Vec<_>) = runs.partition(is_real);
-    let shown = shown(sweep, real.len() + simulated.len());
-    let done = Mutex::new(Done::new(sweep));
-    let work = |runs: &[(usize, u64)], next: &AtomicUsize| {
+    let samples = Mutex::new(vec![BTreeMap::new(); sweep.cells.len()]);
+    let keep = |number, sample| {
+        let (cell, seed) = run_of(&record.sweep, number);
+        let mut samples = samples.lock().unwrap_or_else(PoisonError::into_inner);
+        samples[cell].insert(seed, sample);
+        Ok(())
+    };
+    let all: Vec<_> = (0..runs(&record.sweep)).collect();
+    let ended = carry_out_some(
+        sweep,
+        (folder, record),
+        (&all, &keep),
+        jobs,
+        progress,
+        replay,
+    );
+    (
+        samples.into_inner().unwrap_or_else(PoisonError::into_inner),
+        ended,
+    )
+}
+
+/// The number of a sweep's runs.
+#[must_use]
+pub fn runs(sweep: &SweepFacts) -> u64 {
+    (sweep.cells.len() * sweep.seeds.len()) as u64
+}
+
+/// The cell and the seed of a run. Runs are numbered seed by seed, so that any stretch of them has about as many of every cell.
+#[must_use]
+pub fn run_of(sweep: &SweepFacts, number: u64) -> (usize, u64) {
+    let (number, cells) = (number as usize, sweep.cells.len());
+    (number % cells, sweep.seeds[number / cells])
+}
+
+/// Receives the number and the sample of each complete run.
+pub(crate) type Keep<'a> = &'a (dyn Fn(u64, Sample) -> anyhow::Result<()> + Sync);
+
+/// Carries out the runs with these numbers.
+pub(crate) fn carry_out_some(
+    sweep: &Sweep,
+    (folder, record): (&SweepFolder, &SweepRecord),
+    (numbers, keep): (&[u64], Keep<'_>),
+    jobs: Jobs,
+    progress: &Arc<Progress>,
+    replay: &(dyn Fn(&Cell, u64) -> String + Sync),
+) -> anyhow::Result<Milestone> {
+    let is_real = |number: &u64| sweep.cells[run_of(&record.sweep, *number).0].backend == REAL;
+    let (real, simulated): (Vec<_>, Vec<_>) = numbers.iter().copied().partition(is_real);
+    let shown = shown(sweep, numbers.len());
+    let failed = OnceLock::new();
+    let work = |numbers: &[u64], next: &AtomicUsize| {
         while !progress.is_stopped() {
-            let Some((cell, seed)) = runs.get(next.fetch_add(1, Ordering::Relaxed)) else {
+            let Some(number) = numbers.get(next.fetch_add(1, Ordering::Relaxed)) else {
                 return;
             };
-            let about = &sweep.cells[*cell];
-            let replay = replay(about, *seed);
-            let ran = run(sweep, about, *seed, (folder, record), progress, replay);
-            let ran = ran.with_context(|| format!("the cell “{}” with seed {seed}", about.label));
-            if ran.is_err() {
+            let (cell, seed) = run_of(&record.sweep, *number);
+            let cell = &sweep.cells[cell];
+            let ran = run(
+                sweep,
+                cell,
+                seed,
+                (folder, record),
+                progress,
+                replay(cell, seed),
+            );
+            let kept = ran.and_then(|sample| sample.map_or(Ok(()), |sample| keep(*number, sample)));
+            if let Err(error) = kept {
+                failed.get_or_init(|| {
+                    error.context(format!("the cell “{}” with seed {seed}", cell.label))
+                });
                 progress.stop();
             }
-            done.lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .note(*cell, *seed, ran);
             shown.inc(1);
         }
     };
@@ -124,36 +175,10 @@ pub fn carry_out(
         watch.thread().unpark();
     });
     shown.finish_and_clear();
-    let done = done.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let ended = match done.failed {
+    match failed.into_inner() {
         Some(error) => Err(error),
         None if progress.is_stopped() => Ok(Milestone::Interrupted),
         None => Ok(Milestone::Ended),
-    };
-    (done.samples, ended)
-}
-
-struct Done {
-    samples: Samples,
-    /// The error of the first run that failed.
-    failed: Option<anyhow::Error>,
-}
-
-impl Done {
-    fn new(sweep: &Sweep) -> Self {
-        Self {
-            samples: vec![BTreeMap::new(); sweep.cells.len()],
-            failed: None,
-        }
-    }
-
-    fn note(&mut self, cell: usize, seed: u64, ran: anyhow::Result<Option<Sample>>) {
-        match ran {
-            Ok(sample) => self.samples[cell].extend(sample.map(|sample| (seed, sample))),
-            Err(error) => {
-                self.failed.get_or_insert(error);
-            }
-        }
     }
 }
 

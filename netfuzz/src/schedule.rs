@@ -88,6 +88,15 @@ impl Network {
         })
     }
 
+    /// Replaces all rules. Lanes keep their ids.
+    pub fn replace(&mut self, spec: &Spec) -> Result<(), SpecError> {
+        let old = std::mem::replace(self, Self::new(self.seed, spec)?);
+        for lane in old.lanes {
+            self.lane(lane.from, lane.to, &lane.method, lane.direction);
+        }
+        Ok(())
+    }
+
     /// Creates a network with one rule, which is always in force.
     #[cfg(all(test, feature = "proxy"))]
     pub(crate) fn of(rule: Box<dyn Rule>) -> Self {

@@ -49,6 +49,7 @@ pub(crate) mod clocks;
 mod order;
 mod read;
 mod row;
+mod tail;
 mod write;
 
 pub(crate) use cell::{Key, Word};
@@ -57,6 +58,7 @@ pub use order::Events;
 pub(crate) use order::rank;
 pub(crate) use read::{Invocations, Operations};
 pub use row::HistoryError;
+pub use tail::Tail;
 pub use write::Tables;
 
 /// The files of a run's history, in the order that [`Tables`] and [`Events`] expect.

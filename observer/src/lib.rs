@@ -35,3 +35,4 @@ pub mod summary;
 pub mod sweep;
 mod tally;
 mod thinned;
+pub mod timeline;

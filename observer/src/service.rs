@@ -206,10 +206,26 @@ impl Reporter {
     /// memory while the observer is away. Panics if it is 0.
     #[must_use]
     pub fn with_limit(address: SocketAddr, source: &str, limit: usize) -> Self {
-        Self::with_clock(address, source, limit, Clock::name())
+        Self::with_clock(address, source, limit, (Clock::name(), 0))
     }
 
-    fn with_clock(address: SocketAddr, source: &str, limit: usize, clock: String) -> Self {
+    /// Like [`Reporter::connect`], for a source that may be on another machine, and whose times count from the epoch of `clock`.
+    #[must_use]
+    pub fn since(address: SocketAddr, source: &str, clock: Clock) -> Self {
+        Self::with_clock(
+            address,
+            source,
+            Self::LIMIT,
+            (Clock::name(), clock.epoch_ns()),
+        )
+    }
+
+    fn with_clock(
+        address: SocketAddr,
+        source: &str,
+        limit: usize,
+        (clock, epoch_ns): (String, u64),
+    ) -> Self {
         let (queue, waiting) = mpsc::channel(limit);
         let (left, watch_left) = watch::channel(0);
         let overflow = Arc::new(Overflow::default());
@@ -217,6 +233,7 @@ impl Reporter {
         let courier = Courier {
             source: source.to_owned(),
             clock,
+            epoch_ns,
             waiting,
             overflow: Arc::clone(&overflow),
             closing: Arc::clone(&closing),
@@ -305,6 +322,7 @@ impl Overflow {
 struct Courier {
     source: String,
     clock: String,
+    epoch_ns: u64,
     waiting: mpsc::Receiver<Reported>,
     overflow: Arc<Overflow>,
     closing: Arc<Notify>,
@@ -411,6 +429,7 @@ impl Courier {
             first,
             events,
             clock: self.clock.clone(),
+            epoch_ns: self.epoch_ns,
             sent_ns: now(),
             heard,
         }
@@ -739,7 +758,8 @@ mod tests {
         let (listener, address) = listen(LOOPBACK);
         let running = serve(server(shelf, BTreeMap::new()), listener);
         // This clock shows the same time as ours, but the observer does not know that.
-        let reporter = Reporter::with_clock(address, "n1", Reporter::LIMIT, "another".to_owned());
+        let reporter =
+            Reporter::with_clock(address, "n1", Reporter::LIMIT, ("another".to_owned(), 0));
         let times: Vec<_> = (0..3000).map(|_| now()).collect();
         for time in &times {
             reporter.report(numbered(*time));

@@ -2,8 +2,10 @@
 //! replicas did not have it, and how they got it later.
 
 mod course;
+mod narrator;
 mod scene;
 
+pub use narrator::{Narrator, StaleRead};
 #[cfg(test)]
 pub(crate) use scene::made;
 pub use scene::{Holding, Letter, Scene, scenes};
@@ -36,41 +38,76 @@ pub fn story<I, E>(
 where
     I: Iterator<Item = Result<Event, E>>,
 {
-    let mut inquiry = Inquiry::new(operation, view, time_scale);
-    for event in events()? {
-        inquiry.observe(&event?);
-    }
-    let Some(subject) = inquiry.subject.take() else {
-        return Ok(None);
-    };
-    let mut course = Course::new(&subject);
-    let mut siblings = BTreeMap::new();
+    let (mut inquiry, mut case) = (Inquiry::new(Judge::new(view), time_scale), None);
     for event in events()? {
         let event = event?;
-        if let Event::Returned(write) = &event
-            && subject.operation.versions.contains(&write.id)
+        let verdict = inquiry.observe(&event, case.as_mut_slice());
+        if let Event::Returned(returned) = &event
+            && returned.id == operation
         {
-            siblings.insert(write.id, write.context_from);
+            case = Some(inquiry.open(returned, verdict));
         }
-        course.observe(&event);
     }
-    let blames = subject.blames.iter();
-    let collected = blames.filter(|(_, blame)| blame.cause == Cause::Collected);
-    let revived = collected.filter_map(|(node, _)| Some((*node, course.revived(*node)?)));
-    let revived: BTreeMap<_, _> = revived.collect();
-    let mut text = heading(&subject);
-    text.push('\n');
-    for line in course.in_order() {
-        writeln!(text, "  {line}").expect("memory takes every write");
+    let Some(case) = case else {
+        return Ok(None);
+    };
+    let mut account = Gathering::new(&case.subject);
+    for event in events()? {
+        account.observe(&event?);
     }
-    text.push_str(&match inquiry.is_outside() {
-        true => likely(&subject),
-        false => reasons(&subject, &inquiry.cures, &revived),
-    });
-    if siblings.len() > 1 {
-        text.push_str(&concurrent(&siblings));
+    Ok(Some(case.text(&account.end(), &inquiry)))
+}
+
+/// An operation that is being explained.
+struct Case {
+    subject: Subject,
+    /// How each replica later got the missed write.
+    cures: BTreeMap<NodeId, (Duration, OperationId, Cure)>,
+}
+
+/// What the second pass over the events found out about a case.
+struct Account {
+    lines: Vec<String>,
+    revived: BTreeMap<NodeId, (OperationId, NodeId)>,
+    /// Each write that the operation returned, and the source of its context.
+    siblings: BTreeMap<OperationId, Option<OperationId>>,
+}
+
+/// That second pass.
+struct Gathering<'a> {
+    subject: &'a Subject,
+    course: Course<'a>,
+    siblings: BTreeMap<OperationId, Option<OperationId>>,
+}
+
+impl<'a> Gathering<'a> {
+    fn new(subject: &'a Subject) -> Self {
+        Self {
+            subject,
+            course: Course::new(subject),
+            siblings: BTreeMap::new(),
+        }
     }
-    Ok(Some(text))
+
+    fn observe(&mut self, event: &Event) {
+        if let Event::Returned(write) = event
+            && self.subject.operation.versions.contains(&write.id)
+        {
+            self.siblings.insert(write.id, write.context_from);
+        }
+        self.course.observe(event);
+    }
+
+    fn end(self) -> Account {
+        let blames = self.subject.blames.iter();
+        let collected = blames.filter(|(_, blame)| blame.cause == Cause::Collected);
+        let revived = collected.filter_map(|(node, _)| Some((*node, self.course.revived(*node)?)));
+        Account {
+            revived: revived.collect(),
+            lines: self.course.in_order().collect(),
+            siblings: self.siblings,
+        }
+    }
 }
 
 /// Explains siblings by the context that each write carried.
@@ -98,28 +135,22 @@ struct Subject {
     label: Blame,
 }
 
-/// First pass over the events: finds the operation, and how each replica later got the missed write.
+/// First pass over the events: judges reads, and keeps the evidence for their causes.
 struct Inquiry {
-    id: OperationId,
     judge: Judge,
     evidence: Evidence,
-    subject: Option<Subject>,
-    /// What nodes stored recently. Some of it may have arrived while the read was under way.
+    /// What nodes stored recently. Some of it may have arrived while a read was under way.
     recent: VecDeque<Stored>,
-    cures: BTreeMap<NodeId, (Duration, OperationId, Cure)>,
     /// By which messages nodes got what they hold.
     brought_by: BTreeSet<Method>,
 }
 
 impl Inquiry {
-    fn new(id: OperationId, view: View, time_scale: f64) -> Self {
+    fn new(judge: Judge, time_scale: f64) -> Self {
         Self {
-            id,
-            judge: Judge::new(view),
+            judge,
             evidence: Evidence::new(time_scale),
-            subject: None,
             recent: VecDeque::new(),
-            cures: BTreeMap::new(),
             brought_by: BTreeSet::new(),
         }
     }
@@ -130,65 +161,84 @@ impl Inquiry {
         self.evidence.is_outside() || self.brought_by.iter().all(|by| *by == Method::Get)
     }
 
-    fn observe(&mut self, event: &Event) {
-        if let Event::Stored(stored) = event {
-            self.brought_by.insert(stored.method);
-        }
+    /// Takes in an event, and notes what it cures. Returns a verdict if it is an answered read.
+    fn observe<'a>(
+        &mut self,
+        event: &Event,
+        cases: impl IntoIterator<Item = &'a mut Case>,
+    ) -> Option<Verdict> {
         self.evidence.observe(event);
         let verdict = self.judge.observe(event);
-        match event {
-            Event::Returned(operation) if operation.id == self.id => {
-                let missed = self.judge.missed().iter();
-                let missed = missed.max_by_key(|(_, finish)| *finish).copied();
-                let nodes = operation.answered.iter();
-                let blames = nodes.filter_map(|node| {
-                    Some((*node, self.evidence.blame(operation, missed?, *node)))
-                });
-                self.subject = Some(Subject {
-                    blames: blames.collect(),
-                    label: self.evidence.label(operation, self.judge.missed()).0,
-                    operation: (**operation).clone(),
-                    verdict,
-                    missed: missed.map(|(write, _)| write),
-                });
-                for stored in std::mem::take(&mut self.recent) {
-                    if stored.at >= operation.invoked {
-                        self.cure(&stored);
-                    }
-                }
-            }
-            Event::Stored(stored) if self.subject.is_some() => self.cure(stored),
-            Event::Stored(stored) => {
-                let is_old = |old: &Stored| old.at + LONGEST_READ < stored.at;
-                while self.recent.front().is_some_and(is_old) {
-                    self.recent.pop_front();
-                }
-                self.recent.push_back((**stored).clone());
-            }
-            _ => {}
+        if let Event::Stored(stored) = event {
+            self.brought_by.insert(stored.method);
+            cases
+                .into_iter()
+                .for_each(|case| case.cure(stored, &self.judge));
+            while self
+                .recent
+                .pop_front_if(|old| old.at + LONGEST_READ < stored.at)
+                .is_some()
+            {}
+            self.recent.push_back((**stored).clone());
         }
+        verdict
     }
 
-    fn cure(&mut self, stored: &Stored) {
-        let Some(Subject {
-            missed: Some(missed),
-            blames,
-            ..
-        }) = &self.subject
-        else {
+    /// Opens the case of the operation that has just returned.
+    fn open(&mut self, operation: &Operation, verdict: Option<Verdict>) -> Case {
+        let missed = self.judge.missed().iter();
+        let missed = missed.max_by_key(|(_, finish)| *finish).copied();
+        let nodes = operation.answered.iter();
+        let blames =
+            nodes.filter_map(|node| Some((*node, self.evidence.blame(operation, missed?, *node))));
+        let subject = Subject {
+            blames: blames.collect(),
+            label: self.evidence.label(operation, self.judge.missed()).0,
+            operation: operation.clone(),
+            verdict,
+            missed: missed.map(|(write, _)| write),
+        };
+        let cures = BTreeMap::new();
+        let mut case = Case { subject, cures };
+        for stored in self.recent.iter().filter(|it| it.at >= operation.invoked) {
+            case.cure(stored, &self.judge);
+        }
+        case
+    }
+}
+
+impl Case {
+    fn cure(&mut self, stored: &Stored, judge: &Judge) {
+        let Some(missed) = self.subject.missed else {
             return;
         };
-        let is_ill = blames.iter().any(|(node, _)| *node == stored.node);
+        let is_ill = (self.subject.blames.iter()).any(|(node, _)| *node == stored.node);
         if !is_ill || self.cures.contains_key(&stored.node) {
             return;
         }
         let mut versions = stored.versions.iter();
-        let cured = versions.find(|version| self.judge.brings(**version, *missed));
+        let cured = versions.find(|version| judge.brings(**version, missed));
         if let Some(version) = cured
-            && let Some(cure) = Cure::by(stored, version == missed)
+            && let Some(cure) = Cure::by(stored, *version == missed)
         {
             self.cures.insert(stored.node, (stored.at, *version, cure));
         }
+    }
+
+    fn text(&self, account: &Account, inquiry: &Inquiry) -> String {
+        let mut text = heading(&self.subject);
+        text.push('\n');
+        for line in &account.lines {
+            writeln!(text, "  {line}").expect("memory takes every write");
+        }
+        text.push_str(&match inquiry.is_outside() {
+            true => likely(&self.subject),
+            false => reasons(&self.subject, &self.cures, &account.revived),
+        });
+        if account.siblings.len() > 1 {
+            text.push_str(&concurrent(&account.siblings));
+        }
+        text
     }
 }
 

@@ -4241,7 +4241,7 @@ pub struct Batch {
     #[prost(message, repeated, tag = "3")]
     pub events: ::prost::alloc::vec::Vec<SeenEvent>,
     /// Identifies the CLOCK_MONOTONIC that the source reads. If the observer reads another one, it corrects the times of the
-    /// events, which then count from the zero of that clock.
+    /// events.
     #[prost(string, tag = "4")]
     pub clock: ::prost::alloc::string::String,
     /// When the batch was sent, by that clock.
@@ -4250,6 +4250,9 @@ pub struct Batch {
     /// The last receipt on this connection.
     #[prost(message, optional, tag = "6")]
     pub heard: ::core::option::Option<HeardReceipt>,
+    /// The time on that clock from which the times of the events count.
+    #[prost(uint64, tag = "7")]
+    pub epoch_ns: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeardReceipt {

@@ -2,6 +2,7 @@
 
 use crate::time::{Now, Timestamp};
 use rustix::time::{ClockId, clock_gettime};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 /// Measures the time since an epoch that all processes of a run share.
@@ -15,7 +16,7 @@ impl Clock {
     #[must_use]
     pub fn start() -> Self {
         Self {
-            epoch_ns: read(ClockId::Monotonic),
+            epoch_ns: monotonic(),
         }
     }
 
@@ -23,6 +24,11 @@ impl Clock {
     #[must_use]
     pub fn since(epoch_ns: u64) -> Self {
         Self { epoch_ns }
+    }
+
+    /// Moves all clocks of this process, so that they can share an epoch with another machine. Call it before any is used.
+    pub fn shift(by_ns: i64) {
+        SHIFT_NS.store(by_ns, Ordering::Relaxed);
     }
 
     /// Returns the epoch in nanoseconds on CLOCK_MONOTONIC.
@@ -34,7 +40,7 @@ impl Clock {
     /// Returns the time since the epoch; zero before it.
     #[must_use]
     pub fn elapsed(self) -> Duration {
-        Duration::from_nanos(read(ClockId::Monotonic).saturating_sub(self.epoch_ns))
+        Duration::from_nanos(monotonic().saturating_sub(self.epoch_ns))
     }
 
     /// Identifies the CLOCK_MONOTONIC of this process. Times are comparable between processes that return the same name: all on
@@ -60,6 +66,12 @@ impl Clock {
         }
     }
 }
+
+fn monotonic() -> u64 {
+    read(ClockId::Monotonic).saturating_add_signed(SHIFT_NS.load(Ordering::Relaxed))
+}
+
+static SHIFT_NS: AtomicI64 = AtomicI64::new(0);
 
 fn read(clock: ClockId) -> u64 {
     let time = clock_gettime(clock);

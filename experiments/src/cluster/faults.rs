@@ -1,24 +1,31 @@
 //! The faults in force in a cluster that is used by hand: written like a plan's `[[fault]]`, and checked by the same code.
 
+use super::service::internal;
+use crate::backend::Breakable;
 use crate::plan::machine::{Harm, Strike, Whom, strikes};
 use crate::plan::members::MemberChange;
 use crate::plan::{Fault, Plan};
+use crate::record::Folder;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_netfuzz::Network;
-use tidemark_proto::event::FaultSpan;
+use tidemark_proto::event::{Event, FaultSpan};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::Options;
 use tidemark_proto::span::Span;
-use tidemark_proto::wire::{ClusterFaultRequest, StandingFault};
+use tidemark_proto::wire::{ClusterFaultReply, ClusterFaultRequest, StandingFault};
+use tonic::Status;
 
 pub(super) struct Faults {
     /// Its faults are the ones in force.
     plan: Plan,
     standing: Vec<Standing>,
+    /// The faults of the plan itself, which take their course.
+    planned: Vec<Fault>,
+    folder: Folder,
     /// How many rules and faults of each kind there have been; numbers the names of new ones.
     numbers: BTreeMap<String, usize>,
 }
@@ -27,28 +34,88 @@ pub(super) struct Faults {
 pub(super) struct Standing {
     fault: Fault,
     /// What it does to machines; `None` for a network fault.
-    pub(super) strike: Option<Strike>,
-    pub(super) span: FaultSpan,
+    strike: Option<Strike>,
+    span: FaultSpan,
     /// Whether it ends by itself.
     ends: bool,
 }
 
 impl Faults {
-    pub(super) fn new(plan: Plan) -> Self {
+    pub(super) fn new(mut plan: Plan, folder: &Folder) -> Self {
+        let planned = std::mem::take(&mut plan.fault);
+        let kinds = planned.iter().filter_map(|fault| match fault {
+            Fault::Rule(rule) => Some(rule.kind.as_str()),
+            Fault::Machine(fault) => Some(fault.harm.kind()),
+            Fault::Members(_) => None,
+        });
         let mut numbers = BTreeMap::new();
-        for rule in &plan.network {
-            *numbers.entry(rule.kind.clone()).or_default() += 1;
+        for kind in plan
+            .network
+            .iter()
+            .map(|rule| rule.kind.as_str())
+            .chain(kinds)
+        {
+            *numbers.entry(kind.to_owned()).or_default() += 1;
         }
-        let standing = Vec::new();
         Self {
             plan,
-            standing,
+            standing: Vec::new(),
+            planned,
+            folder: folder.clone(),
             numbers,
         }
     }
 
+    /// Begins a fault now.
+    pub(super) fn add(
+        &mut self,
+        target: &mut dyn Breakable,
+        request: &ClusterFaultRequest,
+    ) -> Result<ClusterFaultReply, Status> {
+        let begun = self.begin(target.now(), request, &target.up());
+        let standing = begun.map_err(|error| Status::invalid_argument(format!("{error:#}")))?;
+        let (fault, span) = (standing.to_wire(), standing.span.clone());
+        match &standing.strike {
+            Some(strike) => target.strike(&strike.nodes, strike.blow),
+            None => self.load(target),
+        }
+        .map_err(internal)?;
+        target.note(Event::Fault(Box::new(span)));
+        Ok(ClusterFaultReply { fault: Some(fault) })
+    }
+
+    /// Ends the faults whose time is up.
+    pub(super) fn expire(&mut self, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        let now = target.now();
+        let over: Vec<_> = self
+            .standing
+            .extract_if(.., |fault| fault.span.until <= now)
+            .collect();
+        if !over.is_empty() {
+            self.plan.fault = self.standing().map(|one| one.fault.clone()).collect();
+            self.folder.write_by_hand(&self.plan.fault)?;
+        }
+        over.into_iter().try_for_each(|over| over.conclude(target))
+    }
+
+    /// Ends all faults now, and returns their names. Their rules hold until the network is healed or [loaded](Self::load) again.
+    pub(super) fn end(&mut self, target: &mut dyn Breakable) -> anyhow::Result<Vec<String>> {
+        let now = target.now();
+        for fault in &mut self.standing {
+            fault.span.until = fault.span.until.min(now);
+        }
+        let names = self.standing().map(|it| it.span.name.clone()).collect();
+        self.expire(target).map(|()| names)
+    }
+
+    /// Gives the network its current rules.
+    pub(super) fn load(&self, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        target.set_faults([&self.planned[..], &self.plan.fault].concat())?;
+        self.folder.write_by_hand(&self.plan.fault)
+    }
+
     /// Parses a fault that begins now. `up` are the nodes that are up.
-    pub(super) fn begin(
+    fn begin(
         &mut self,
         now: Duration,
         request: &ClusterFaultRequest,
@@ -103,16 +170,12 @@ impl Faults {
         let before = spans(&self.plan)?;
         let mut broken = self.plan.clone();
         broken.fault.push(fault);
-        let resolved = broken.clone().resolve().and_then(|plan| {
-            plan.check_backend("real")?;
-            Ok(plan)
-        });
-        let after = resolved.map_err(|error| {
-            // A fault given by hand has no position in a plan.
-            let place = format!("fault[{}]", self.plan.fault.len());
-            let reason = error.to_string().replace(&format!("{place}."), "");
-            anyhow!(reason.replace(&place, "the fault"))
+        let fault = [&self.planned[..], &broken.fault].concat();
+        resolved(Plan {
+            fault,
+            ..broken.clone()
         })?;
+        let after = resolved(broken.clone())?;
         let is_new = |span: &FaultSpan| !before.contains(span);
         // A random fault draws its nodes anew each time it is given.
         let drawn = self.numbers.values().sum::<usize>() as u64;
@@ -131,6 +194,9 @@ impl Faults {
             None => spans(&after)?.into_iter().find(is_new),
         };
         let span = span.context("the fault would have no effect")?;
+        if let Some(strike) = &strike {
+            self.check_planned(strike)?;
+        }
         if let (Some(Fault::Machine(fault)), Some(strike)) = (broken.fault.last_mut(), &strike) {
             // Keeps the nodes that were drawn.
             fault.name = Some(strike.span.name.clone());
@@ -148,37 +214,43 @@ impl Faults {
         Ok(&self.standing[self.standing.len() - 1])
     }
 
+    /// Fails if the plan strikes one of the same nodes meanwhile. The end of one fault would end the other too.
+    fn check_planned(&self, strike: &Strike) -> anyhow::Result<()> {
+        let fault = self.planned.clone();
+        for Strike { nodes, span, .. } in strikes(
+            &Plan {
+                fault,
+                ..self.plan.clone()
+            }
+            .resolve()?
+            .scaled(),
+        ) {
+            if let Some(node) = nodes.iter().find(|node| strike.nodes.contains(node))
+                && span.from < strike.span.until
+                && strike.span.from < span.until
+            {
+                let (name, until) = (span.name, Span(span.until));
+                bail!(
+                    "the plan's fault {name:?} affects {node} until {until}; choose another node, or wait"
+                );
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn standing(&self) -> impl Iterator<Item = &Standing> {
         self.standing.iter()
-    }
-
-    /// The faults in force, as a plan has them.
-    pub(super) fn in_force(&self) -> Vec<Fault> {
-        self.plan.fault.clone()
-    }
-
-    /// Removes and returns the faults that have ended by now.
-    pub(super) fn over(&mut self, now: Duration) -> Vec<Standing> {
-        let (standing, over) = std::mem::take(&mut self.standing)
-            .into_iter()
-            .partition(|fault| fault.span.until > now);
-        self.standing = standing;
-        self.plan.fault = self.standing().map(|one| one.fault.clone()).collect();
-        over
-    }
-
-    /// Removes and returns all faults, which end now.
-    pub(super) fn end(&mut self, now: Duration) -> Vec<Standing> {
-        self.plan.fault.clear();
-        let mut ended = std::mem::take(&mut self.standing);
-        for fault in &mut ended {
-            fault.span.until = fault.span.until.min(now);
-        }
-        ended
     }
 }
 
 impl Standing {
+    /// Notes a finished fault with its actual times, and undoes what it did to machines.
+    fn conclude(self, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        target.note(Event::Fault(Box::new(self.span)));
+        self.strike
+            .map_or(Ok(()), |strike| target.mend(&strike.nodes, strike.blow))
+    }
+
     pub(super) fn to_wire(&self) -> StandingFault {
         let FaultSpan {
             name,
@@ -196,6 +268,19 @@ impl Standing {
             until_s: self.ends.then_some(until.as_secs_f64()),
         }
     }
+}
+
+/// Checks a plan whose last fault was given by hand, and so has no position that an error could name.
+fn resolved(plan: Plan) -> anyhow::Result<Plan> {
+    let place = format!("fault[{}]", plan.fault.len() - 1);
+    let resolved = plan.resolve().and_then(|plan| {
+        plan.check_backend("real")?;
+        Ok(plan)
+    });
+    resolved.map_err(|error| {
+        let reason = error.to_string().replace(&format!("{place}."), "");
+        anyhow!(reason.replace(&place, "the fault"))
+    })
 }
 
 /// Parses a fault's table, given on one line.

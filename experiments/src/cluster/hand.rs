@@ -1,7 +1,7 @@
 //! Runs a cluster for use by hand: carries out commands, reports processes that died, and ends faults on time.
 
 use super::faults::{Faults, Standing};
-use super::service::{Answer, Desk, Order};
+use super::service::{Desk, Order, internal, reply};
 use crate::backend::Run;
 use crate::backend::real::{Changes, Cluster};
 use crate::command::program::program;
@@ -43,7 +43,7 @@ impl<'a> Hand<'a> {
     ) -> Self {
         Self {
             cluster,
-            faults: Faults::new(plan),
+            faults: Faults::new(plan, folder),
             run,
             folder,
             up,
@@ -56,7 +56,9 @@ impl<'a> Hand<'a> {
     pub(super) fn serve(&mut self, desk: &mut Desk) -> anyhow::Result<()> {
         while !self.run.progress.is_stopped() && self.now() < self.run.plan.duration.0 {
             match desk.next(LOOK_EVERY) {
-                Some(Order::Fault(request, answer)) => reply(answer, self.fault(&request)),
+                Some(Order::Fault(request, answer)) => {
+                    reply(answer, self.faults.add(self.cluster, &request))
+                }
                 Some(Order::Heal(answer)) => reply(answer, self.heal().map_err(internal)),
                 Some(Order::Change(request, answer)) => reply(answer, self.change(&request)),
                 Some(Order::Status(answer)) => reply(answer, self.status()),
@@ -71,9 +73,7 @@ impl<'a> Hand<'a> {
                 let program = program();
                 eprintln!("{node} died: {status}; `{program} cluster heal` starts it again");
             }
-            for over in self.faults.over(self.now()) {
-                self.conclude(over)?;
-            }
+            self.faults.expire(self.cluster)?;
         }
         Ok(())
     }
@@ -85,7 +85,7 @@ impl<'a> Hand<'a> {
             self.cluster.reach(Milestone::Healed);
         }
         // Noted after `Healed`, so that no phase begins with the end of a fault.
-        let ended = self.end_faults();
+        let ended = self.faults.end(self.cluster);
         healed?;
         ended?;
         let rest = self.now() + self.run.plan.settle.0;
@@ -93,34 +93,11 @@ impl<'a> Hand<'a> {
         Ok(Milestone::Ended)
     }
 
-    fn fault(
-        &mut self,
-        request: &wire::ClusterFaultRequest,
-    ) -> Result<wire::ClusterFaultReply, Status> {
-        let now = self.now();
-        let up = self.cluster.members();
-        let up: Vec<NodeId> = up
-            .filter_map(|(id, _, process)| process.map(|_| id))
-            .collect();
-        let standing = self
-            .faults
-            .begin(now, request, &up)
-            .map_err(|error| Status::invalid_argument(format!("{error:#}")))?;
-        let (fault, span) = (standing.to_wire(), standing.span.clone());
-        match &standing.strike {
-            Some(strike) => self.cluster.strike(&strike.nodes, strike.blow),
-            None => self.cluster.set_faults(self.faults.in_force()),
-        }
-        .map_err(internal)?;
-        self.cluster.note(Event::Fault(Box::new(span)));
-        Ok(wire::ClusterFaultReply { fault: Some(fault) })
-    }
-
     fn heal(&mut self) -> anyhow::Result<wire::ClusterHealReply> {
         let is_down =
             |(id, _, process): (NodeId, u32, Option<u32>)| process.is_none().then_some(id);
         let mut started: BTreeSet<NodeId> = self.cluster.members().filter_map(is_down).collect();
-        let faults = self.end_faults()?;
+        let faults = self.faults.end(self.cluster)?;
         self.cluster.heal()?;
         let mut failed = BTreeMap::new();
         // A process that was killed a moment ago may still have looked alive.
@@ -272,37 +249,9 @@ impl<'a> Hand<'a> {
         })
     }
 
-    fn end_faults(&mut self) -> anyhow::Result<Vec<String>> {
-        let now = self.now();
-        let ended = self.faults.end(now);
-        let names = ended.iter().map(|fault| fault.span.name.clone()).collect();
-        for over in ended {
-            self.conclude(over)?;
-        }
-        Ok(names)
-    }
-
-    /// Notes a finished fault with its actual times, and undoes what it did to machines.
-    fn conclude(&mut self, over: Standing) -> anyhow::Result<()> {
-        self.cluster.note(Event::Fault(Box::new(over.span)));
-        match over.strike {
-            Some(strike) => self.cluster.mend(&strike.nodes, strike.blow),
-            None => Ok(()),
-        }
-    }
-
     fn now(&self) -> Duration {
         self.cluster.clock().elapsed()
     }
-}
-
-fn reply<T>(answer: Answer<T>, result: Result<T, Status>) {
-    // The caller may be gone.
-    let _ = answer.send(result);
-}
-
-fn internal(error: anyhow::Error) -> Status {
-    Status::internal(format!("{error:#}"))
 }
 
 /// How long a node may take until it answers: one that was killed reads its log first.

@@ -1,6 +1,7 @@
 //! A cluster that stays up for use by hand: without load, with faults typed by people, and with a full report at the end.
 
 mod client;
+mod controls;
 mod faults;
 mod hand;
 mod service;
@@ -8,6 +9,7 @@ mod welcome;
 
 pub(crate) use client::note;
 pub use client::{change, down, fault, heal, status};
+pub(crate) use controls::Controls;
 
 use crate::administrator::Administrator;
 use crate::backend::real::{Changes, Cluster, runtime, with_cluster};
@@ -16,6 +18,7 @@ use crate::command::program::program;
 use crate::plan::{Plan, load};
 use crate::record::{ClusterClaim, ClusterRecord, Folder, point_latest};
 use crate::run::{Say, ctrlc, print, quoted, say};
+use crate::serve::show;
 use crate::system::{Nodes, OWN, build};
 use anyhow::{anyhow, ensure};
 use hand::Hand;
@@ -24,7 +27,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Milestone};
-use tidemark_proto::id::NodeId;
 use tidemark_proto::span::Span;
 
 /// Options of `tidemark cluster up`.
@@ -42,6 +44,8 @@ pub struct UpRequest {
     pub port: Option<u16>,
     /// Maximum time to keep the cluster up.
     pub length: Span,
+    /// Whether to show the cluster in a browser.
+    pub live: bool,
 }
 
 /// Keeps a cluster up until it is told to end, then writes the run's folder.
@@ -66,16 +70,15 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         plan: plan.clone().scaled(),
         progress,
     };
+    let _running = folder.mark_running()?;
     let mut has_started = false;
     let work = |cluster: &mut Cluster| {
-        let dialled = cluster.client_links().into_iter();
-        let dialled = dialled.filter(|((from, _), _)| *from == NodeId::client(1));
         let up = ClusterRecord {
             pid: std::process::id(),
             control: desk.address(),
             folder: folder.path().to_owned(),
             plan: name.clone(),
-            nodes: dialled.map(|((_, to), address)| (to, address)).collect(),
+            nodes: cluster.addresses(),
             fronts: cluster.fronts(),
             epoch_ns: cluster.clock().epoch_ns(),
         };
@@ -85,6 +88,9 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         point_latest(&request.out, folder.path());
         has_started = true;
         print(&welcome::text(request, &plan, &up, left_out)?)?;
+        if request.live {
+            show(&request.out, &folder)?;
+        }
         let administrator = Administrator::of(&run.plan);
         let changes = Changes::start(administrator, cluster, runtime.handle())?;
         let mut hand = Hand::new(cluster, plan.clone(), &run, &folder, up, &changes);
@@ -93,7 +99,7 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         changes.end();
         ended
     };
-    let ended = with_cluster(&run, &folder, request.port, runtime.handle(), work);
+    let ended = with_cluster(&run, &folder, (request.port, None), runtime.handle(), work);
     // A cluster that did not start has no figures.
     let said = match has_started {
         true => say(&folder, &record, Say::Text),

@@ -32,6 +32,15 @@ pub(super) enum Order {
 
 pub(super) type Answer<T> = oneshot::Sender<Result<T, Status>>;
 
+pub(super) fn reply<T>(answer: Answer<T>, result: Result<T, Status>) {
+    // The caller may be gone.
+    let _ = answer.send(result);
+}
+
+pub(super) fn internal(error: anyhow::Error) -> Status {
+    Status::internal(format!("{error:#}"))
+}
+
 /// Receives calls, and keeps the callers that wait for the end of the cluster.
 pub(super) struct Desk {
     address: SocketAddr,
@@ -76,6 +85,11 @@ impl Desk {
 
     pub(super) fn next(&self, within: Duration) -> Option<Order> {
         self.orders.recv_timeout(within).ok()
+    }
+
+    /// The next order, if one is waiting.
+    pub(super) fn waiting(&self) -> Option<Order> {
+        self.orders.try_recv().ok()
     }
 
     /// Keeps a caller that waits for the end of the cluster.

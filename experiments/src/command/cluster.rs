@@ -53,6 +53,9 @@ pub(super) struct Up {
     /// Maximum time to keep the cluster up.
     #[arg(long = "for", default_value = "24h", value_name = "TIME")]
     length: Span,
+    /// Show the cluster in a browser, with buttons to break it.
+    #[arg(long)]
+    live: bool,
     #[command(flatten)]
     of: Of,
 }
@@ -116,6 +119,7 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
             out: up.of.out,
             port: up.port,
             length: up.length,
+            live: up.live,
         })?,
         Command::Fault(fault) => {
             let request = ClusterFaultRequest {

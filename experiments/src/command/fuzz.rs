@@ -2,14 +2,14 @@
 
 use super::exit::{Class, Classed as _};
 use super::plan_name::PlanName;
-use crate::backend::Progress;
-use crate::fuzz::{Found, Request, hunt};
-use crate::run::{ctrlc, print, style};
+use super::program::program;
+use crate::fuzz::{Found, Request, hunt, hunt_shard};
+use crate::run::{print, quoted, stopped_by_ctrlc, style};
+use crate::shard::Shard;
 use anyhow::anyhow;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 use tidemark_observer::report::words::counted;
 use tidemark_proto::span::Span;
 
@@ -27,22 +27,43 @@ pub(super) struct Arguments {
     /// The first seed; by default, the search continues where the last one ended.
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=LAST))]
     from: Option<u64>,
+    /// Try only this part of the seeds, like 2/8; repeat the command to resume it. `tidemark merge` joins the parts. The first seed of
+    /// all parts is 1 by default.
+    #[arg(long, value_name = "I/N", requires = "seeds")]
+    pub(super) shard: Option<Shard>,
     /// Number of plans to run at a time; by default one per core.
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
     /// Stop after this time, like `10m`.
     #[arg(long)]
-    time: Option<Span>,
+    pub(super) time: Option<Span>,
     /// Folder for results.
     #[arg(long, default_value = "results")]
     out: PathBuf,
 }
 
-/// Fails if a promise is broken.
-pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    let progress = Arc::new(Progress::default());
-    let stop = Arc::clone(&progress);
-    ctrlc(move || stop.stop())?;
+impl Arguments {
+    pub(super) fn request(&self) -> Request {
+        let seeds = match self.time {
+            Some(_) => u64::MAX,
+            None => SEEDS,
+        };
+        Request {
+            plan: self.plan.clone(),
+            logs: self.logs,
+            seeds: self.seeds.unwrap_or(seeds),
+            from: self.from,
+            jobs: self.jobs,
+            time: self.time.map(|Span(time)| time),
+            out: self.out.clone(),
+            plant: |_| {},
+        }
+    }
+}
+
+/// Fails if a promise is broken. A shard does not, or its scheduler would run it again; the merge does.
+pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    let progress = stopped_by_ctrlc()?;
     // A panic in a run is reported with its plan. Only the search's own threads have no name.
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -50,31 +71,38 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
             report(panic);
         }
     }));
-    let seeds = match arguments.time {
-        Some(_) => u64::MAX,
-        None => SEEDS,
+    let (shards, corpus, found) = match arguments.shard {
+        Some(shard) => {
+            let (shards, corpus, found) = hunt_shard(&arguments.request(), shard, &progress)?;
+            (Some(shards), corpus, found)
+        }
+        None => {
+            let (corpus, found) = hunt(&arguments.request(), &progress)?;
+            (None, corpus, found)
+        }
     };
-    let request = Request {
-        plan: arguments.plan,
-        logs: arguments.logs,
-        seeds: arguments.seeds.unwrap_or(seeds),
-        from: arguments.from,
-        jobs: arguments.jobs,
-        time: arguments.time.map(|Span(time)| time),
-        out: arguments.out,
-        plant: |_| {},
-    };
-    let (corpus, found) = hunt(&request, &progress)?;
     let texts: String = found.iter().map(Found::text).collect();
     print(&(corpus.text(style()) + &texts))?;
     if progress.is_stopped() {
         return Ok(Class::Interrupted.into());
     }
-    if found.is_empty() {
+    let Some(shards) = shards else {
+        return verdict(found.len());
+    };
+    let (program, folder) = (program(), quoted(&shards.path().to_string_lossy()));
+    print(&format!(
+        "\nonce all shards are complete, run: {program} merge {folder}\n"
+    ))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Fails if any plans were found.
+pub(super) fn verdict(found: usize) -> anyhow::Result<ExitCode> {
+    if found == 0 {
         print("\nNo promise was broken.\n")?;
         return Ok(ExitCode::SUCCESS);
     }
-    let found = counted(found.len() as u64, "plans");
+    let found = counted(found as u64, "plans");
     Err(anyhow!("broken promises in {found}")).class(Class::Missed)
 }
 

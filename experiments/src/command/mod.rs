@@ -6,6 +6,7 @@ mod check;
 mod cluster;
 mod compare;
 mod completions;
+mod deploy;
 pub mod exit;
 mod feed;
 mod fuzz;
@@ -13,6 +14,7 @@ mod kv;
 mod list;
 mod man;
 mod measure;
+mod merge;
 mod new;
 mod observe;
 mod plan;
@@ -24,8 +26,10 @@ pub(crate) mod program;
 mod results;
 mod ring;
 mod run;
+mod serve;
 mod shell;
 mod showdown;
+mod submit;
 mod test;
 mod update;
 mod why;
@@ -57,10 +61,18 @@ enum Command {
     Anomalies(anomalies::Arguments),
     /// Run the presets, Redis, etcd and Postgres under the same faults, and test what the originals claimed.
     Showdown(showdown::Arguments),
+    /// Run a sweep or a search on Slurm or Kubernetes, wait for it, and merge the results.
+    Submit(submit::Arguments),
+    /// Join the shards of a sweep or a search into the result that one machine would have had.
+    Merge(merge::Arguments),
+    /// Run a plan with its nodes on several hosts, over SSH, Slurm or Kubernetes.
+    Deploy(deploy::Arguments),
     /// Compare runs or sweeps, and optionally fail if a figure got worse.
     Compare(compare::Arguments),
     /// Plot a metric of a run or a sweep, for papers and slides.
     Plot(plot::Arguments),
+    /// Serve a web page with all results, and a live view of the runs that are going on.
+    Serve(serve::Arguments),
     /// List results, or delete old histories to free disk space.
     #[command(subcommand)]
     Results(results::Command),
@@ -107,6 +119,8 @@ enum Command {
     Node(process::Node),
     /// Put the fault proxy in front of any gRPC or TCP service, or run it for a cluster that you start yourself.
     Netfuzz(process::Netfuzz),
+    /// Run nodes on this host for `tidemark deploy`, which usually starts this itself.
+    Agent(deploy::Agent),
     /// Run the observer on its own; it writes a run's folder for `tidemark observe`.
     Observer(process::Observer),
 }
@@ -150,7 +164,12 @@ pub fn main() -> ExitCode {
         Command::Run(arguments) => run::execute(arguments),
         Command::Measure(arguments) => measure::execute(arguments),
         Command::Test(arguments) => test::execute(arguments),
-        Command::Fuzz(arguments) => fuzz::execute(arguments),
+        Command::Fuzz(arguments) => fuzz::execute(&arguments),
+        Command::Submit(arguments) => submit::execute(arguments),
+        Command::Serve(arguments) => serve::execute(&arguments),
+        Command::Deploy(arguments) => deploy::execute(arguments),
+        Command::Agent(arguments) => deploy::agent(&arguments),
+        Command::Merge(arguments) => merge::execute(&arguments),
         Command::Anomalies(arguments) => anomalies::execute(&arguments),
         Command::Showdown(arguments) => showdown::execute(arguments),
         Command::Observe(arguments) => observe::execute(&arguments),

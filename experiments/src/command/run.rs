@@ -5,7 +5,8 @@ use super::plan_name::PlanName;
 use crate::backend;
 use crate::plan::{Figure, Goal, Varied};
 use crate::record::History;
-use crate::run::{Request, Say, run};
+use crate::run::{DEFAULT_BACKEND, Request, Say, run};
+use crate::shard::Shard;
 use anyhow::anyhow;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -55,12 +56,49 @@ pub(super) struct Arguments {
     /// Number of simulated runs at a time in a sweep; by default one per core.
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
+    /// Run only this part of a sweep, like 2/8; repeat the command to resume it. `tidemark merge` joins the parts.
+    #[arg(long, value_name = "I/N", conflicts_with = "json")]
+    shard: Option<Shard>,
+    /// Show the run in a browser, with buttons to break the cluster. It runs on real processes.
+    #[arg(long, conflicts_with_all = ["backend", "shard"])]
+    live: bool,
     /// Print the figures as JSON.
     #[arg(long)]
     json: bool,
 }
 
 impl Arguments {
+    pub(super) fn request(mut self) -> anyhow::Result<Request> {
+        self.spell_out();
+        let mut named = self.backend.iter().enumerate();
+        if let Some((_, twice)) = named.find(|(place, name)| self.backend[..*place].contains(name))
+        {
+            return Err(anyhow!("--backend names {twice} twice")).class(Class::Usage);
+        }
+        Ok(Request {
+            plan: self.plan,
+            backends: if self.live {
+                vec![DEFAULT_BACKEND.to_owned()]
+            } else {
+                self.backend
+            },
+            live: self.live,
+            hosts: None,
+            seed: self.seed,
+            sets: self.sets,
+            out: self.out,
+            cell: self.cell,
+            history: if self.keep {
+                History::Kept
+            } else {
+                History::Removed
+            },
+            jobs: self.jobs,
+            shard: self.shard,
+            say: Say::json(self.json),
+        })
+    }
+
     /// Turns the short options into `--set`.
     fn spell_out(&mut self) {
         let Self {
@@ -80,35 +118,17 @@ impl Arguments {
     }
 }
 
+pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
+    run(&arguments.request()?).map(code)
+}
+
 /// An interrupted run ends with exit code 130, as in shells.
-pub(super) fn execute(mut arguments: Arguments) -> anyhow::Result<ExitCode> {
-    arguments.spell_out();
-    let mut named = arguments.backend.iter().enumerate();
-    if let Some((_, twice)) = named.find(|(place, name)| arguments.backend[..*place].contains(name))
-    {
-        return Err(anyhow!("--backend names {twice} twice")).class(Class::Usage);
-    }
-    let request = Request {
-        plan: arguments.plan,
-        backends: arguments.backend,
-        seed: arguments.seed,
-        sets: arguments.sets,
-        out: arguments.out,
-        cell: arguments.cell,
-        history: if arguments.keep {
-            History::Kept
-        } else {
-            History::Removed
-        },
-        jobs: arguments.jobs,
-        say: Say::json(arguments.json),
-    };
-    let ended = run(&request)?;
-    Ok(match ended {
+pub(super) fn code(ended: Milestone) -> ExitCode {
+    match ended {
         Milestone::Interrupted => Class::Interrupted.into(),
         Milestone::Aborted => ExitCode::FAILURE,
         Milestone::Started | Milestone::Healed | Milestone::Ended => ExitCode::SUCCESS,
-    })
+    }
 }
 
 pub(super) fn backends() -> clap::builder::PossibleValuesParser {

@@ -1,16 +1,12 @@
 //! `tidemark showdown`.
 
-use super::exit::Class;
-use super::run::backends;
-use crate::backend::Progress;
-use crate::run::ctrlc;
+use super::run::{backends, code};
+use crate::run::stopped_by_ctrlc;
 use crate::showdown::{FAULTS, RUNS, Request, Runs, SIM, SYSTEMS, run};
 use clap::builder::PossibleValuesParser;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
-use tidemark_proto::event::Milestone;
 use tidemark_proto::span::Span;
 
 #[derive(clap::Args)]
@@ -35,7 +31,7 @@ pub(super) struct Arguments {
     /// Where the presets run. Redis, etcd and Postgres always run on real processes.
     #[arg(long, default_value = SIM, value_parser = backends())]
     backend: String,
-    /// Number of runs at a time; by default one simulated run per core, or three real ones per two cores. Use 1 for the best real latencies.
+    /// Number of runs at a time; by default one simulated run per core, or a real one per two cores.
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
     /// Folder for results.
@@ -62,12 +58,6 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         jobs: arguments.jobs,
         out: arguments.out,
     };
-    let progress = Arc::new(Progress::default());
-    let stop = Arc::clone(&progress);
-    ctrlc(move || stop.stop())?;
-    Ok(match run(&request, &progress)? {
-        Milestone::Interrupted => Class::Interrupted.into(),
-        Milestone::Aborted => ExitCode::FAILURE,
-        Milestone::Started | Milestone::Healed | Milestone::Ended => ExitCode::SUCCESS,
-    })
+    let progress = stopped_by_ctrlc()?;
+    run(&request, &progress).map(code)
 }

@@ -6,6 +6,7 @@ use super::forms::{FAULT, Kind, NETWORK, Part, forms};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use tidemark_observer::report::table::table;
 use tidemark_observer::report::words::{count, counted};
 use tidemark_observer::summary::Style;
@@ -53,6 +54,36 @@ impl Corpus {
             again: first.into_iter().collect(),
             ..Self::default()
         }
+    }
+
+    /// The seeds that a shard has tried, which have no gaps.
+    #[must_use]
+    pub fn seeds(&self) -> Range<u64> {
+        self.next.saturating_sub(self.plans + self.refused)..self.next
+    }
+
+    /// Adds what a shard has tried, as if this search had tried it next.
+    pub(super) fn absorb(&mut self, shard: Self) {
+        self.subject = shard.subject;
+        self.next = self.next.max(shard.next);
+        self.plans += shard.plans;
+        self.refused += shard.refused;
+        for (all, more) in [
+            (&mut self.reached, shard.reached),
+            (&mut self.tested, shard.tested),
+        ] {
+            for (name, more) in more {
+                let add = |all: &mut Reached| {
+                    (all.plans, all.times) = (all.plans + more.plans, all.times + more.times)
+                };
+                all.entry(name).and_modify(add).or_insert(more);
+            }
+        }
+    }
+
+    /// Whether this is the same search, and has come at least as far.
+    pub(super) fn is_past(&self, other: &Self) -> bool {
+        self.subject == other.subject && self.next >= other.next
     }
 
     /// Adds a plan that ran.

@@ -17,7 +17,7 @@ use crate::system::OWN;
 use crate::terminal::escaped;
 use anyhow::anyhow;
 use indicatif::{ProgressBar, ProgressStyle};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -77,28 +77,65 @@ impl Found {
 /// Tries seeds until none is left, the time is over, or it is asked to stop. Returns everything that was tried so far, and what was
 /// found this time.
 pub fn hunt(request: &Request, progress: &Progress) -> anyhow::Result<(Corpus, Vec<Found>)> {
-    let mut subject = env!("TIDEMARK_COMMIT").to_owned();
-    let (mut base, mut name) = (None, None);
-    if let Some(plan) = &request.plan {
-        let (short, plan) = load(plan, "sim", &[])?;
+    let subject = Subject::of(request)?;
+    let folder = Folder::of_fuzz(&request.out, &subject.name).class(Class::File)?;
+    let corpus = folder.corpus().class(Class::File)?;
+    search(request, progress, subject, (folder, corpus))
+}
+
+/// What a search draws its plans from.
+pub(super) struct Subject {
+    /// The name of its folder.
+    pub(super) name: String,
+    /// The plan whose faults are drawn; empty if whole plans are.
+    pub(super) plan_toml: String,
+    /// Changes with that plan, and with the version of the program.
+    pub(super) identity: String,
+    base: Option<Base>,
+}
+
+impl Subject {
+    pub(super) fn of(request: &Request) -> anyhow::Result<Self> {
+        let commit = env!("TIDEMARK_COMMIT");
+        let Some(plan) = &request.plan else {
+            return Ok(Self {
+                name: if request.logs { "logs" } else { "random" }.to_owned(),
+                plan_toml: String::new(),
+                identity: commit.to_owned(),
+                base: request.logs.then_some(Base::Log),
+            });
+        };
+        let (name, plan) = load(plan, "sim", &[])?;
         let system = &plan.system.kind;
         if system != OWN {
             let error = anyhow!("system.kind is {system:?}, but only {OWN:?} can be tested");
             return Err(error).class(Class::Plan);
         }
-        subject += &format!(" {:x}", xxh3_64(to_toml(&plan)?.as_bytes()));
-        base = Some(Base::new(&plan)?);
-        name = Some(short);
-    } else if request.logs {
-        (base, name) = (Some(Base::Log), Some("logs".to_owned()));
+        let plan_toml = to_toml(&plan)?;
+        Ok(Self {
+            name,
+            identity: format!("{commit} {:x}", xxh3_64(plan_toml.as_bytes())),
+            plan_toml,
+            base: Some(Base::new(&plan)?),
+        })
     }
-    let folder = Folder::of_fuzz(&request.out, name.as_deref()).class(Class::File)?;
-    let corpus = folder.corpus().class(Class::File)?.continued(subject);
+}
+
+/// Continues the search that a folder holds.
+pub(super) fn search(
+    request: &Request,
+    progress: &Progress,
+    Subject { identity, base, .. }: Subject,
+    (folder, corpus): (Folder, Corpus),
+) -> anyhow::Result<(Corpus, Vec<Found>)> {
+    let corpus = corpus.continued(identity);
     let state = State {
         next: request.from.unwrap_or(corpus.next),
         corpus,
         begun: 0,
         running: BTreeSet::new(),
+        turns: VecDeque::new(),
+        tried: Vec::new(),
         found: Vec::new(),
         is_over: false,
         failed: None,
@@ -134,11 +171,32 @@ struct State {
     /// How many seeds were begun this time.
     begun: u64,
     running: BTreeSet<u64>,
+    /// The seeds that are not in the corpus yet. Each has the seed to continue with after it. They enter the corpus in the order
+    /// in which they began, so a killed search leaves no gaps.
+    turns: VecDeque<(u64, u64)>,
+    /// The results that wait for their turn; `None` for a seed without a valid plan.
+    tried: Vec<(u64, Option<(Candidate, Findings)>)>,
     found: Vec<Found>,
     /// Whether no further seed begins.
     is_over: bool,
     /// The first error, which ends the search.
     failed: Option<anyhow::Error>,
+}
+
+impl State {
+    fn file(&mut self, seed: u64, tried: Option<(Candidate, Findings)>) {
+        self.tried.push((seed, tried));
+        while let Some((seed, next)) = self.turns.front().copied()
+            && let Some(place) = self.tried.iter().position(|(tried, _)| *tried == seed)
+        {
+            self.turns.pop_front();
+            self.corpus.next = self.corpus.next.max(next);
+            match self.tried.swap_remove(place).1 {
+                Some((plan, findings)) => self.corpus.add(seed, &plan, &findings),
+                None => self.corpus.refused += 1,
+            }
+        }
+    }
 }
 
 impl Hunt<'_> {
@@ -178,14 +236,12 @@ impl Hunt<'_> {
             let tried = tried.unwrap_or_else(|panic| Err(anyhow!("seed {seed}: {panic}")));
             let mut state = self.state();
             state.running.remove(&seed);
-            let unfinished = state.running.first().copied().unwrap_or(state.next);
-            state.corpus.next = state.corpus.next.max(unfinished.min(state.next));
             match tried {
                 Ok(Some((plan, findings, found))) => {
-                    state.corpus.add(seed, &plan, &findings);
                     state.found.extend(found);
+                    state.file(seed, Some((plan, findings)));
                 }
-                Ok(None) => state.corpus.refused += 1,
+                Ok(None) => state.file(seed, None),
                 Err(error) => {
                     state.is_over = true;
                     state.failed.get_or_insert(error);
@@ -209,6 +265,8 @@ impl Hunt<'_> {
         let seed = again.unwrap_or(state.next);
         state.next += u64::from(again.is_none());
         state.running.insert(seed);
+        let turn = (seed, state.next);
+        state.turns.push_back(turn);
         Some(seed)
     }
 

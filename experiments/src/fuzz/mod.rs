@@ -17,12 +17,14 @@ mod promised;
 mod replay;
 mod replicas;
 mod settled;
+mod shards;
 mod shrink;
 mod trial;
 
 pub use corpus::Corpus;
 pub use hunt::{Found, Request, hunt};
 pub(crate) use replay::check;
+pub(crate) use shards::{hunt_shard, merge, sharded};
 
 use crate::plan::Plan;
 use candidate::Candidate;

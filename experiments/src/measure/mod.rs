@@ -96,7 +96,7 @@ impl Measuring {
         let begun = Folder::create(out, &sweep.name, RUNNING, plan, goals, self.replay());
         let (servers, begun) = (Running { runtime, store }, begun.class(Class::File)?);
         let folder = begun.0.clone();
-        let ended = run_one(&servers, begun, out, how);
+        let ended = run_one(&mut |run, folder| servers.run(run, folder), begun, out, how);
         if let Ok(figures) = folder.figures() {
             self.publish(&metrics::text(&figures))?;
         }
@@ -175,7 +175,9 @@ struct Running {
 
 impl Backend for Running {
     fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
-        let recorder = Arc::new(Mutex::new(Some(Recorder::create(folder)?)));
+        let mut recorder = Recorder::create(folder)?;
+        recorder.flush_often();
+        let recorder = Arc::new(Mutex::new(Some(recorder)));
         let (history, detail) = (Arc::clone(&recorder), run.plan.events);
         let note: Note = Arc::new(move |event: Event| {
             let mut history = history.lock().unwrap_or_else(PoisonError::into_inner);

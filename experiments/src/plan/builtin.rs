@@ -15,6 +15,7 @@ macro_rules! plans {
 
 const BUILTIN: &[(&str, &str)] = plans![
     "quickstart",
+    "classroom",
     "quorums",
     "strict",
     "visibility",
@@ -95,7 +96,7 @@ pub enum NoPlan {
     },
 }
 
-pub(super) fn is_built_in(plan: &str) -> bool {
+pub(crate) fn is_built_in(plan: &str) -> bool {
     BUILTIN.iter().any(|(name, _)| *name == plan)
 }
 

@@ -21,6 +21,7 @@ pub mod source;
 pub mod text;
 mod vary;
 
+pub(crate) use builtin::is_built_in;
 pub use builtin::{NoPlan, builtin};
 pub use carrier::Carrier;
 pub use draft::{Draft, load};

@@ -1,15 +1,44 @@
 //! Machine faults: crashes, wiped disks and pauses.
 
 use super::{Happening, World};
+use crate::backend::Breakable;
 use crate::plan::machine::Blow;
+use crate::plan::{Fault, Plan};
 use anyhow::{Context as _, bail};
 use rustix::process::Signal;
-use std::fs;
-use tidemark_proto::event::MachineChange;
+use std::time::Duration;
+use tidemark_proto::event::{Event, MachineChange};
 use tidemark_proto::id::NodeId;
 
-impl World<'_> {
-    pub(super) fn strike(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
+impl Breakable for World<'_> {
+    fn now(&self) -> Duration {
+        self.now
+    }
+
+    fn processes(&self) -> Vec<(NodeId, u32, Option<u32>)> {
+        let nodes = self.nodes.iter();
+        nodes
+            .map(|(id, node)| (*id, node.life, node.program.as_ref().map(|it| it.id())))
+            .collect()
+    }
+
+    fn messages(&self) -> anyhow::Result<(u64, u64, u64)> {
+        Ok((self.sent.values().sum(), self.lost, 0))
+    }
+
+    fn set_faults(&mut self, fault: Vec<Fault>) -> anyhow::Result<()> {
+        let plan = Plan {
+            fault,
+            ..self.plan.clone()
+        };
+        Ok(self.network.replace(&plan.spec())?)
+    }
+
+    fn note(&mut self, event: Event) {
+        (self.note)(event);
+    }
+
+    fn strike(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
         for id in nodes {
             let node = self.nodes.get_mut(id).context("it is a node")?;
             match blow {
@@ -23,7 +52,7 @@ impl World<'_> {
                     // Dropping the program kills it.
                     (node.program, node.alarm, node.missed) = (None, None, None);
                     if blow == Blow::Wipe {
-                        fs::remove_dir_all(self.data.path().join(id.to_string()))?;
+                        self.data.wipe(*id)?;
                     }
                     let calls = self.calls.iter().filter(|(_, call)| call.node == *id);
                     let calls: Vec<_> = calls.map(|(attempt, _)| *attempt).collect();
@@ -40,15 +69,12 @@ impl World<'_> {
         Ok(())
     }
 
-    pub(super) fn mend(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
+    fn mend(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
         for id in nodes {
             if blow != Blow::Pause {
-                let mut files = fs::read_dir(self.data.path().join(id.to_string()))
-                    .into_iter()
-                    .flatten();
-                let change = match files.next() {
-                    Some(_) => MachineChange::Restarted,
-                    None => MachineChange::RestartedEmpty,
+                let change = match self.data.has_data(*id) {
+                    true => MachineChange::Restarted,
+                    false => MachineChange::RestartedEmpty,
                 };
                 self.change(*id, change);
                 self.boot(*id)?;

@@ -1,8 +1,9 @@
 //! Asks a node's program what it promises, and whether it can run in the simulator.
 
 use super::dialect::text;
+use super::printed::Message;
 use super::program::{Command, Program};
-use super::{INIT, Message, RUNNER, SELF};
+use super::{INIT, RUNNER, SELF};
 use crate::scratch::Scratch;
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};

@@ -10,11 +10,12 @@ mod fault;
 mod introduction;
 mod look;
 mod post;
+mod printed;
 mod program;
 
 pub(crate) use introduction::introduce;
 
-use crate::backend::{Progress, Run};
+use crate::backend::{Breakable as _, Progress, Run, Steering};
 use crate::client::{Clients, Want};
 use crate::command::exit::{Class, Classed as _};
 use crate::plan::Plan;
@@ -23,13 +24,12 @@ use crate::queue::Queue;
 use crate::record::{Folder, Recorder};
 use crate::scratch::Scratch;
 use crate::system::{Nodes, build};
-use anyhow::{Context as _, anyhow, bail, ensure};
-use dialect::{Dialect, body, text};
+use anyhow::{Context as _, anyhow, bail};
+use dialect::{Dialect, body};
 use look::Looks;
 use post::OpenCall;
 use program::{Command, Heard, Program};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -37,7 +37,7 @@ use tidemark_netfuzz::{LaneId, Network};
 use tidemark_node::request::Reply;
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, FaultSpan, MachineChange, Milestone};
-use tidemark_proto::id::{NodeId, Role};
+use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::Options;
 use tidemark_proto::span::Span;
 
@@ -62,16 +62,21 @@ pub(crate) fn run(
     folder: &Folder,
     command: &[String],
     time: Time,
+    steering: &mut dyn Steering,
 ) -> anyhow::Result<Milestone> {
     let command = Command::find(command)?;
     let mut recorder = Recorder::create(folder)?;
+    if time == Time::Real {
+        recorder.flush_often();
+    }
     let mut note = |event: Event| {
         if event.detail() <= run.plan.events {
             recorder.write(&event);
         }
     };
     let data = Scratch::new()?;
-    let ended = World::start(run, command, time, &data, &mut note).and_then(World::go);
+    let ended = World::start(run, command, time, &data, &mut note)
+        .and_then(|world| world.go(run, steering));
     let ended = ended.class(Class::Process);
     for node in run.plan.nodes() {
         folder.keep_log(&data.path().join(log_of(node)))?;
@@ -91,6 +96,8 @@ struct World<'a> {
     network: Network,
     /// The number of messages on each lane.
     sent: BTreeMap<LaneId, u64>,
+    /// How many of them were lost.
+    lost: u64,
     command: Command,
     data: &'a Scratch,
     nodes: BTreeMap<NodeId, Node>,
@@ -145,15 +152,6 @@ struct Delivery {
     body: Options,
 }
 
-/// A message as a node prints it.
-#[derive(Deserialize)]
-struct Message {
-    /// Who the receiver is to answer: a client, if the node forwards a request. By default, the node itself.
-    src: Option<String>,
-    dest: String,
-    body: Options,
-}
-
 impl<'a> World<'a> {
     /// Starts every node, and waits until all of them are ready.
     fn start(
@@ -173,6 +171,7 @@ impl<'a> World<'a> {
             queue: Queue::default(),
             network: Network::new(plan.seed, &plan.spec())?,
             sent: BTreeMap::new(),
+            lost: 0,
             command,
             data,
             nodes: plan
@@ -223,8 +222,12 @@ impl<'a> World<'a> {
         self.arm_clients();
     }
 
-    fn go(mut self) -> anyhow::Result<Milestone> {
-        let ended = self.carry_out();
+    fn go(mut self, run: &Run, steering: &mut dyn Steering) -> anyhow::Result<Milestone> {
+        if let Some(clock) = self.clock {
+            steering.begin(clock, BTreeMap::new())?;
+        }
+        let ended = self.carry_out(run, steering);
+        let ended = steering.end(&mut self).and(ended);
         let mut wants = Vec::new();
         self.clients.abandon(self.now, &mut wants);
         let notes = wants.into_iter().filter_map(|want| match want {
@@ -239,11 +242,12 @@ impl<'a> World<'a> {
         ended
     }
 
-    fn carry_out(&mut self) -> anyhow::Result<Milestone> {
+    fn carry_out(&mut self, run: &Run, steering: &mut dyn Steering) -> anyhow::Result<Milestone> {
         for _ in 0..self.plan.sim.happenings {
             if self.progress.is_stopped() {
                 return Ok(Milestone::Interrupted);
             }
+            steering.steer(run, self)?;
             let due = self.queue.next_due().context("nothing is left to do")?;
             match self.clock {
                 Some(clock) => {
@@ -408,52 +412,6 @@ impl<'a> World<'a> {
         let program = self.nodes.get(&id).and_then(|node| node.program.as_ref());
         let last = program.map(Program::last_words).unwrap_or_default();
         anyhow!("{id} has not {what}; {last}")
-    }
-
-    /// Takes a message that a node has printed.
-    fn take(&mut self, heard: Heard) -> anyhow::Result<()> {
-        let id = heard.node;
-        let node = self.nodes.get_mut(&id).context("it is a node")?;
-        let program = node.program.as_ref().filter(|_| node.life == heard.life);
-        let Some(line) = heard.line else {
-            return program.map_or(Ok(()), |program| {
-                bail!("the program of {id} has ended; {}", program.last_words())
-            });
-        };
-        let message = serde_json::from_str::<Message>(&line);
-        if message.is_err() && program.is_none() {
-            return Ok(()); // A crash has cut the line short.
-        }
-        let message = message
-            .with_context(|| format!("{id} printed a line that is not a message: {line}"))?;
-        let Message { src, dest, body } = message;
-        match dest.as_str() {
-            SELF => {
-                node.is_idle = true;
-                if let Some(wake) = body.get("wake").and_then(Value::as_f64) {
-                    let wake = Duration::try_from_secs_f64(wake).unwrap_or_default();
-                    let wake = wake.max(self.now);
-                    node.alarm = Some(wake);
-                    self.queue.push(wake, Happening::Wake(id));
-                }
-            }
-            RUNNER if text(&body, "type") == "init_ok" => node.is_ready = true,
-            RUNNER => {
-                ensure!(node.is_ready, "{id} answered \"init\" with {line}");
-                self.found(id, &body);
-            }
-            dest => match dest.parse::<NodeId>() {
-                Ok(to) if to.role() == Role::Client => self.reply(id, &body, line.len()),
-                Ok(to) if self.nodes.contains_key(&to) => {
-                    let src = src.unwrap_or_else(|| id.to_string());
-                    self.send((id, &src), to, &body, line.len());
-                }
-                _ => bail!(
-                    "{id} sent a message to {dest:?}, which is neither a node nor a client; the services of Maelstrom, such as seq-kv, are not available"
-                ),
-            },
-        }
-        Ok(())
     }
 
     fn reach(&mut self, milestone: Milestone) -> anyhow::Result<()> {

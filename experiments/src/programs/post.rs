@@ -135,6 +135,7 @@ impl World<'_> {
 
     fn fate(&mut self, lane: LaneId, k: u64, size: usize) -> Fate {
         let fate = self.network.fate(self.now, lane, k, size, 0);
+        self.lost += u64::from(fate.copies.is_empty());
         if self.plan.events >= Detail::Faults && self.network.is_faulty(fate.touched_by) {
             let achieved = fate.copies.first().map(|copy| copy.delay);
             let passage = self

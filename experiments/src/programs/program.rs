@@ -66,6 +66,10 @@ impl Command {
 }
 
 impl Program {
+    pub(super) fn id(&self) -> u32 {
+        self.process.id()
+    }
+
     /// Starts the program of a node. `heard` gets all that it prints.
     pub(super) fn start(
         command: &Command,

@@ -7,9 +7,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 impl Folder {
-    /// Opens or creates the folder `results/fuzz/<plan>`, or `results/fuzz/random` if whole plans are drawn.
-    pub(crate) fn of_fuzz(out: &Path, plan: Option<&str>) -> anyhow::Result<Self> {
-        let path = out.join("fuzz").join(plan.unwrap_or("random"));
+    /// Opens or creates the folder `results/fuzz/<name>`.
+    pub(crate) fn of_fuzz(out: &Path, name: &str) -> anyhow::Result<Self> {
+        let path = out.join("fuzz").join(name);
         fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
         Ok(Self::at(path))
     }

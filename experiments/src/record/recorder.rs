@@ -4,6 +4,7 @@ use super::{Folder, every};
 use anyhow::Context as _;
 use std::fs::File;
 use std::io;
+use std::time::Duration;
 use tidemark_observer::history::Tables;
 use tidemark_proto::event::Event;
 
@@ -11,6 +12,8 @@ use tidemark_proto::event::Event;
 pub struct Recorder {
     tables: Tables<File>,
     unflushed: u32,
+    /// The time of the run at which to flush next; `None` if only the number of events counts.
+    due: Option<Duration>,
     failed: Option<io::Error>,
 }
 
@@ -24,8 +27,14 @@ impl Recorder {
         Ok(Self {
             tables: Tables::new(every(create)?)?,
             unflushed: 0,
+            due: None,
             failed: None,
         })
+    }
+
+    /// Lets the live view follow a run in real time.
+    pub fn flush_often(&mut self) {
+        self.due = Some(Duration::ZERO);
     }
 
     /// Adds an event.
@@ -33,7 +42,8 @@ impl Recorder {
         let written = self.tables.append(event);
         self.note(written);
         self.unflushed += 1;
-        if self.unflushed == FLUSH_EVERY {
+        let due = self.due.as_mut().filter(|due| **due <= event.at());
+        if due.map(|due| *due = event.at() + OFTEN).is_some() || self.unflushed == FLUSH_EVERY {
             self.flush_tables();
         }
     }
@@ -60,3 +70,4 @@ impl Recorder {
 }
 
 const FLUSH_EVERY: u32 = 10_000;
+const OFTEN: Duration = Duration::from_millis(100);

@@ -3,12 +3,14 @@
 use super::{Folder, RunRecord};
 use crate::hand::name::shortened;
 use anyhow::Context as _;
-use std::fs;
+use std::fs::{self, File};
+use std::time::Duration;
 use tidemark_observer::figures::Figures;
-use tidemark_observer::history::Events;
+use tidemark_observer::history::{Events, FILES};
 use tidemark_observer::plot::{Plot, render};
 use tidemark_observer::report::page;
 use tidemark_observer::story::scenes;
+use tidemark_observer::timeline::Timeline;
 
 impl Folder {
     /// Writes the report, and its plots as files of their own.
@@ -26,7 +28,19 @@ impl Folder {
         };
         let question = &record.plan.question;
         let promises = self.check_promises(record)?;
-        let page = page(figures, question, &scenes, &promises, &record.manifest);
+        let open = |name| {
+            File::open(self.path.join(name))
+                .with_context(|| self.path.join(name).display().to_string())
+        };
+        let length = Duration::from_secs_f64(figures.whole.until_s);
+        let timeline = Timeline::read(open(FILES[0])?, open("stale.csv")?, length)?;
+        let page = page(
+            figures,
+            question,
+            (&scenes, &timeline),
+            &promises,
+            &record.manifest,
+        );
         self.write("report.html", shortened(&page))
     }
 

@@ -41,12 +41,8 @@ impl ShowdownFolder {
         replay: String,
     ) -> anyhow::Result<(SweepFolder, SweepRecord)> {
         let path = self.folder_for(&sweep.name)?.path;
-        let record = SweepRecord {
-            sweep: sweep.facts(),
-            history: History::Removed,
-            has_run_reports: true,
-            manifest: manifest(&path, utc_now(), sweep.to_toml()?, replay),
-        };
+        let mut record = SweepRecord::new(sweep, History::Removed, replay)?;
+        (record.has_run_reports, record.manifest.folder) = (true, path.display().to_string());
         SweepFolder::begin(path, record)
     }
 

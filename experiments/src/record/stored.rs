@@ -25,17 +25,9 @@ pub struct Stored {
 impl Stored {
     /// All results below `out`, the newest first. Runs still in progress are left out.
     pub fn all(out: &Path) -> anyhow::Result<Vec<Self>> {
-        let mut all = Vec::new();
-        for plan in folders(out)? {
-            for path in folders(&plan)? {
-                if path.join("report.html").exists() && path.join("manifest.json").exists() {
-                    all.push(Self::read(path)?);
-                }
-            }
-        }
-        // The name begins with the time.
-        all.arrange_by(|one, other| other.path.file_name().cmp(&one.path.file_name()));
-        Ok(all)
+        let all = results(out)?.into_iter();
+        let complete = all.filter(|path| path.join("report.html").exists());
+        complete.map(Self::read).collect()
     }
 
     fn read(path: PathBuf) -> anyhow::Result<Self> {
@@ -78,6 +70,24 @@ impl Stored {
     }
 }
 
+/// The folders below `out` that have a manifest, the newest first.
+pub(crate) fn results(out: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let (mut all, mut level) = (Vec::new(), folders(out)?);
+    // The name of a plan may have a slash in it.
+    for _ in 0..2 {
+        let below = level.iter().map(|plan| folders(plan));
+        let below = below.collect::<anyhow::Result<Vec<_>>>()?.concat();
+        let found: Vec<_>;
+        (found, level) = below
+            .into_iter()
+            .partition(|path| path.join("manifest.json").exists());
+        all.extend(found);
+    }
+    // The name begins with the time.
+    all.arrange_by(|one, other| other.file_name().cmp(&one.file_name()));
+    Ok(all)
+}
+
 /// Makes the link `latest` in `out` point to a result. Errors are ignored, since the link is only a convenience.
 pub fn point_latest(out: &Path, result: &Path) {
     let Ok(target) = result.strip_prefix(out) else {
@@ -102,7 +112,7 @@ fn folders(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(folders.map(|entry| entry.path()).collect())
 }
 
-fn entries(path: &Path) -> anyhow::Result<Vec<fs::DirEntry>> {
+pub(super) fn entries(path: &Path) -> anyhow::Result<Vec<fs::DirEntry>> {
     let entries = fs::read_dir(path).with_context(|| path.display().to_string())?;
     let entries: Result<Vec<_>, _> = entries.collect();
     entries.with_context(|| path.display().to_string())

@@ -1,6 +1,7 @@
 //! A sweep's folder, `results/<plan>/<UTC time>-<seed>/`, with the folder of a run for each cell and seed below `runs/`.
 
-use super::{Folder, History, RunRecord, fresh, manifest, utc_now};
+use super::shards::{copy, remove};
+use super::{Folder, History, RunRecord, Shards, fresh, manifest, utc_now};
 use crate::plan::{Cell, Plan, Sweep};
 use crate::prediction::{broken, plan_prediction};
 use anyhow::Context as _;
@@ -34,6 +35,18 @@ pub struct SweepRecord {
     pub manifest: Manifest,
 }
 
+impl SweepRecord {
+    /// The manifest of a sweep that begins now, and has no folder yet.
+    pub fn new(sweep: &Sweep, history: History, replay: String) -> anyhow::Result<Self> {
+        Ok(Self {
+            sweep: sweep.facts(),
+            history,
+            has_run_reports: false,
+            manifest: manifest(Path::new(""), utc_now(), sweep.to_toml()?, replay),
+        })
+    }
+}
+
 impl SweepFolder {
     /// Creates the folder of a new sweep below `out`, and writes its manifest.
     pub fn create(
@@ -42,15 +55,44 @@ impl SweepFolder {
         history: History,
         replay: String,
     ) -> anyhow::Result<(Self, SweepRecord)> {
-        let started_utc = utc_now();
-        let path = fresh(&out.join(&sweep.name), &started_utc, sweep.plan.seed)?;
-        let record = SweepRecord {
-            sweep: sweep.facts(),
-            history,
-            has_run_reports: false,
-            manifest: manifest(&path, started_utc, sweep.to_toml()?, replay),
-        };
+        Self::anew(out, SweepRecord::new(sweep, history, replay)?)
+    }
+
+    /// Creates the folder of a new sweep with this manifest.
+    pub fn anew(out: &Path, mut record: SweepRecord) -> anyhow::Result<(Self, SweepRecord)> {
+        let seed = record.sweep.seeds.first().copied().unwrap_or_default();
+        let path = fresh(
+            &out.join(&record.sweep.plan),
+            &record.manifest.started_utc,
+            seed,
+        )?;
+        record.manifest.folder = path.display().to_string();
         Self::begin(path, record)
+    }
+
+    /// The folder of shards, which holds runs as that of a sweep does.
+    #[must_use]
+    pub fn of(shards: &Shards) -> Self {
+        Self(Folder::at(shards.path().to_owned()))
+    }
+
+    /// Copies a run from another folder of the same sweep.
+    pub fn take_run(&self, from: &Self, cell: &str, seed: u64) -> anyhow::Result<()> {
+        copy(&from.run(cell, seed), &self.run(cell, seed))
+    }
+
+    /// Whether the files that a sample is made of exist for a run.
+    pub(super) fn has_run(&self, cell: &str, seed: u64) -> bool {
+        let run = self.run(cell, seed);
+        let has = |name| run.join(name).metadata().is_ok_and(|file| file.len() > 0);
+        // A prediction has no figures, nor the table of them.
+        has("manifest.json") && has(hlog::FILE) && (has("metrics.json") || !has("summary.csv"))
+    }
+
+    /// The sample of a run. Fails if its files are missing or damaged.
+    pub fn sample(&self, cell: &str, seed: u64) -> anyhow::Result<Sample> {
+        let (folder, run) = Folder::open(&self.run(cell, seed))?;
+        folder.sample(&run)
     }
 
     pub(super) fn begin(path: PathBuf, record: SweepRecord) -> anyhow::Result<(Self, SweepRecord)> {
@@ -91,6 +133,8 @@ impl SweepFolder {
     ) -> anyhow::Result<(Folder, RunRecord)> {
         let plan = cell.seeded(seed);
         let path = self.run(&cell.slug, seed);
+        // A shard that was killed may have left a part of it.
+        remove(&path)?;
         fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
         let run = RunRecord {
             // As if the cell were run alone, since a repetition puts its results in a folder of this name.
@@ -152,7 +196,7 @@ impl SweepFolder {
 
     /// Removes a run that was interrupted.
     pub fn drop_run(&self, folder: &Folder) -> anyhow::Result<()> {
-        fs::remove_dir_all(folder.path()).with_context(|| folder.path().display().to_string())
+        remove(folder.path())
     }
 
     /// The samples of all complete runs. Where a history was kept, the figures are computed again.

@@ -13,6 +13,7 @@ pub(crate) use dial::{Socket, is_silent};
 pub(crate) use idle::Idle;
 pub(crate) use register::{Registers, Server, found, written};
 pub use tls::{Encryption, Tls};
+pub(crate) use tls::{acceptor, provider};
 
 use std::pin::Pin;
 use std::time::Duration;

@@ -4,10 +4,11 @@ use crate::command::exit::{Class, Classed as _};
 use anyhow::Context as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 /// The options for encrypted connections.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -57,11 +58,7 @@ impl Encryption {
         let config = config.with_root_certificates(roots);
         let mut config = match (&self.cert, &self.key) {
             (Some(cert), Some(key)) => {
-                let secret = PrivateKeyDer::from_pem_file(key);
-                let secret = secret
-                    .with_context(|| format!("{} has no private key", key.display()))
-                    .class(Class::File)?;
-                let config = config.with_client_auth_cert(certificates(cert)?, secret);
+                let config = config.with_client_auth_cert(certificates(cert)?, secret(key)?);
                 config.with_context(|| {
                     format!("{} does not belong to {}", key.display(), cert.display())
                 })?
@@ -78,8 +75,27 @@ impl Encryption {
     deprecated,
     reason = "its successor, with post-quantum algorithms, is a large library in C"
 )]
-fn provider() -> CryptoProvider {
+pub(crate) fn provider() -> CryptoProvider {
     ring::default_provider()
+}
+
+/// Accepts connections with this certificate and key.
+pub(crate) fn acceptor(cert: &Path, key: &Path) -> anyhow::Result<TlsAcceptor> {
+    let config = ServerConfig::builder_with_provider(Arc::new(provider()));
+    let config = config
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth();
+    let config = config.with_single_cert(certificates(cert)?, secret(key)?);
+    let config = config
+        .with_context(|| format!("{} does not belong to {}", key.display(), cert.display()))?;
+    Ok(Arc::new(config).into())
+}
+
+fn secret(file: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
+    let secret = PrivateKeyDer::from_pem_file(file);
+    secret
+        .with_context(|| format!("{} has no private key", file.display()))
+        .class(Class::File)
 }
 
 fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {

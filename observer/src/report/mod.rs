@@ -2,6 +2,7 @@
 
 mod causes;
 mod diagram;
+mod explore;
 mod members;
 mod oracles;
 mod overlay;
@@ -26,6 +27,7 @@ use crate::figures::Figures;
 use crate::metric::Section;
 use crate::plot::{self, Plot};
 use crate::story::Scene;
+use crate::timeline::Timeline;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use promises::Promises;
 use serde::{Deserialize, Serialize};
@@ -65,43 +67,64 @@ impl Manifest {
 }
 
 /// Renders the report of a run, including its plots. `question` is what the plan asks, and `scenes` shows some of its stale
-/// reads.
+/// reads. An empty `timeline` leaves the page without a script.
 #[must_use]
 pub fn page(
     figures: &Figures,
     question: &str,
-    scenes: &[Scene],
+    (scenes, timeline): (&[Scene], &Timeline),
     promises: &Promises,
     manifest: &Manifest,
 ) -> String {
     let plots = plot::render(figures);
     let run = &figures.run;
+    // These chapters compare the times of several nodes.
+    let timed = |chapter: Markup| {
+        let bounds = figures.clocks.iter().map(|clock| clock.bound_ms);
+        let bound = bounds.reduce(f64::max).filter(|_| !chapter.0.is_empty());
+        html! {
+            @if let Some(bound) = bound {
+                p.note {
+                    "Clock error: times that nodes reported may be off by " (words::milliseconds(bound)) ", and times between two hosts by "
+                    (words::milliseconds(2.0 * bound)) "."
+                }
+            }
+            (chapter)
+        }
+    };
     let chapters = [
         ("Promises", promises::section(promises)),
         ("Goals", oracles::goals(&figures.oracles)),
         ("Theory", oracles::oracles(&figures.oracles)),
+        ("Explore", explore::section(figures, timeline)),
         ("Stale reads", section::staleness(figures, &plots)),
         (
             "Causes of stale reads",
             causes::section(figures, scenes, manifest),
         ),
         ("Availability", section::service(figures, &plots)),
-        ("Visibility of writes", section::freshness(figures, &plots)),
+        (
+            "Visibility of writes",
+            timed(section::freshness(figures, &plots)),
+        ),
         ("Latency", section::latency(figures, &plots)),
         ("Siblings and clocks", section::versions(figures, &plots)),
         ("Anomalies", plain::table(figures, Section::Oddities)),
         ("Session guarantees", reads::guarantees(figures)),
         ("Write stability", reads::lifecycle(figures)),
         ("Linearizability", reads::atomicity(figures)),
-        ("Convergence and lost writes", section::aftermath(figures)),
-        ("Replica divergence", reads::divergence(figures)),
+        (
+            "Convergence and lost writes",
+            timed(section::aftermath(figures)),
+        ),
+        ("Replica divergence", timed(reads::divergence(figures))),
         ("Sides of the partition", section::sides(figures)),
         ("Membership changes", members::section(figures)),
-        ("Failure detection", section::detection(figures)),
-        ("Repair", section::repairs(figures)),
+        ("Failure detection", timed(section::detection(figures))),
+        ("Repair", timed(section::repairs(figures))),
         ("Cost", plain::table(figures, Section::Cost)),
         ("Faults", section::faults(figures)),
-        ("Message delays", section::legs(figures)),
+        ("Message delays", timed(section::legs(figures))),
         ("Limitations", section::limits(figures)),
         ("Reproduce this run", section::again(manifest)),
         ("Plan", section::plan(manifest)),
@@ -184,7 +207,8 @@ fn svg(text: &str) -> PreEscaped<String> {
 
 /// What stands between cargo's arguments and the program's.
 const CARGO: &str = " -- ";
-const STYLE: &str = include_str!("style.css");
+/// The style sheet of all pages.
+pub const STYLE: &str = include_str!("style.css");
 
 #[cfg(test)]
 mod tests {
@@ -210,7 +234,7 @@ mod tests {
         page(
             &sample::figures(),
             QUESTION,
-            &[],
+            (&[], &Timeline::default()),
             &Promises::default(),
             &sample::manifest(),
         )
@@ -268,7 +292,7 @@ mod tests {
         let page = text(&page(
             &figures,
             QUESTION,
-            &[],
+            (&[], &Timeline::default()),
             &Promises::default(),
             &manifest,
         ));
@@ -293,7 +317,7 @@ mod tests {
             text(&page(
                 figures,
                 QUESTION,
-                &[],
+                (&[], &Timeline::default()),
                 &Promises::default(),
                 &sample::manifest(),
             ))
@@ -314,7 +338,7 @@ mod tests {
         let text = text(&page(
             &figures,
             "",
-            &[],
+            (&[], &Timeline::default()),
             &Promises::default(),
             &sample::manifest(),
         ));
@@ -331,7 +355,7 @@ mod tests {
             !page(
                 &figures,
                 "<b>",
-                &scenes,
+                (&scenes, &Timeline::default()),
                 &Promises::default(),
                 &sample::manifest()
             )

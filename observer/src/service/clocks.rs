@@ -1,8 +1,8 @@
 //! Corrects the times of sources on other machines to the observer's clock, and bounds the error.
 //!
 //! CLOCK_MONOTONIC counts from the start of its machine, so two of them may differ by days. Sources that read the
-//! observer's clock need no correction. Events of the others count from the zero of their clock, as those of processes
-//! started by hand do.
+//! observer's clock need no correction. Events of the others count from an epoch that has the same value on all clocks:
+//! zero, for processes started by hand.
 //!
 //! The offset to add has two bounds, since no message arrives before it was sent. A receipt that left at a on the
 //! observer's clock and arrived at h on the other means an offset of at least a − h. A batch that left at s on the other
@@ -69,7 +69,9 @@ impl Clocks {
         let mut oldest = batch.sent_ns;
         let mut operations = false;
         for event in &mut events {
-            event.each_moment(|at| oldest = oldest.min(nanoseconds(*at)));
+            event.each_moment(|at| {
+                oldest = oldest.min(batch.epoch_ns.saturating_add(nanoseconds(*at)))
+            });
             operations |= matches!(event, Event::Invoked(_) | Event::Returned(_));
         }
         other.choose(oldest)?;
@@ -79,7 +81,7 @@ impl Clocks {
         let is_new = other.sources.insert(batch.source.clone()) | (operations && !other.operations);
         other.operations |= operations;
         Ok(is_new.then(|| Correction {
-            from_ns: other.used.apply(oldest),
+            from_ns: other.used.apply(oldest).saturating_sub(batch.epoch_ns),
             source: batch.source.clone(),
             clock: clock.clone(),
             offset_ns: other.used.offset,

@@ -104,6 +104,9 @@ pub enum Said {
 /// Listens at `listen` and does what the parent orders.
 pub fn run(listen: SocketAddr) -> anyhow::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
+    if let Ok(shift_ns) = std::env::var(SHIFT) {
+        Clock::shift(shift_ns.parse().context(SHIFT)?);
+    }
     let runtime = runtime()?;
     let result = runtime.block_on(work(listen));
     runtime.shutdown_background();
@@ -185,7 +188,10 @@ pub async fn node(
     ready: impl FnOnce() -> anyhow::Result<()>,
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
-    let line = start.reporting.as_ref().map(Line::to);
+    let line = start
+        .reporting
+        .as_ref()
+        .map(|to| Line::to(to, start.epoch_ns));
     let notes = line.clone().map(|line| Arc::new(line) as Arc<dyn Notes>);
     let settings = Settings {
         config: start.config,
@@ -214,7 +220,7 @@ pub async fn netfuzz(
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
     let keep = reporting.as_ref().map_or(Detail::None, |to| to.detail);
-    let line = reporting.as_ref().map(Line::to);
+    let line = reporting.as_ref().map(|to| Line::to(to, 0));
     let noted = line.clone();
     let note = Arc::new(move |event| {
         if let Some(line) = &noted {
@@ -259,9 +265,14 @@ struct Line {
 }
 
 impl Line {
-    fn to(reporting: &Reporting) -> Self {
+    /// The epoch matters only if the process reads another clock than the observer.
+    fn to(reporting: &Reporting, epoch_ns: u64) -> Self {
         Self {
-            reporter: Reporter::connect(reporting.observer, &reporting.source),
+            reporter: Reporter::since(
+                reporting.observer,
+                &reporting.source,
+                Clock::since(epoch_ns),
+            ),
             detail: reporting.detail,
         }
     }
@@ -310,6 +321,8 @@ fn say(said: Said) -> anyhow::Result<()> {
     Ok(out.flush()?)
 }
 
+/// The variable in which an agent tells a node how far its clock is behind the runner's.
+pub(crate) const SHIFT: &str = "TIDEMARK_CLOCK_SHIFT_NS";
 const REPORTED_WITHIN: Duration = Duration::from_secs(5);
 /// Nodes and the observer let clients and the fault proxy run first. On a busy machine, the time for which these wait for a core
 /// would count as the store's latency.

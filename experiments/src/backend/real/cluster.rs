@@ -10,6 +10,7 @@ use super::doors::Doors;
 use super::observer::{Observer, source, unreported};
 use super::process::{self, Process};
 use crate::backend::Run;
+use crate::deploy::{Host, Hosts};
 use crate::plan::Plan;
 use crate::plan::machine::Blow;
 use crate::record::Folder;
@@ -17,8 +18,6 @@ use crate::scratch::Scratch;
 use anyhow::{Context as _, bail};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
-use std::fs;
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -61,6 +60,8 @@ pub(crate) struct Cluster {
     data: Scratch,
     /// `None` if the nodes are Tidemark's own.
     foreign: Option<ForeignServers>,
+    /// The members that run on other hosts.
+    hosts: BTreeMap<NodeId, Arc<Host>>,
 }
 
 pub(crate) type Note = Arc<dyn Fn(Event) + Send + Sync>;
@@ -78,16 +79,17 @@ impl Cluster {
     pub(super) fn start(
         run: &Run,
         folder: &Folder,
-        port: Option<u16>,
+        (port, hosts): (Option<u16>, Option<&Hosts>),
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
         let plan = &run.plan;
         let foreign = ForeignServers::of(plan)?;
+        let hosts = hosts.map(|hosts| hosts.of.clone()).unwrap_or_default();
         let observer = Observer::spawn()?;
         let mut netfuzz = Process::start("netfuzz", "netfuzz", None)?;
         let mut processes = BTreeMap::new();
         for id in plan.members() {
-            processes.insert(id, start_node(id, foreign.as_ref())?);
+            processes.insert(id, start_node(id, foreign.as_ref(), hosts.get(&id))?);
         }
         let observer = Observer::start(observer, folder.path().canonicalize()?)?;
         let control = netfuzz.address()?;
@@ -117,6 +119,7 @@ impl Cluster {
             note: None,
             data: Scratch::new()?,
             foreign,
+            hosts,
         };
         cluster.open(&addresses)?;
         cluster.start_foreign(&mut processes, &addresses)?;
@@ -249,11 +252,9 @@ impl Cluster {
         }
         killed.iter_mut().for_each(Process::kill);
         for id in nodes.iter().filter(|_| blow == Blow::Wipe) {
-            match fs::remove_dir_all(self.data(*id)) {
-                Err(error) if error.kind() != ErrorKind::NotFound => {
-                    return Err(error).with_context(|| format!("the disk of {id} cannot be wiped"));
-                }
-                _ => {}
+            match self.hosts.get(id) {
+                Some(host) => host.wipe(*id)?,
+                None => self.data.wipe(*id)?,
             }
         }
         Ok(())
@@ -287,7 +288,7 @@ impl Cluster {
             }
             // A node that is down, or has just died, gets the conditions when it restarts.
             if let Some(process) = &mut member.process
-                && process.tell(&member.conditions).is_ok()
+                && process.change(member.conditions).is_ok()
             {
                 member.conditions.rot = None;
             }
@@ -316,7 +317,10 @@ impl Cluster {
         let mut started = Vec::new();
         for id in nodes {
             if self.member(*id)?.process.is_none() {
-                started.push((*id, start_node(*id, self.foreign.as_ref())?));
+                started.push((
+                    *id,
+                    start_node(*id, self.foreign.as_ref(), self.hosts.get(id))?,
+                ));
             }
         }
         for (id, mut process) in started {
@@ -425,12 +429,12 @@ impl Cluster {
     }
 
     pub(crate) fn data(&self, id: NodeId) -> PathBuf {
-        self.data.path().join(id.to_string())
+        self.data.of(id)
     }
 
     /// Whether a node has anything on disk. With storage in memory it has not.
     pub(crate) fn has_data(&self, id: NodeId) -> bool {
-        fs::read_dir(self.data(id)).is_ok_and(|mut files| files.next().is_some())
+        (self.hosts.get(&id)).map_or_else(|| self.data.has_data(id), |host| host.has_data(id))
     }
 
     fn orders(&self, id: NodeId, life: u32, conditions: Conditions) -> Start {

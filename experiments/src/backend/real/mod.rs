@@ -14,9 +14,10 @@ pub(crate) use cluster::{Cluster, Note};
 pub(crate) use load::Load;
 pub(crate) use members::Changes;
 
-use super::{Backend, Build, Run};
+use super::{Backend, Build, Run, Steering};
 use crate::administrator::Administrator;
 use crate::command::exit::{Class, Classed as _};
+use crate::deploy::Hosts;
 use crate::plan::machine::{Blow, Strike, strikes};
 use crate::programs::{self, Time, command_of};
 use crate::record::Folder;
@@ -48,7 +49,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[serde(deny_unknown_fields)]
 struct NoOptions {}
 
-struct Real;
+pub(crate) struct Real;
 
 enum Step {
     Begin(FaultSpan),
@@ -59,12 +60,24 @@ enum Step {
 
 impl Backend for Real {
     fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
+        Self::carry_out(run, folder, None, &mut ())
+    }
+}
+
+impl Real {
+    /// Carries out a run. With `hosts`, the nodes run there.
+    pub(crate) fn carry_out(
+        run: &Run,
+        folder: &Folder,
+        hosts: Option<&Hosts>,
+        steering: &mut dyn Steering,
+    ) -> anyhow::Result<Milestone> {
         if let Some(command) = command_of(&run.plan)? {
-            return programs::run(run, folder, &command, Time::Real);
+            return programs::run(run, folder, &command, Time::Real, steering);
         }
         let runtime = runtime()?;
         let steps = steps(run)?;
-        let ended = with_cluster(run, folder, None, runtime.handle(), |cluster| {
+        let ended = with_cluster(run, folder, (None, hosts), runtime.handle(), |cluster| {
             let mut inventory = match cluster.is_foreign() {
                 true => Some(Inventory::new(cluster, run.plan.nodes(), runtime.handle())?),
                 false => None,
@@ -79,7 +92,9 @@ impl Backend for Real {
             )?;
             let administrator = Administrator::of(&run.plan);
             let changes = Changes::start(administrator, cluster, runtime.handle())?;
-            let ended = carry_out(run, steps, cluster, &mut inventory);
+            steering.begin(cluster.clock(), cluster.addresses())?;
+            let ended = carry_out(run, steps, cluster, &mut inventory, steering);
+            let ended = steering.end(cluster).and(ended);
             changes.end();
             load.end();
             inventory.as_mut().map(Inventory::look_last);
@@ -94,12 +109,12 @@ impl Backend for Real {
 pub(crate) fn with_cluster(
     run: &Run,
     folder: &Folder,
-    port: Option<u16>,
+    (port, hosts): (Option<u16>, Option<&Hosts>),
     runtime: &Handle,
     work: impl FnOnce(&mut Cluster) -> anyhow::Result<Milestone>,
 ) -> anyhow::Result<Milestone> {
     let _entered = runtime.enter();
-    let mut cluster = Cluster::start(run, folder, port, runtime)?;
+    let mut cluster = Cluster::start(run, folder, (port, hosts), runtime)?;
     let reporter = Reporter::connect(cluster.observer(), RUNNER);
     let detail = run.plan.events;
     cluster.note_with({
@@ -136,6 +151,7 @@ fn carry_out(
     steps: Vec<(Duration, Step)>,
     cluster: &mut Cluster,
     inventory: &mut Option<Inventory>,
+    steering: &mut dyn Steering,
 ) -> anyhow::Result<Milestone> {
     let clock = cluster.clock();
     for (at, step) in steps {
@@ -148,6 +164,7 @@ fn carry_out(
                 return Ok(Milestone::Interrupted);
             }
             cluster.look_after().class(Class::Process)?;
+            steering.steer(run, cluster)?;
             inventory.as_mut().map(Inventory::keep_looking);
             process::wait(left.min(LOOK_EVERY));
         }

@@ -8,6 +8,7 @@
 
 use super::child::{Said, Start};
 use crate::command::exit::{Class, Classed as _};
+use crate::deploy::{Host, Order, Remote};
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
@@ -16,21 +17,41 @@ use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
+use tidemark_node::conditions::Conditions;
 use tidemark_node::server::Protocol;
 
 /// A child process of a run.
 pub struct Process {
     name: String,
-    child: Child,
-    /// Closing it asks the child to end.
-    orders: Option<ChildStdin>,
+    place: Place,
     said: Receiver<String>,
     fronts: Vec<(Protocol, SocketAddr)>,
 }
 
+enum Place {
+    /// A child of this process. Closing its standard input asks it to end.
+    Here(Child),
+    Remote(Remote),
+}
+
 impl Process {
+    /// Starts a node on another host.
+    pub(super) fn start_on(host: &Arc<Host>, name: &str) -> anyhow::Result<Self> {
+        let started = host
+            .start()
+            .with_context(|| format!("{name} cannot be started"));
+        let (remote, said) = started.class(Class::Process)?;
+        Ok(Self {
+            name: name.to_owned(),
+            place: Place::Remote(remote),
+            said,
+            fronts: Vec::new(),
+        })
+    }
+
     /// Starts this program as `tidemark <role>`, listening at `listen` if that is given.
     pub(crate) fn start(
         role: &str,
@@ -65,7 +86,6 @@ impl Process {
             .spawn()
             .with_context(|| format!("{name} cannot be started from {}", program.display()))
             .class(Class::Process)?;
-        let orders = child.stdin.take();
         let stdout = child
             .stdout
             .take()
@@ -80,8 +100,7 @@ impl Process {
         });
         Ok(Self {
             name: name.to_owned(),
-            child,
-            orders,
+            place: Place::Here(child),
             said,
             fronts: Vec::new(),
         })
@@ -100,7 +119,10 @@ impl Process {
 
     /// Sends it its orders, and waits until it is ready.
     pub fn order(&mut self, start: &Start) -> anyhow::Result<()> {
-        self.tell(start)?;
+        self.tell(start, || match start {
+            Start::Node(start) => Order::Start(start.clone()),
+            _ => unreachable!("other hosts run only nodes"),
+        })?;
         loop {
             match self.hear().class(Class::Process)? {
                 Said::Ready => return Ok(()),
@@ -116,36 +138,71 @@ impl Process {
         &self.fronts
     }
 
-    /// Sends it an order without waiting for an answer.
-    pub(super) fn tell(&mut self, order: &impl Serialize) -> anyhow::Result<()> {
-        let line = serde_json::to_string(order)? + "\n";
-        let orders = self
-            .orders
-            .as_mut()
-            .context("the process has been stopped already")?;
-        orders
-            .write_all(line.as_bytes())
-            .with_context(|| format!("{} is gone", self.name))
+    /// Tells a node the new conditions of its machine.
+    pub(super) fn change(&mut self, conditions: Conditions) -> anyhow::Result<()> {
+        self.tell(&conditions, || Order::Conditions(conditions))
+    }
+
+    /// Sends it an order without waiting for an answer. On another host, the order has the form `remote`.
+    fn tell(
+        &mut self,
+        order: &impl Serialize,
+        remote: impl FnOnce() -> Order,
+    ) -> anyhow::Result<()> {
+        let told = match &mut self.place {
+            Place::Here(child) => {
+                let orders = child
+                    .stdin
+                    .as_mut()
+                    .context("the process has been stopped already")?;
+                let line = serde_json::to_string(order)? + "\n";
+                orders
+                    .write_all(line.as_bytes())
+                    .map_err(anyhow::Error::from)
+            }
+            Place::Remote(node) => node.order(remote()),
+        };
+        told.with_context(|| format!("{} is gone", self.name))
             .class(Class::Process)
     }
 
     /// Takes its standard input, and the lines that it prints from now on.
     pub(crate) fn take_pipes(&mut self) -> Option<(ChildStdin, Receiver<String>)> {
-        let (_, nothing) = channel();
+        let Place::Here(child) = &mut self.place else {
+            return None;
+        };
         Some((
-            self.orders.take()?,
-            std::mem::replace(&mut self.said, nothing),
+            child.stdin.take()?,
+            std::mem::replace(&mut self.said, channel().1),
         ))
     }
 
     /// Its process id.
     #[must_use]
     pub fn id(&self) -> u32 {
-        self.child.id()
+        match &self.place {
+            Place::Here(child) => child.id(),
+            Place::Remote(node) => node.id,
+        }
     }
 
     pub(super) fn ended(&mut self) -> Option<ExitStatus> {
-        self.child.try_wait().ok().flatten()
+        match &mut self.place {
+            Place::Here(child) => child.try_wait().ok().flatten(),
+            Place::Remote(node) => node.ended(),
+        }
+    }
+
+    /// Waits for the end of a process that is ending. Returns `None` if its host does not answer.
+    fn end(&mut self) -> Option<ExitStatus> {
+        if let Place::Here(child) = &mut self.place {
+            return child.wait().ok();
+        }
+        let deadline = Instant::now() + HEARD_WITHIN;
+        while self.ended().is_none() && Instant::now() < deadline {
+            wait(Duration::from_millis(1));
+        }
+        self.ended()
     }
 
     /// Why it could not go on, if it said so before it ended.
@@ -159,17 +216,24 @@ impl Process {
 
     pub(crate) fn signal(&self, signal: Signal) {
         // Its process id is not reused before it was waited for. An error means that it is dead already.
-        let _ = kill_process(Pid::from_child(&self.child), signal);
+        match &self.place {
+            Place::Here(child) => _ = kill_process(Pid::from_child(child), signal),
+            Place::Remote(node) => _ = node.order(Order::Signal(signal.as_raw())),
+        }
     }
 
     pub(super) fn kill(&mut self) {
-        // An error means that it is dead already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        if self.ended().is_none() {
+            self.signal(Signal::KILL);
+            self.end();
+        }
     }
 
     pub(super) fn ask_to_end(&mut self) {
-        self.orders = None;
+        match &mut self.place {
+            Place::Here(child) => child.stdin = None,
+            Place::Remote(node) => _ = node.order(Order::End),
+        }
     }
 
     /// Waits until it has ended, and kills it after `within`. Returns whether it ended successfully by itself.
@@ -209,7 +273,9 @@ impl Process {
                 )
             }
             Err(RecvTimeoutError::Disconnected) => {
-                let status = self.child.wait()?;
+                let status = self
+                    .end()
+                    .with_context(|| format!("the host of {} is lost", self.name))?;
                 bail!("{} exited on startup: {status}", self.name)
             }
         }

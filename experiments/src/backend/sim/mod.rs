@@ -41,7 +41,7 @@ struct Simulator;
 impl Backend for Simulator {
     fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
         if let Some(command) = command_of(&run.plan)? {
-            return programs::run(run, folder, &command, Time::Virtual);
+            return programs::run(run, folder, &command, Time::Virtual, &mut ());
         }
         check_memory(&run.plan)?;
         let (mut recorder, mut live) = (Recorder::create(folder)?, folder.live()?);

@@ -4,6 +4,7 @@ use super::super::child::Start;
 use super::super::process::Process;
 use super::Cluster;
 use crate::command::exit::{Class, Classed as _};
+use crate::deploy::Host;
 use crate::plan::Plan;
 use crate::store::Store;
 use crate::system::{ForeignSystem, Links, Nodes, Seat, SharedPort, build, installed};
@@ -154,7 +155,14 @@ impl Cluster {
 
 /// Starts the process of a node. The process releases its port before it becomes a foreign server, so the port must be one that Linux will
 /// not assign to another cluster in the meantime.
-pub(super) fn start_node(id: NodeId, foreign: Option<&ForeignServers>) -> anyhow::Result<Process> {
+pub(super) fn start_node(
+    id: NodeId,
+    foreign: Option<&ForeignServers>,
+    host: Option<&Arc<Host>>,
+) -> anyhow::Result<Process> {
+    if let Some(host) = host {
+        return Process::start_on(host, &id.to_string());
+    }
     let listen = foreign.map(|_| free_port()).transpose()?;
     Process::start("node", &id.to_string(), listen)
 }

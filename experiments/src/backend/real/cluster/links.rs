@@ -2,12 +2,16 @@
 
 use super::foreign::ForeignServers;
 use super::{Cluster, Links};
+use crate::backend::Breakable;
 use crate::backend::real::process::Process;
 use crate::plan::Fault;
+use crate::plan::machine::Blow;
 use anyhow::{Context as _, anyhow};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 use tidemark_node::server::Protocol;
+use tidemark_proto::event::Event;
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_proto::wire::{Caller, Link, LoadRequest, OpenRequest, StatusReply, StatusRequest};
 
@@ -18,6 +22,17 @@ impl Cluster {
         let links = self.links.iter().filter(|(ends, _)| from_client(ends));
         links
             .map(|(ends, address)| (*ends, address.clone()))
+            .collect()
+    }
+
+    /// The address at which client c1 reaches each member.
+    pub(crate) fn addresses(&self) -> BTreeMap<NodeId, String> {
+        let dialled = self
+            .links
+            .iter()
+            .filter(|((from, _), _)| *from == NodeId::client(1));
+        dialled
+            .map(|((_, to), address)| (*to, address.clone()))
             .collect()
     }
 
@@ -120,12 +135,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// Replaces all network faults with these.
-    pub(crate) fn set_faults(&mut self, faults: Vec<Fault>) -> anyhow::Result<()> {
-        self.plan.fault = faults;
-        self.load()
-    }
-
     /// The member's position among all members, from 1.
     fn place(&self, id: NodeId) -> u32 {
         let members = self.plan.members();
@@ -144,5 +153,36 @@ impl Cluster {
             .block_on(control.load(request))
             .context("the rules cannot be loaded")?;
         Ok(())
+    }
+}
+
+impl Breakable for Cluster {
+    fn now(&self) -> Duration {
+        self.clock.elapsed()
+    }
+
+    fn processes(&self) -> Vec<(NodeId, u32, Option<u32>)> {
+        self.members().collect()
+    }
+
+    fn messages(&self) -> anyhow::Result<(u64, u64, u64)> {
+        self.traffic().map(|it| (it.messages, it.lost, it.held))
+    }
+
+    fn strike(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
+        Self::strike(self, nodes, blow)
+    }
+
+    fn mend(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
+        Self::mend(self, nodes, blow)
+    }
+
+    fn set_faults(&mut self, faults: Vec<Fault>) -> anyhow::Result<()> {
+        self.plan.fault = faults;
+        self.load()
+    }
+
+    fn note(&mut self, event: Event) {
+        Self::note(self, event);
     }
 }

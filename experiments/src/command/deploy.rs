@@ -1,0 +1,91 @@
+//! `tidemark deploy` and `agent`.
+
+use super::exit::{Class, Classed as _};
+use super::plan_name::PlanName;
+use super::run::code;
+use crate::record::History;
+use crate::run::{DEFAULT_BACKEND, Request, Say, run};
+use crate::token::{Token, VARIABLE};
+use anyhow::Context as _;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The file that lists the hosts; see experiments/deploy/hosts.toml.
+    hosts: PathBuf,
+    /// A plan file, or the name of a built-in plan.
+    #[arg(default_value = "quickstart", value_parser = PlanName, hide_possible_values = true)]
+    plan: String,
+    /// Use this seed in place of the plan's.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Change the plan, like `--set replication.r=2`; may be repeated.
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    sets: Vec<String>,
+    /// Run this cell of a sweep.
+    #[arg(long)]
+    cell: Option<String>,
+    /// Show the run in a browser, with buttons to break the cluster.
+    #[arg(long)]
+    live: bool,
+    /// Folder for results.
+    #[arg(long, default_value = "results")]
+    out: PathBuf,
+    /// Print the figures as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Agent {
+    /// Address to listen on. Connections need TLS and the token in TIDEMARK_TOKEN.
+    #[arg(long, value_name = "ADDRESS")]
+    listen: SocketAddr,
+    /// Read the token from standard input, and end when that closes.
+    #[arg(long)]
+    attached: bool,
+}
+
+pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
+    let request = Request {
+        plan: arguments.plan,
+        backends: vec![DEFAULT_BACKEND.to_owned()],
+        seed: arguments.seed,
+        sets: arguments.sets,
+        out: arguments.out,
+        cell: arguments.cell,
+        history: History::Kept,
+        jobs: None,
+        shard: None,
+        live: arguments.live,
+        hosts: Some(arguments.hosts),
+        say: Say::json(arguments.json),
+    };
+    run(&request).map(code)
+}
+
+pub(super) fn agent(arguments: &Agent) -> anyhow::Result<ExitCode> {
+    let token = match arguments.attached {
+        true => Token::of(
+            &std::io::stdin()
+                .lines()
+                .next()
+                .transpose()?
+                .unwrap_or_default(),
+        ),
+        false => Token::given()?.with_context(|| {
+            format!("{VARIABLE} is not set, and an agent does not listen without a token")
+        }),
+    };
+    let closed = async {
+        if !arguments.attached {
+            std::future::pending::<()>().await;
+        }
+        // An error also means that the runner is gone.
+        let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await;
+    };
+    crate::deploy::serve(arguments.listen, token.class(Class::Usage)?, closed)?;
+    Ok(ExitCode::SUCCESS)
+}

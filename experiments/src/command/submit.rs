@@ -1,0 +1,191 @@
+//! `tidemark submit`.
+
+use super::exit::{Class, Classed as _};
+use super::merge::merge;
+use super::program::program;
+use crate::plan::cost::duration;
+use crate::plan::is_built_in;
+use crate::record::{History, Shards, Work};
+use crate::run::{Say, print, stopped_by_ctrlc};
+use crate::submit::{Engine, Job, Kubernetes, PLAN, Slurm, shards_for};
+use crate::{fuzz, run};
+use anyhow::anyhow;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The scheduler.
+    #[arg(long)]
+    to: Scheduler,
+    /// Print the job script or manifest, and submit nothing.
+    #[arg(long)]
+    print: bool,
+    /// Number of shards; by default as many as take about 5 minutes each, up to 1,000.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    shards: Option<u32>,
+    /// Cores for each shard.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    cpus: u32,
+    /// An option for sbatch or kubectl, like `--option=--partition=short` or `--option=--namespace=lab`; may be repeated.
+    #[arg(long = "option", value_name = "OPTION", allow_hyphen_values = true)]
+    options: Vec<String>,
+    /// For Kubernetes: a container image with this version of tidemark; see experiments/deploy/Containerfile.
+    #[arg(long, required_if_eq("to", "kubernetes"))]
+    image: Option<String>,
+    /// For Kubernetes: an existing volume claim that all pods can write to; by default, one of 20 GiB is created.
+    #[arg(long, requires = "image")]
+    claim: Option<String>,
+    #[command(subcommand)]
+    work: Command,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Scheduler {
+    Slurm,
+    Kubernetes,
+}
+
+#[derive(clap::Subcommand)]
+enum Command {
+    /// Submit a sweep, with the options of `tidemark run`.
+    Run(Box<super::run::Arguments>),
+    /// Submit a search, with the options of `tidemark fuzz`.
+    Fuzz(super::fuzz::Arguments),
+}
+
+/// Work that is ready to be split.
+struct Prepared {
+    shards: Shards,
+    words: Vec<String>,
+    /// The estimated time on one core.
+    seconds: f64,
+    out: PathBuf,
+    say: Say,
+}
+
+pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
+    let work = match arguments.work {
+        Command::Run(run) => sweep(run.request()?)?,
+        Command::Fuzz(fuzz) => search(&fuzz)?,
+    };
+    let options = arguments.options;
+    let engine: &dyn Engine = match arguments.to {
+        Scheduler::Slurm => &Slurm {
+            options,
+            out: work.out.clone(),
+        },
+        Scheduler::Kubernetes => &Kubernetes {
+            image: arguments.image.unwrap_or_default(),
+            options,
+            claim: arguments.claim,
+        },
+    };
+    let (total, cpus) = (work.shards.record.total, arguments.cpus);
+    // A second submission keeps the first one's split.
+    let earlier = work.shards.splits().class(Class::File)?;
+    let earlier = earlier.iter().map(|shard| shard.count).max();
+    let count = arguments.shards.or(earlier);
+    let job = Job {
+        count: count.unwrap_or_else(|| shards_for(total, work.seconds / f64::from(cpus))),
+        shards: work.shards,
+        cpus,
+        words: work.words,
+    };
+    job.shards.allows(job.count).class(Class::Usage)?;
+    if arguments.print {
+        print(&engine.text(&job)?)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    match job.see_through(engine, &*stopped_by_ctrlc()?)? {
+        true => merge(&[job.shards], &work.out, work.say),
+        false => Ok(Class::Interrupted.into()),
+    }
+}
+
+fn sweep(request: run::Request) -> anyhow::Result<Prepared> {
+    if request.shard.is_some() {
+        return Err(anyhow!(OWN_SHARDS)).class(Class::Usage);
+    }
+    if request.live {
+        return Err(anyhow!("a sweep cannot be watched; remove --live")).class(Class::Usage);
+    }
+    let (sweep, whole, record) = run::sharded(&request)?;
+    let shards = Shards::join(&request.out, record).class(Class::File)?;
+    let words = match is_built_in(&request.plan) {
+        true => whole.manifest.replay[program().len() + 1..].to_owned(),
+        false => {
+            check_copy(&request, &shards)?;
+            "run".to_owned()
+        }
+    };
+    let plan = (!is_built_in(&request.plan)).then(|| PLAN.to_owned());
+    let keep = (request.history == History::Kept).then(|| "--keep".to_owned());
+    let cells = sweep.cells.iter();
+    Ok(Prepared {
+        shards,
+        words: std::iter::once(words).chain(plan).chain(keep).collect(),
+        seconds: cells
+            .map(|cell| duration(&[&cell.plan], &cell.backend, sweep.seeds.len(), 1))
+            .sum(),
+        out: request.out,
+        say: request.say,
+    })
+}
+
+/// Shards read their folder's copy of a plan file, so that you can edit yours while they wait. Fails if the copy runs something else.
+fn check_copy(request: &run::Request, shards: &Shards) -> anyhow::Result<()> {
+    let copy = run::Request {
+        plan: shards.path().to_string_lossy().into_owned(),
+        backends: Vec::new(),
+        seed: None,
+        sets: Vec::new(),
+        cell: None,
+        ..request.clone()
+    };
+    if run::sharded(&copy).is_ok_and(|(.., copy)| copy.fingerprint == shards.record.fingerprint) {
+        return Ok(());
+    }
+    let plan = &request.plan;
+    let error = anyhow!(
+        "{plan} cannot be submitted with these options; choose a single --backend, and omit --cell"
+    );
+    Err(error).class(Class::Usage)
+}
+
+fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<Prepared> {
+    if arguments.shard.is_some() {
+        return Err(anyhow!(OWN_SHARDS)).class(Class::Usage);
+    }
+    if arguments.time.is_some() {
+        return Err(anyhow!(
+            "a search that is limited by --time cannot be split; use --seeds"
+        ))
+        .class(Class::Usage);
+    }
+    let request = arguments.request();
+    let shards = Shards::join(&request.out, fuzz::sharded(&request)?).class(Class::File)?;
+    let mut words = vec!["fuzz".to_owned(), format!("--seeds={}", request.seeds)];
+    if let Work::Search { from } = shards.record.work {
+        words.push(format!("--from={from}"));
+    }
+    words.extend(request.logs.then(|| "--logs".to_owned()));
+    words.extend(
+        request
+            .plan
+            .iter()
+            .flat_map(|_| ["--plan", PLAN].map(str::to_owned)),
+    );
+    Ok(Prepared {
+        shards,
+        words,
+        seconds: request.seeds as f64 * SEED_SECONDS,
+        out: request.out,
+        say: Say::Text,
+    })
+}
+
+const OWN_SHARDS: &str =
+    "submit runs all shards; remove --shard, and choose their number with --shards";
+/// About how long a core needs for a random plan.
+const SEED_SECONDS: f64 = 0.03;

@@ -1,0 +1,319 @@
+//! The agent of a host. It serves one run at a time, and starts nothing but Tidemark's own nodes.
+
+use super::tunnel::{Keys, PATIENCE, Tunnel, answer, hear, join, send};
+use super::{Ask, News, Order, Told, version};
+use crate::backend::real::child::{self, NodeStart, SHIFT, Said, Start};
+use crate::run::print;
+use crate::scratch::Scratch;
+use crate::token::Token;
+use anyhow::{Context as _, anyhow, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::Stdio;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+use tidemark_proto::clock::Clock;
+use tidemark_proto::time::nanoseconds;
+use tokio::io::{BufReader, split};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::process::Command;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+struct Agent {
+    keys: Keys,
+    run: Mutex<Weak<Run>>,
+}
+
+/// The agent's part in a run.
+struct Run {
+    data: Scratch,
+    told: mpsc::Sender<Told>,
+    over: CancellationToken,
+    doors: Mutex<Doors>,
+}
+
+#[derive(Default)]
+struct Doors {
+    /// The ports of the run's nodes. Tunnels lead nowhere else.
+    ports: BTreeSet<u16>,
+    /// For each address on the runner's host, the one on this host that leads there.
+    stand_ins: BTreeMap<SocketAddr, SocketAddr>,
+    /// The calls that wait for their tunnel, and how many there have been.
+    calls: BTreeMap<u64, oneshot::Sender<Tunnel>>,
+    called: u64,
+}
+
+/// Serves until `shutdown`. The nodes end with this process.
+pub(crate) fn serve(
+    address: SocketAddr,
+    token: Token,
+    shutdown: impl Future<Output = ()>,
+) -> anyhow::Result<()> {
+    tidemark_proto::socket::raise_file_limit();
+    let (keys, run) = (Keys::of(token)?, Mutex::default());
+    let runtime = child::runtime()?;
+    let served = runtime.block_on(async {
+        let listener = TcpListener::bind(address)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
+        print(&format!("{LISTENS}{}\n", listener.local_addr()?))?;
+        tokio::select! {
+            failed = Arc::new(Agent { keys, run }).accept(listener) => failed,
+            () = shutdown => Ok(()),
+        }
+    });
+    runtime.shutdown_timeout(RETRY);
+    served
+}
+
+impl Agent {
+    async fn accept(self: Arc<Self>, listener: TcpListener) -> anyhow::Result<()> {
+        let mut strangers = VecDeque::<CancellationToken>::new();
+        loop {
+            let Ok((stream, caller)) = listener.accept().await else {
+                sleep(RETRY).await;
+                continue;
+            };
+            // The oldest makes room, so that idle connections cannot keep the runner out.
+            strangers.retain(|seat| !seat.is_cancelled());
+            if strangers.len() == MOST_STRANGERS {
+                strangers[0].cancel();
+            }
+            let (agent, seat) = (
+                Arc::clone(&self),
+                strangers.push_back_mut(CancellationToken::new()).clone(),
+            );
+            tokio::spawn(async move {
+                let accepted = seat.run_until_cancelled(agent.keys.accept(stream)).await;
+                seat.cancel();
+                match accepted
+                    .unwrap_or_else(|| Err(anyhow!("too many connections have shown no token")))
+                {
+                    // Tunnels break whenever a fault kills a node.
+                    Ok((tunnel, ask)) => drop(agent.obey(tunnel, ask).await),
+                    Err(error) => eprintln!("refused {caller}: {error:#}"),
+                }
+            });
+        }
+    }
+
+    async fn obey(&self, mut tunnel: Tunnel, ask: Ask) -> anyhow::Result<()> {
+        let run = lock(&self.run)
+            .upgrade()
+            .filter(|run| !run.over.is_cancelled());
+        let run = match (run, &ask) {
+            (None, Ask::Run { version: theirs }) if *theirs == version() => {
+                return self.run(tunnel).await;
+            }
+            (None, Ask::Run { version: theirs }) => Err(anyhow!(
+                "it has version {} of tidemark, but you have {theirs}",
+                version()
+            )),
+            (None, _) => Err(anyhow!("the run is over")),
+            (Some(run), _) => Ok(run),
+        };
+        match run {
+            Ok(run) => run
+                .over
+                .run_until_cancelled(run.obey(tunnel, ask))
+                .await
+                .unwrap_or(Ok(())),
+            Err(error) => answer(&mut tunnel, Err(error)).await,
+        }
+    }
+
+    async fn run(&self, mut tunnel: Tunnel) -> anyhow::Result<()> {
+        let data = match Scratch::new() {
+            Ok(data) => data,
+            Err(error) => return answer(&mut tunnel, Err(error)).await,
+        };
+        let (told, mut telling) = mpsc::channel(MOST_CALLS);
+        let (over, doors) = (CancellationToken::new(), Mutex::default());
+        let run = Arc::new(Run {
+            data,
+            told,
+            over,
+            doors,
+        });
+        let _ends = run.over.clone().drop_guard();
+        *lock(&self.run) = Arc::downgrade(&run);
+        answer(&mut tunnel, Ok(true)).await?;
+        let (from, mut to) = split(tunnel);
+        let mut from = BufReader::new(from);
+        let listening = async {
+            loop {
+                timeout(LONGEST_SILENCE, hear::<()>(&mut from)).await??;
+                run.told
+                    .send(Told::Reading(
+                        Clock::name(),
+                        nanoseconds(Clock::since(0).elapsed()),
+                    ))
+                    .await?;
+            }
+        };
+        let speaking = async {
+            while let Some(told) = telling.recv().await {
+                send(&mut to, &told).await?;
+            }
+            Ok(())
+        };
+        tokio::select! {
+            ended = listening => ended,
+            ended = speaking => ended,
+        }
+    }
+}
+
+impl Run {
+    async fn obey(self: &Arc<Self>, mut tunnel: Tunnel, ask: Ask) -> anyhow::Result<()> {
+        match ask {
+            Ask::Run { .. } => {
+                answer(&mut tunnel, Err(anyhow!("it is busy with another run"))).await
+            }
+            Ask::HasData(id) => answer(&mut tunnel, Ok(self.data.has_data(id))).await,
+            Ask::Wipe(id) => answer(&mut tunnel, self.data.wipe(id).map(|()| true)).await,
+            Ask::Node { shift_ns } => {
+                answer(&mut tunnel, Ok(true)).await?;
+                self.node(tunnel, shift_ns).await
+            }
+            Ask::Port(port) => {
+                ensure!(
+                    lock(&self.doors).ports.contains(&port),
+                    "no node has the port"
+                );
+                let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
+                answer(&mut tunnel, Ok(true)).await?;
+                join(tunnel, stream).await
+            }
+            Ask::Answer(call) => {
+                let call = lock(&self.doors)
+                    .calls
+                    .remove(&call)
+                    .context("the call is over")?;
+                answer(&mut tunnel, Ok(true)).await?;
+                call.send(tunnel).map_err(|_| anyhow!("the call is over"))
+            }
+        }
+    }
+
+    /// Runs a node, and passes orders and news between it and the runner.
+    async fn node(self: &Arc<Self>, tunnel: Tunnel, shift_ns: i64) -> anyhow::Result<()> {
+        let mut command = Command::new("/proc/self/exe");
+        command
+            .args(["node", "--supervised"])
+            .env(SHIFT, shift_ns.to_string())
+            .env_remove(crate::token::VARIABLE);
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        let id = child.id().context("it has just started")?;
+        let pid = Pid::from_raw(id.cast_signed()).context("it is a process")?;
+        let (mut orders, said) = (child.stdin.take(), child.stdout.take());
+        let (from, mut to) = split(tunnel);
+        let ordering = async {
+            let mut from = BufReader::new(from);
+            loop {
+                match (hear(&mut from).await?, &mut orders) {
+                    (Order::Start(start), Some(orders)) => {
+                        send(orders, &Start::Node(self.localized(start)?))
+                            .await
+                            .unwrap_or(())
+                    }
+                    (Order::Conditions(conditions), Some(orders)) => {
+                        send(orders, &conditions).await.unwrap_or(())
+                    }
+                    (Order::Signal(signal), _) => kill_process(
+                        pid,
+                        Signal::from_named_raw(signal).context("no such signal")?,
+                    )?,
+                    (Order::End | Order::Start(_) | Order::Conditions(_), orders) => *orders = None,
+                }
+            }
+        };
+        let mut ports = Vec::new();
+        let telling = async {
+            send(&mut to, &News::Started(id)).await?;
+            let mut said = BufReader::new(said.context("it is piped")?);
+            while let Ok(said) = hear(&mut said).await {
+                if let Said::Listening(address) | Said::Front(_, address) = said {
+                    ports.push(address.port());
+                    lock(&self.doors).ports.insert(address.port());
+                }
+                send(&mut to, &News::Said(said)).await?;
+            }
+            anyhow::Ok(())
+        };
+        // No signal is sent after the wait below, when the process id may be another's.
+        let told = tokio::select! {
+            failed = ordering => failed,
+            told = telling => told,
+        };
+        lock(&self.doors).ports.retain(|port| !ports.contains(port));
+        told?;
+        send(&mut to, &News::Ended(child.wait().await?.into_raw())).await
+    }
+
+    /// Replaces the addresses and the folder in a node's orders by ones on this host.
+    fn localized(self: &Arc<Self>, mut start: Box<NodeStart>) -> anyhow::Result<Box<NodeStart>> {
+        for address in start.links.values_mut() {
+            *address = self.stand_in(address.parse()?)?.to_string();
+        }
+        if let Some(reporting) = &mut start.reporting {
+            reporting.observer = self.stand_in(reporting.observer)?;
+        }
+        start.data = Some(self.data.of(start.id));
+        Ok(start)
+    }
+
+    fn stand_in(self: &Arc<Self>, far: SocketAddr) -> anyhow::Result<SocketAddr> {
+        let mut doors = lock(&self.doors);
+        if let Some(near) = doors.stand_ins.get(&far) {
+            return Ok(*near);
+        }
+        let (listener, near) = super::host::listen()?;
+        doors.stand_ins.insert(far, near);
+        let run = Arc::clone(self);
+        tokio::spawn(self.over.clone().run_until_cancelled_owned(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                tokio::spawn(
+                    run.over
+                        .clone()
+                        .run_until_cancelled_owned(Arc::clone(&run).call(stream, far)),
+                );
+            }
+        }));
+        Ok(near)
+    }
+
+    async fn call(self: Arc<Self>, stream: TcpStream, far: SocketAddr) -> anyhow::Result<()> {
+        let (answer, answered) = oneshot::channel();
+        let number = {
+            let doors = &mut *lock(&self.doors);
+            doors.called += 1;
+            doors.calls.retain(|_, call| !call.is_closed());
+            doors.calls.insert(doors.called, answer);
+            doors.called
+        };
+        self.told.send(Told::Call(far, number)).await?;
+        join(timeout(PATIENCE, answered).await??, stream).await
+    }
+}
+
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// How the agent's first line begins; its address follows.
+pub(super) const LISTENS: &str = "the agent listens on ";
+/// A run ends if its runner is silent for this long.
+pub(super) const LONGEST_SILENCE: Duration = Duration::from_secs(30);
+/// How many connections may be waiting to show their token.
+const MOST_STRANGERS: usize = 1_024;
+const MOST_CALLS: usize = 1_024;
+const RETRY: Duration = Duration::from_millis(50);

@@ -1,0 +1,273 @@
+//! The folder that the shards of a sweep or a search share: `shards-<fingerprint>/`, beside the plan's other results.
+//!
+//! Each shard records its progress in `done/<i>-of-<n>/`, and writes no file that another shard writes. The folder may therefore be
+//! on a shared file system, or exist on several machines.
+
+use super::stored::entries;
+use super::{Folder, SweepFolder, from_json};
+use crate::fuzz::Corpus;
+use crate::shard::{Complete, Shard};
+use crate::sweep::run_of;
+use anyhow::{Context as _, bail, ensure};
+use serde::{Deserialize, Serialize};
+use std::fs::{self, File, TryLockError};
+use std::io::{ErrorKind, Write as _};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// The folder of the shards of one sweep or search.
+#[derive(Clone, Debug)]
+pub struct Shards {
+    folder: Folder,
+    /// What they work on.
+    pub record: ShardsRecord,
+}
+
+/// The content of its `manifest.json`. Like any result's folder, it stands for its plan.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ShardsRecord {
+    /// The plan's short name.
+    pub name: String,
+    /// The plan, with every default filled in; empty if the search draws whole plans.
+    pub plan_toml: String,
+    /// Equal for shards of the same work that use the same version of the program.
+    pub fingerprint: String,
+    /// The number of runs or seeds.
+    pub total: u64,
+    /// The kind of work.
+    pub work: Work,
+}
+
+/// What shards work on.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Work {
+    /// A sweep, with the manifest that its merged folder gets.
+    Sweep(Box<super::SweepRecord>),
+    /// A search by `tidemark fuzz`.
+    Search {
+        /// Its first seed.
+        from: u64,
+    },
+}
+
+/// The right to work on a shard. It ends with the process.
+pub struct Claim {
+    pub(crate) folder: Folder,
+    /// The numbers of the complete runs, one a line.
+    runs: File,
+}
+
+impl Shards {
+    /// Opens the folder for this work below `out`, and creates it if this is the first shard.
+    pub fn join(out: &Path, record: ShardsRecord) -> anyhow::Result<Self> {
+        let path = out.join(record.place());
+        if !path.join(MANIFEST).exists() {
+            fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
+            // Other shards may start at the same moment, and must not read half a manifest.
+            let mut new = tempfile::Builder::new();
+            new.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
+            let mut new = new
+                .tempfile_in(&path)
+                .with_context(|| path.display().to_string())?;
+            new.write_all((serde_json::to_string_pretty(&record)? + "\n").as_bytes())?;
+            new.persist(path.join(MANIFEST))?;
+        }
+        Self::open(&path)
+    }
+
+    /// Opens an existing folder.
+    pub fn open(path: &Path) -> anyhow::Result<Self> {
+        let folder = Folder::at(path.to_owned());
+        let record = from_json(&folder.read(MANIFEST)?).ok().with_context(|| {
+            let path = path.display();
+            format!("{path} is not a folder of shards; the name of one begins with shards-")
+        })?;
+        Ok(Self { folder, record })
+    }
+
+    /// The folder's path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Claims a shard, unless a living process has done so.
+    pub fn claim(&self, shard: Shard) -> anyhow::Result<Claim> {
+        self.allows(shard.count)?;
+        let path = self.path().join(DONE).join(shard.slug());
+        let name = || path.display().to_string();
+        fs::create_dir_all(&path).with_context(name)?;
+        let runs = File::options()
+            .append(true)
+            .create(true)
+            .open(path.join(RUNS));
+        let mut runs = runs.with_context(name)?;
+        // Some shared file systems have no locks.
+        if let Err(TryLockError::WouldBlock) = runs.try_lock() {
+            bail!(
+                "another process is running shard {shard} in {}",
+                self.path().display()
+            );
+        }
+        // This spoils a last line that a killed process left unfinished.
+        runs.write_all(b"resumed\n").with_context(name)?;
+        let folder = Folder::at(path);
+        Ok(Claim { folder, runs })
+    }
+
+    /// Fails if the work cannot be split into this many shards now. A sweep can be split anew, once its earlier shards have ended.
+    pub(crate) fn allows(&self, count: u32) -> anyhow::Result<()> {
+        for other in self.splits()?.into_iter().filter(|it| it.count != count) {
+            let runs = File::open(self.path().join(DONE).join(other.slug()).join(RUNS));
+            let is_running =
+                runs.is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)));
+            let (path, earlier) = (self.path().display(), other.count);
+            ensure!(
+                !is_running && matches!(self.record.work, Work::Sweep(_)),
+                "{path} is split into {earlier} shards, not {count}; choose {earlier}"
+            );
+        }
+        Ok(())
+    }
+
+    /// The shards of a split that are not complete, or whose runs have lost their files.
+    pub(crate) fn missing(&self, count: u32) -> anyhow::Result<Vec<Shard>> {
+        let (complete, folder) = (self.complete()?, SweepFolder::of(self));
+        let has_files = |mut numbers: Range<u64>| match &self.record.work {
+            Work::Sweep(record) => numbers.all(|number| {
+                let (cell, seed) = run_of(&record.sweep, number);
+                folder.has_run(&record.sweep.cells[cell].slug, seed)
+            }),
+            Work::Search { .. } => true,
+        };
+        let is_complete = |part| complete.covers(&part) && has_files(part);
+        Ok(Shard::all(count)
+            .filter(|shard| !is_complete(shard.part(self.record.total)))
+            .collect())
+    }
+
+    /// The runs or seeds that any shard has completed, numbered from 0.
+    pub fn complete(&self) -> anyhow::Result<Complete> {
+        let mut ranges = Vec::new();
+        for shard in self.begun()? {
+            if let Work::Search { from } = self.record.work {
+                let seeds = shard.corpus()?.seeds();
+                ranges.push(seeds.start.saturating_sub(from)..seeds.end.saturating_sub(from));
+                continue;
+            }
+            let text = shard.read(RUNS).unwrap_or_default();
+            let lines = text.split_inclusive('\n');
+            let numbers = lines.filter_map(|line| line.strip_suffix('\n')?.parse::<u64>().ok());
+            let numbers = numbers.filter(|number| *number < self.record.total);
+            ranges.extend(numbers.map(|number| number..number + 1));
+        }
+        Ok(ranges.into_iter().collect())
+    }
+
+    /// What each shard of a search has tried, and the plans that it found.
+    pub(crate) fn searches(&self) -> anyhow::Result<Vec<(Corpus, Vec<PathBuf>)>> {
+        let search = |shard: Folder| {
+            let files = entries(shard.path())?.into_iter().map(|entry| entry.path());
+            let found = files.filter(|path| path.extension().is_some_and(|it| it == "toml"));
+            Ok((shard.corpus()?, found.collect()))
+        };
+        self.begun()?.into_iter().map(search).collect()
+    }
+
+    /// The shards that were begun, by the names of their folders.
+    pub(crate) fn splits(&self) -> anyhow::Result<Vec<Shard>> {
+        let shard = |folder: Folder| {
+            folder
+                .path()
+                .file_name()?
+                .to_str()?
+                .replace("-of-", "/")
+                .parse()
+                .ok()
+        };
+        Ok(self.begun()?.into_iter().filter_map(shard).collect())
+    }
+
+    /// Adds the files of a tar archive that a command prints.
+    pub(crate) fn unpack(&self, archive: &mut Command) -> anyhow::Result<()> {
+        let mut packing = archive.stdout(Stdio::piped()).spawn()?;
+        let unpacked = Command::new("tar")
+            .args(["-x", "--no-same-owner", "--exclude=./manifest.json", "-C"])
+            .arg(self.path())
+            .stdin(packing.stdout.take().context("it is piped")?)
+            .status();
+        let (packed, unpacked) = (packing.wait()?, unpacked.context("cannot run tar")?);
+        ensure!(
+            packed.success() && unpacked.success(),
+            "the archive is incomplete"
+        );
+        Ok(())
+    }
+
+    fn begun(&self) -> anyhow::Result<Vec<Folder>> {
+        let done = self.path().join(DONE);
+        let all = done.exists().then(|| entries(&done)).transpose()?;
+        let all = all.into_iter().flatten();
+        Ok(all.map(|entry| Folder::at(entry.path())).collect())
+    }
+}
+
+impl ShardsRecord {
+    /// The path of the folder, relative to that of all results.
+    #[must_use]
+    pub fn place(&self) -> PathBuf {
+        let above = match self.work {
+            Work::Sweep(_) => PathBuf::new(),
+            Work::Search { .. } => PathBuf::from("fuzz"),
+        };
+        above
+            .join(&self.name)
+            .join(format!("shards-{}", self.fingerprint))
+    }
+
+    /// What `total` counts.
+    #[must_use]
+    pub fn unit(&self) -> &'static str {
+        match self.work {
+            Work::Sweep(_) => "runs",
+            Work::Search { .. } => "seeds",
+        }
+    }
+}
+
+impl Claim {
+    /// Records that a run is complete.
+    pub fn complete(&self, number: u64) -> anyhow::Result<()> {
+        let written = (&self.runs).write_all(format!("{number}\n").as_bytes());
+        written.with_context(|| self.folder.path().display().to_string())
+    }
+}
+
+/// Removes a folder, if it exists.
+pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            Err(error).with_context(|| path.display().to_string())
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// Copies a folder.
+pub(super) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(to).with_context(|| to.display().to_string())?;
+    for entry in entries(from)? {
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        match entry.file_type()?.is_dir() {
+            true => copy(&from, &to)?,
+            false => drop(fs::copy(&from, &to).with_context(|| to.display().to_string())?),
+        }
+    }
+    Ok(())
+}
+
+const MANIFEST: &str = "manifest.json";
+const DONE: &str = "done";
+const RUNS: &str = "runs";

@@ -1,0 +1,167 @@
+//! `tidemark submit`: has a scheduler run the shards of a sweep or a search, and waits for them.
+
+#![expect(clippy::disallowed_methods, reason = "a shell: it waits")]
+
+mod kubernetes;
+mod slurm;
+
+pub(crate) use kubernetes::Kubernetes;
+pub(crate) use slurm::Slurm;
+
+use crate::backend::Progress;
+use crate::command::exit::{Class, Classed as _};
+use crate::record::Shards;
+use anyhow::{Context as _, anyhow, ensure};
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use tidemark_observer::report::words::counted;
+use tidemark_proto::clock::Clock;
+
+/// A scheduler.
+pub(crate) trait Engine {
+    /// What is submitted to it.
+    fn text(&self, job: &Job) -> anyhow::Result<String>;
+    /// Submits that text.
+    fn submit(&self, job: &Job, text: &str) -> anyhow::Result<()>;
+    /// The job's progress in words; `None` if no part of it is waiting or running.
+    fn progress(&self, job: &Job) -> anyhow::Result<Option<String>>;
+    /// Brings the results of a job that is over into its folder.
+    fn collect(&self, job: &Job) -> anyhow::Result<()>;
+    /// The command that cancels the job.
+    fn cancel(&self, job: &Job) -> String;
+    /// Where to read what the shards printed.
+    fn logs(&self, job: &Job) -> String;
+}
+
+/// The shards of one sweep or search.
+pub(crate) struct Job {
+    pub(crate) shards: Shards,
+    /// How many shards there are.
+    pub(crate) count: u32,
+    /// Cores for each shard.
+    pub(crate) cpus: u32,
+    /// The arguments of every shard, without `--shard`, `--jobs` and `--out`. [`PLAN`] stands for the folder that holds the plan.
+    pub(crate) words: Vec<String>,
+}
+
+impl Job {
+    /// Its name in the scheduler. The same work gets the same name, so a second submission finds the first.
+    fn name(&self) -> String {
+        format!("tidemark-{}", self.shards.record.fingerprint)
+    }
+
+    /// The shell command of one shard. `index` is a shell expression.
+    fn command(&self, program: &Path, (plan, out): (&Path, &Path), index: &str) -> String {
+        let quoted = |path: &Path| crate::run::quoted(&path.to_string_lossy());
+        let words = self.words.iter().map(|word| match word.as_str() {
+            PLAN => quoted(plan),
+            word => word.to_owned(),
+        });
+        let (words, count, cpus) = (words.collect::<Vec<_>>().join(" "), self.count, self.cpus);
+        let (program, out) = (quoted(program), quoted(out));
+        format!("exec {program} {words} --shard \"{index}/{count}\" --jobs {cpus} --out {out}")
+    }
+
+    /// The shards that are not complete in its folder.
+    fn missing(&self) -> anyhow::Result<Vec<u32>> {
+        let missing = self.shards.missing(self.count)?.into_iter();
+        Ok(missing.map(|shard| shard.index).collect())
+    }
+
+    /// Submits what is missing, unless that has happened, and waits for it. Returns `false` if the wait was interrupted.
+    pub(crate) fn see_through(
+        &self,
+        engine: &dyn Engine,
+        progress: &Progress,
+    ) -> anyhow::Result<bool> {
+        let (name, missing) = (self.name(), self.missing()?.len() as u64);
+        if missing == 0 {
+            return Ok(true);
+        }
+        if engine.progress(self)?.is_some() {
+            eprintln!("{name} was submitted earlier");
+        } else {
+            engine.submit(self, &engine.text(self)?)?;
+            eprintln!("{name}: submitted {}", counted(missing, "shards"));
+        }
+        let (clock, mut said, mut failures) = (Clock::start(), String::new(), 0);
+        loop {
+            // Schedulers are shared, so a long job is asked about less often.
+            let due = clock.elapsed() + (clock.elapsed() / 50).clamp(SHORTEST_WAIT, LONGEST_WAIT);
+            while clock.elapsed() < due && !progress.is_stopped() {
+                std::thread::sleep(LOOK_EVERY);
+            }
+            if progress.is_stopped() {
+                let cancel = engine.cancel(self);
+                eprintln!(
+                    "{name} is still running; repeat the command to keep waiting, or cancel it with: {cancel}"
+                );
+                return Ok(false);
+            }
+            match engine.progress(self) {
+                Ok(None) => break,
+                Ok(Some(now)) => {
+                    if now != said {
+                        eprintln!("{name}: {now}");
+                    }
+                    (said, failures) = (now, 0);
+                }
+                Err(_) if failures < MOST_FAILURES => failures += 1,
+                Err(error) => return Err(error),
+            }
+        }
+        engine.collect(self)?;
+        let missing: Vec<_> = self.missing()?.iter().map(u32::to_string).collect();
+        if missing.is_empty() {
+            return Ok(true);
+        }
+        let (missing, logs) = (missing.join(", "), engine.logs(self));
+        Err(anyhow!("these shards did not finish: {missing}; see {logs}, and repeat the command to resume them")).class(Class::Process)
+    }
+}
+
+/// The number of shards for `total` runs that take `seconds` on the cores of one shard.
+pub(crate) fn shards_for(total: u64, seconds: f64) -> u32 {
+    let shards = (seconds / SHORTEST_SHARD.as_secs_f64()) as u64;
+    shards.min(total).clamp(1, MOST_SHARDS) as u32
+}
+
+/// Runs a scheduler's command with this input, and returns what it prints.
+fn ask(command: &mut Command, input: &str) -> anyhow::Result<String> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let asked = (|| {
+        let command = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = command
+            .spawn()
+            .with_context(|| format!("cannot run {name}; is it installed?"))?;
+        // If the command fails before it reads, its own error says more.
+        let _ = child
+            .stdin
+            .take()
+            .map(|mut stdin| stdin.write_all(input.as_bytes()));
+        let output = child.wait_with_output()?;
+        ensure!(
+            output.status.success(),
+            "{name} failed: {}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    })();
+    asked.class(Class::Cluster)
+}
+
+pub(crate) const PLAN: &str = "<plan>";
+/// Starting a task or a pod takes up to about 5 s, which is less than 2% of this.
+const SHORTEST_SHARD: Duration = Duration::from_secs(300);
+/// Slurm's default limit for a job array.
+const MOST_SHARDS: u64 = 1_000;
+/// How often in a row the scheduler may fail to answer.
+const MOST_FAILURES: u32 = 5;
+const SHORTEST_WAIT: Duration = Duration::from_secs(1);
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
