@@ -23,6 +23,7 @@ SERIES = {
     "quorums and SWIM": ("nodes", NODES, ['membership={ kind = "swim" }']),
     "Raft, a partition per node": ("nodes", NODES, ["repair=[]", RAFT, "replication.partitions={nodes}"]),
     "quorums, 100 keys": ("operations", OPERATIONS, []),
+    "quorums, 100 keys, 5% loss": ("operations", OPERATIONS[:-1], ['network=[{ latency = { exponential = "2ms" }, links = "peers" }, { loss = 0.05 }]']),
     "Raft, 100 keys": ("operations", OPERATIONS[:-1], ["repair=[]", RAFT]),
 }
 

@@ -79,7 +79,7 @@ pub struct Judgement {
     pub staleness: Option<Staleness>,
     /// Staleness in the single-value view; `None` if the read was fresh.
     pub single_value: Option<Staleness>,
-    /// Staleness in the multi-value view; `None` if the read was fresh.
+    /// Staleness in the multi-value view; `None` if the read was fresh, or if the store keeps one value.
     pub multi_value: Option<Staleness>,
     /// Whether it returned something that an earlier delete with a context had deleted. `None` if there was no such delete.
     pub resurrected: Option<bool>,

@@ -20,6 +20,11 @@ impl Ranges {
         after > 0 && index < self.ranges[after - 1].1
     }
 
+    /// The number of ranges.
+    pub(crate) fn len(&self) -> usize {
+        self.ranges.len()
+    }
+
     /// One more than the largest index; 0 if the set is empty.
     pub(crate) fn end(&self) -> u32 {
         self.ranges.last().map_or(0, |(_, until)| *until)
@@ -30,24 +35,31 @@ impl Ranges {
     }
 
     pub(crate) fn extend(&mut self, other: &Self) {
-        for (from, until) in &other.ranges {
+        if self.ranges.is_empty() {
+            return self.ranges.extend_from_slice(&other.ranges);
+        }
+        // Ancestries mostly differ only at their ends.
+        let pairs = self.ranges.iter().zip(&other.ranges);
+        let shared = pairs.take_while(|(own, other)| own == other).count();
+        for (from, until) in &other.ranges[shared..] {
             self.add_range(*from, *until);
         }
     }
 
     pub(crate) fn extend_below(&mut self, other: &Self, end: u32) {
-        let first_gap = match self.ranges.first() {
-            Some((0, until)) => *until,
-            Some(_) | None => 0,
-        };
-        let first = other
-            .ranges
-            .partition_point(|(_, until)| *until <= first_gap);
-        for (from, until) in other.ranges[first..]
-            .iter()
-            .take_while(|(from, _)| *from < end)
-        {
-            self.add_range(*from, (*until).min(end));
+        // Skips the ranges of `other` that the set has already, since they may be many.
+        let mut at = 0;
+        loop {
+            let own = self.ranges.partition_point(|(from, _)| *from <= at);
+            at = at.max(self.ranges[..own].last().map_or(0, |(_, until)| *until));
+            let next = other.ranges.partition_point(|(_, until)| *until <= at);
+            match other.ranges.get(next) {
+                Some((from, until)) if at.max(*from) < end => {
+                    at = (*until).min(end);
+                    self.add_range(*from, at);
+                }
+                Some(_) | None => return,
+            }
         }
     }
 

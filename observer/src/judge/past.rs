@@ -18,6 +18,8 @@ pub(super) struct Past {
     pub(super) lasting: Missed,
     /// The last finish of an acknowledged one.
     pub(super) last: Option<Moment>,
+    /// Whether one of them was not acknowledged.
+    pub(super) has_unfinished: bool,
     /// Whether writes of several sessions finished at that time.
     is_tied: bool,
     /// When a read first returned one that is not idle.
@@ -26,8 +28,6 @@ pub(super) struct Past {
     pub(super) is_asked_for: bool,
     /// Everything that forgotten deletes may have deleted.
     pub(super) deleted: Ranges,
-    /// The last finish of one of those deletes.
-    pub(super) last_delete: Option<Moment>,
     /// What acknowledged deletes with a context have deleted.
     pub(super) surely_deleted: Option<Ranges>,
 }

@@ -1,5 +1,6 @@
 //! The writes of one key, and what an answer misses of them.
 
+mod deletes;
 mod doubt;
 mod forgetting;
 mod lost;
@@ -12,6 +13,7 @@ use super::past::{Gap, Missed, Past};
 use super::session::Session;
 use super::{Judgement, Known, Staleness, View};
 use crate::ranges::Ranges;
+use deletes::Delete;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -40,11 +42,16 @@ pub(super) struct Writes {
     open_blind_deletes: u32,
     /// The last return of a write that may have taken effect.
     last_return: Option<Moment>,
-    /// The deletes that may have taken effect.
-    deletes: Vec<Delete>,
+    /// The deletes that may have taken effect, sorted by index.
+    deletes: VecDeque<Delete>,
+    /// The last finish of such a delete that has returned.
+    last_delete: Option<Moment>,
+    has_delete_with_context: bool,
     /// Everything that deletes may have deleted.
     deleted: Ranges,
     failed: Ranges,
+    /// Ancestries may include writes below this index that are not true ancestors; see [`Writes::close_gaps`].
+    closed: u32,
     /// The first return of a read.
     first_read: Option<Moment>,
     /// The first return of a write that was not acknowledged.
@@ -62,6 +69,8 @@ pub(super) struct Write {
     pub(super) doubt: u32,
     /// The first return of a read that found it.
     seen: Option<Duration>,
+    /// Whether it became an ancestor of other writes before it was known to have taken effect.
+    is_late: bool,
     /// Whether its context came from a read that found nothing, and so may cover tombstones.
     found_nothing: bool,
     /// Whether its session had read a version of the key before.
@@ -76,12 +85,6 @@ enum State {
     Complete(Duration),
     Failed,
     Unknown,
-}
-
-struct Delete {
-    index: u32,
-    is_blind: bool,
-    deletes: Ranges,
 }
 
 /// What some versions neither are nor supersede, and no delete excuses.
@@ -162,13 +165,9 @@ impl Writes {
             true => Ranges::below(index),
             false => self.ancestors(told.versions),
         };
-        // Failed writes are not ancestors, but nothing asks about them, and without such gaps the ranges stay few.
-        ancestors.extend_below(&self.failed, ancestors.end());
+        self.close_gaps(&mut ancestors, index);
         if invocation.kind == Kind::Delete {
-            self.open_deletes += 1;
-            self.open_blind_deletes += u32::from(is_blind);
-            self.deleted.extend(&ancestors);
-            self.deletes.push(Delete {
+            self.begin_delete(Delete {
                 index,
                 is_blind,
                 deletes: ancestors.clone(),
@@ -192,6 +191,7 @@ impl Writes {
             ancestors,
             doubt,
             seen: None,
+            is_late: false,
             found_nothing: !is_blind && told.versions.is_empty(),
             follows_reads: !found.is_empty(),
             read_apart: Some(apart).filter(|apart| !apart.is_empty()),
@@ -241,32 +241,6 @@ impl Writes {
         self.acknowledged += 1;
         let wrote = &mut self.sessions.entry(end.1.issuer()).or_default().wrote;
         *wrote = Some(wrote.map_or(end, |first| first.min(end)));
-    }
-
-    fn end_delete(&mut self, index: u32, outcome: Outcome) {
-        let before = self.next_index();
-        let place = self.deletes.iter().position(|delete| delete.index == index);
-        let place = place.expect("an open delete is among the deletes");
-        self.open_deletes -= 1;
-        self.open_blind_deletes -= u32::from(self.deletes[place].is_blind);
-        if outcome == Outcome::Failed {
-            self.deletes.remove(place);
-            self.deleted = self.past.deleted.clone();
-            for delete in &self.deletes {
-                self.deleted.extend(&delete.deletes);
-            }
-        } else if self.deletes[place].is_blind {
-            self.deletes[place].deletes = Ranges::below(before);
-            self.deleted.extend(&self.deletes[place].deletes);
-        }
-    }
-
-    /// Allows for an unrecorded delete of everything that has begun, which may take effect at any time from now on.
-    pub(super) fn excuse(&mut self) {
-        let all = Ranges::below(self.next_index());
-        self.deleted.extend(&all);
-        self.past.deleted.extend(&all);
-        self.past.last_delete = Some((Duration::MAX, OperationId::NONE));
     }
 
     pub(super) fn read(&mut self, read: Moment, told: &Told<'_>) {
@@ -369,22 +343,6 @@ impl Writes {
         (Some(judgement), guarantees)
     }
 
-    /// Whether a read returned something that was deleted before; `None` if nothing was deleted.
-    fn resurrected(&self, read: Moment, returned: &[u32]) -> Option<bool> {
-        let is_over = |delete: &&Delete| {
-            let write = self.get(delete.index);
-            !delete.is_blind && write.is_some_and(|write| precedes(write.finish(), read))
-        };
-        let recent = self
-            .deletes
-            .iter()
-            .filter(is_over)
-            .map(|delete| &delete.deletes);
-        let mut deleted = recent.chain(&self.past.surely_deleted).peekable();
-        deleted.peek()?;
-        Some(deleted.any(|deleted| returned.iter().any(|version| deleted.contains(*version))))
-    }
-
     /// Whether one write was complete before another began; `None` if either is forgotten.
     pub(super) fn precedes(&self, first: u32, second: u32) -> Option<bool> {
         let [first, second] = [self.get(first)?, self.get(second)?];
@@ -397,8 +355,8 @@ impl Writes {
             covered.extend(&Ranges::below(self.past.base));
         }
         covered.extend(&self.deleted);
-        // An open delete without a context may delete anything.
-        if self.open_blind_deletes > 0 {
+        // An open delete without a context may delete anything. A store that keeps one value is not judged by ancestry.
+        if self.open_blind_deletes > 0 || self.view == View::OneValue {
             covered.extend(&Ranges::below(self.next_index()));
         }
         let kept = self

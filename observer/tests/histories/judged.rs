@@ -355,3 +355,24 @@ fn what_is_forgotten_is_said_to_be() {
     );
     assert_eq!(judge(&context), (vec![(None, true)], 1));
 }
+
+/// If this fails, the live view calls a replica fresh once it has been cut off for long enough.
+#[test]
+fn a_forgotten_value_is_older_than_the_writes_that_followed_it() {
+    let mut judge = Judge::with_horizon(View::OneValue, 2);
+    let script = Script::parse(
+        "c1.1 put x 0..10
+         c1.2 put x 20..30
+         c1.3 put x 40..50
+         c1.4 put x 60..70
+         c2.1 get x 95..96 -> c1.1",
+    );
+    let verdicts = script.events.iter().filter_map(|it| judge.observe(it));
+    let Some(Verdict::Judged(found)) = verdicts.last() else {
+        panic!("the read was not judged");
+    };
+    assert_eq!(
+        (found.staleness.map(|it| it.k), found.is_at_least),
+        (Some(2), true)
+    );
+}

@@ -5,6 +5,7 @@
 //! inherits it. Doubt can excuse a read, but never makes one stale.
 
 use super::{State, Told, Writes};
+use crate::judge::View;
 use crate::ranges::Ranges;
 use std::time::Duration;
 use tidemark_proto::event::Outcome;
@@ -19,7 +20,7 @@ impl Writes {
             }
             Outcome::Ok if !read.has_forgotten => {
                 let mut ancestors = self.ancestors(read.versions);
-                ancestors.extend_below(&self.failed, ancestors.end().min(index));
+                self.close_gaps(&mut ancestors, index);
                 (ancestors, self.doubt(read.versions))
             }
             // Its request may still be on its way.
@@ -71,7 +72,87 @@ impl Writes {
         }
         covered
     }
+
+    /// Keeps the ranges of a write's ancestors few, because every operation copies them.
+    ///
+    /// Failed writes count as ancestors, since nothing asks about them. In a store that keeps one value, every overwritten rival would
+    /// leave a gap for good. Once there are many, all writes that are [`LINEAGE`] older than the newest ancestor count as ancestors.
+    pub(super) fn close_gaps(&mut self, ancestors: &mut Ranges, index: u32) {
+        let end = ancestors.end().min(index);
+        ancestors.extend_below(&self.failed, end);
+        if self.view == View::Siblings || ancestors.len() <= LINEAGE as usize {
+            return;
+        }
+        let until = end.saturating_sub(LINEAGE);
+        ancestors.extend(&Ranges::below(until));
+        for index in self.closed..until {
+            if let Some(write) = self.get_mut(index) {
+                write.is_late = write.seen.is_none() && !matches!(write.state, State::Complete(_));
+            }
+        }
+        self.closed = self.closed.max(until);
+    }
 }
 
 /// The doubt of an update that may not have taken effect yet.
 pub(super) const OPEN: u32 = u32::MAX;
+const LINEAGE: u32 = 64;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_proto::event::{Invocation, Kind, Purpose};
+    use tidemark_proto::id::{NodeId, OperationId};
+
+    fn write(writes: &mut Writes, kind: Kind, versions: &[u32], outcome: Outcome) -> u32 {
+        let (number, client) = (u64::from(writes.next_index()), NodeId::client(1));
+        let at = Duration::from_millis(number);
+        let invocation = Invocation {
+            id: OperationId::new(client, 2 * number + 2),
+            purpose: Purpose::Load,
+            kind,
+            key: "x".into(),
+            intended: at,
+            invoked: at,
+            context_from: Some(OperationId::new(client, 2 * number + 1)),
+        };
+        let told = Told {
+            versions,
+            has_forgotten: false,
+        };
+        let index = writes.begin(&invocation, &told);
+        writes.end(index, at, outcome);
+        index
+    }
+
+    /// A chain of 1,000 updates with odd indices. Each has a rival that ends like this and is never read.
+    fn chain(view: View, rival: Outcome) -> (Writes, Vec<u32>) {
+        let (mut writes, mut read) = (Writes::new(view), vec![]);
+        for _ in 0..1_000 {
+            write(&mut writes, Kind::Put, &read, rival);
+            read = vec![write(&mut writes, Kind::Put, &read, Outcome::Ok)];
+        }
+        (writes, read)
+    }
+
+    /// If this fails, judging a long run takes quadratic time, or a lost sibling is overlooked.
+    #[test]
+    fn only_a_store_with_siblings_keeps_every_gap() {
+        for rival in [Outcome::Ok, Outcome::Unknown] {
+            let (writes, read) = chain(View::OneValue, rival);
+            assert!(writes.ancestors(&read).len() <= 65);
+            let (writes, read) = chain(View::Siblings, rival);
+            assert_eq!(writes.ancestors(&read).len(), 1_000);
+        }
+    }
+
+    /// If this fails, a write that was slow to arrive is taken for a deleted one that came back.
+    #[test]
+    fn a_write_without_an_answer_may_take_effect_after_a_delete() {
+        let (mut writes, read) = chain(View::OneValue, Outcome::Unknown);
+        write(&mut writes, Kind::Delete, &read, Outcome::Ok);
+        let later = (Duration::from_secs(9), OperationId::NONE);
+        assert_eq!(writes.resurrected(later, &[0]), Some(false));
+        assert_eq!(writes.resurrected(later, &[1]), Some(true));
+    }
+}

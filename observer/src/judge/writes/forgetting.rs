@@ -46,8 +46,9 @@ impl Writes {
         }
         let write = self.kept.remove(&index)?;
         let past = &mut self.past;
-        if let State::Complete(finish) = write.state {
-            past.complete((finish, write.id));
+        match write.state {
+            State::Complete(finish) => past.complete((finish, write.id)),
+            State::Open | State::Failed | State::Unknown => past.has_unfinished = true,
         }
         let lasting = match write.state {
             State::Complete(finish) if write.kind == Kind::Put => Some(finish),
@@ -66,12 +67,11 @@ impl Writes {
     }
 
     fn forget_delete(&mut self, write: &Write, index: u32) {
-        let Some(place) = self.deletes.iter().position(|delete| delete.index == index) else {
+        let place = self.place_of_delete(index);
+        let Some(delete) = place.and_then(|place| self.deletes.remove(place)) else {
             return;
         };
-        let delete = self.deletes.remove(place);
         self.past.deleted.extend(&delete.deletes);
-        self.past.last_delete = self.past.last_delete.max(Some(write.finish()));
         if !delete.is_blind && matches!(write.state, State::Complete(_)) {
             let surely = self.past.surely_deleted.get_or_insert_default();
             surely.extend(&delete.deletes);

@@ -1,6 +1,6 @@
 //! The single-value view: a write is newer than another if it began after the other had finished.
 
-use super::{Delete, Told, Write, Writes};
+use super::{Told, Write, Writes};
 use crate::judge::order::{Moment, precedes};
 use smallvec::SmallVec;
 use std::time::Duration;
@@ -9,17 +9,15 @@ use tidemark_proto::id::OperationId;
 impl Writes {
     /// When the writes in an answer finished. A read that found nothing may have met the last delete.
     pub(super) fn single_value_answer(&self, told: &Told<'_>) -> SmallVec<[Moment; 2]> {
+        let never = (Duration::MAX, OperationId::NONE);
         if told.versions.is_empty() && !told.has_forgotten {
-            let finish = |delete: &Delete| self.get(delete.index).map(Write::finish);
-            let recent = self.deletes.iter().filter_map(finish);
-            return recent
-                .max()
-                .max(self.past.last_delete)
-                .into_iter()
-                .collect();
+            let open = (self.open_deletes > 0).then_some(never);
+            return open.or(self.last_delete).into_iter().collect();
         }
-        // A forgotten write may never have finished, and then nothing is newer.
-        let forgotten = (told.has_forgotten).then_some((Duration::MAX, OperationId::NONE));
+        // A forgotten write finished no later than the last of them, unless it never finished.
+        let last = self.past.last.filter(|_| !self.past.has_unfinished);
+        let forgotten =
+            (told.has_forgotten).then(|| last.map_or(never, |(at, _)| (at, OperationId::NONE)));
         let finishes = told.versions.iter().filter_map(|index| self.get(*index));
         finishes.map(Write::finish).chain(forgotten).collect()
     }
