@@ -8,10 +8,12 @@ function timeline(root, onDrag) {
   const [HEIGHT, LEFT, TOP, BOTTOM] = [104, 52, 7, 20];
   const count = (number) => number.toLocaleString("en-US");
   const digits = (number) => count(Number(number.toPrecision(3)));
+  // A few failures must not round to 100%.
+  const percent = (value) => value > 99.9 && value < 100 ? Math.floor(value * 1e3) / 1e3 : digits(value);
   const share = (title, part, whole, nouns, least) => ({
     title, least, unit: "%",
     lines: [(bin) => 100 * bin[part] / bin[whole]],
-    text: (bin) => bin[whole] ? `${digits(100 * bin[part] / bin[whole])}% of ${count(bin[whole])} ${nouns}` : `no ${nouns}`,
+    text: (bin) => bin[whole] ? `${percent(100 * bin[part] / bin[whole])}% of ${count(bin[whole])} ${nouns}` : `no ${nouns}`,
   });
   const panels = [
     share("Stale reads", STALE, READS, "successful reads", 10),

@@ -1,6 +1,7 @@
 //! Operations over time, in bins that a browser can add up: the data of the plots that you can hover over and zoom into.
 
 use crate::history::{HistoryError, Key, Operations};
+use crate::metric::MOST_KEPT;
 use bytes::Bytes;
 use serde::{Serialize, Serializer};
 use std::cmp::Reverse;
@@ -14,13 +15,16 @@ use tidemark_proto::id::OperationId;
 /// The script that draws a [`Timeline`].
 pub const SCRIPT: &str = include_str!("timeline.js");
 
-/// Bins of equal width, by their number from the run's epoch on. An operation counts in the bin in which it began.
+/// Bins of equal width, by their number from the run's epoch on.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Timeline {
     width_s: f64,
     all: BTreeMap<u64, Bin>,
     /// The bins of some keys, those with the most stale reads first.
     keys: Vec<(String, BTreeMap<u64, Bin>)>,
+    /// Whether it ends early, because `stale.csv` was full.
+    #[serde(skip)]
+    pub(crate) is_cut: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -46,7 +50,7 @@ impl Timeline {
         }
     }
 
-    /// The timeline of a run that lasted for `length`, from its `ops.csv` and `stale.csv`.
+    /// The timeline of a run that lasted for `length`, from its `ops.csv` and `stale.csv`. An operation counts when it began.
     pub fn read(
         operations: impl Read,
         stale: impl Read,
@@ -75,13 +79,16 @@ impl Timeline {
             .map(|it| it.0.clone())
             .zip(0..)
             .collect();
+        timeline.is_cut = reads.len() >= MOST_KEPT;
         let mut table = Operations::new(operations)?;
-        while let Some(row) = table.next()? {
+        while let Some(row) = table.next()?
+            && !(timeline.is_cut && reads.is_empty())
+        {
             let Some((_, operation)) = row.ok().filter(|(_, it)| it.purpose.is_measured()) else {
                 continue;
             };
-            let (is_stale, name) = (reads.contains(&operation.id), name(&operation.key));
-            timeline.add(&operation, is_stale);
+            let (is_stale, name) = (reads.remove(&operation.id), name(&operation.key));
+            timeline.add(operation.invoked, &operation, is_stale);
             if places.len() < MOST_KEYS && !places.contains_key(&name) {
                 places.insert(name.clone(), places.len());
                 timeline.keys.push((name.clone(), BTreeMap::new()));
@@ -103,9 +110,9 @@ impl Timeline {
         Ok(timeline)
     }
 
-    /// Counts an operation.
-    pub fn add(&mut self, operation: &Operation, is_stale: bool) {
-        let bin = self.number(operation.invoked);
+    /// Counts an operation at a time.
+    pub fn add(&mut self, at: Duration, operation: &Operation, is_stale: bool) {
+        let bin = self.number(at);
         self.all.entry(bin).or_default().add(operation, is_stale);
     }
 

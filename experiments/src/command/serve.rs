@@ -13,7 +13,7 @@ pub(super) struct Arguments {
     /// Address to listen on. Beyond loopback, it needs --cert and --key.
     #[arg(long, value_name = "ADDRESS", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT)))]
     listen: SocketAddr,
-    /// Serve over TLS with this certificate (PEM), and only to browsers that have the token. That changes with every start, unless
+    /// Serve over TLS with this certificate (PEM), and only to browsers that have the token. The token changes on every start unless
     /// TIDEMARK_TOKEN is set.
     #[arg(long, value_name = "FILE", requires = "key")]
     cert: Option<PathBuf>,

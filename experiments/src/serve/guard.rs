@@ -1,4 +1,4 @@
-//! Keeps strangers out, and other web pages that the user has open.
+//! Rejects unauthenticated and cross-site requests.
 
 use super::{Refusal, Site};
 use crate::token::Token;
@@ -39,7 +39,7 @@ fn answer(site: &Site, request: &Request) -> Option<Response> {
     let refuse = |status, reason| Some(Refusal(status, reason).into_response());
     let host = header("host").unwrap_or_default();
     let scheme = match &site.protection {
-        // Another site can make its own name point to this machine.
+        // Prevents DNS rebinding.
         None if !is_loopback(host) => {
             return refuse(
                 StatusCode::FORBIDDEN,
@@ -48,7 +48,7 @@ fn answer(site: &Site, request: &Request) -> Option<Response> {
         }
         None => "http",
         Some(Protection { token, .. }) => {
-            // The cookie takes the token out of the address, which a class may see on the wall.
+            // Move the token into a cookie, so that a projected address bar does not show it.
             if request
                 .uri()
                 .query()

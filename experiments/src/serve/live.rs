@@ -80,7 +80,7 @@ pub(super) async fn page(State(site): State<Arc<Site>>, Query(asked): Query<Aske
             div.stories {
                 div {
                     ul #reads {}
-                    p.note { "The list samples one stale read a second. Click one to pin its story, and again to follow the newest." }
+                    p.note { "The list shows at most one stale read per second. Click a read to pin its story; click it again to follow the newest." }
                 }
                 pre #story tabindex="0" { "No read has been stale yet." }
             }

@@ -1,4 +1,4 @@
-//! `tidemark serve`: a web page over results, and over the runs that are going on.
+//! `tidemark serve`: a web page over results, and over the runs in progress.
 //!
 //! It knows a run only by its files, and changes it only through its control service. So it works for every system, and a slow browser
 //! cannot hold a run up.
@@ -22,14 +22,14 @@ use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, html};
 use std::io::IsTerminal as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_observer::report::STYLE;
+use tidemark_observer::report::document_with;
 use tidemark_observer::timeline::SCRIPT;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Semaphore;
@@ -37,7 +37,7 @@ use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
 use watcher::Watchers;
 
-/// A server that has its port.
+/// A server that is bound to its port.
 pub(crate) struct Server {
     listener: TcpListener,
     site: Arc<Site>,
@@ -148,7 +148,7 @@ impl Server {
     }
 }
 
-/// Serves the live view of a run from a thread of this process, says where, and opens it if there is a desktop.
+/// Serves the live view of a run from a thread of this process. Prints its address, and opens it if there is a desktop.
 pub(crate) fn show(out: &Path, run: &Folder) -> anyhow::Result<()> {
     let addresses = [PORT, 0].map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let server = Server::bind(out, &addresses, None)?;
@@ -200,7 +200,7 @@ impl Site {
             true => Ok(path),
             false => Err(Refusal(
                 StatusCode::NOT_FOUND,
-                format!("the results have no {name:?}"),
+                format!("{name:?} is not in the results folder"),
             )),
         }
     }
@@ -250,33 +250,19 @@ async fn aside(work: impl FnOnce() -> Result<Response, Refusal> + Send + 'static
 }
 
 fn document(title: &str, body: &Markup) -> Response {
-    let markup = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                meta name="color-scheme" content="light dark";
-                title { (title) " · Tidemark" }
-                link rel="icon" href="data:,";
-                style { (PreEscaped(STYLE)) (PreEscaped(include_str!("serve.css"))) }
-                script defer src="/serve.js" {}
-            }
-            body {
-                main {
-                    div.bar role="navigation" { b { "Tidemark" } a href="/" { "Live" } a href="/results" { "Results" } }
-                    (body)
-                }
-            }
-        }
+    let head = html! {
+        link rel="icon" href="data:,";
+        style { (PreEscaped(include_str!("serve.css"))) }
+        script defer src="/serve.js" {}
     };
+    let body = html! {
+        div.bar role="navigation" { b { "Tidemark" } a href="/" { "Live" } a href="/results" { "Results" } }
+        (body)
+    };
+    let page = document_with(&format!("{title} · Tidemark"), &head, &body);
     let policy =
         "default-src 'self'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'";
-    (
-        [("content-security-policy", policy)],
-        Html(markup.into_string()),
-    )
-        .into_response()
+    ([("content-security-policy", policy)], Html(page)).into_response()
 }
 
 /// The port that the page has if it is free.

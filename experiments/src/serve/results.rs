@@ -148,7 +148,7 @@ pub(super) async fn compare(
     aside(move || {
         let mut paths = values(&parameters, "result").map(|name| site.path(name)).collect::<Result<Vec<_>, _>>()?;
         if paths.len() != 2 {
-            return Err(anyhow!("{} were checked; go back and check two", counted(paths.len() as u64, "results")).into());
+            return Err(anyhow!("select exactly two results; you selected {}", paths.len()).into());
         }
         // The list has the newest first, but the older one is the baseline.
         paths.reverse();

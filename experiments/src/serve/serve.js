@@ -2,6 +2,8 @@
 const part = (id) => document.getElementById(id);
 
 part("filter")?.addEventListener("input", ({ target }) => {
+  // The server has left out the rows that the submitted filter excludes.
+  if (target.defaultValue && !target.value) target.form.submit();
   const words = target.value.toLowerCase().split(/\s+/);
   for (const row of document.querySelectorAll(".results li")) row.hidden = !words.every((word) => row.dataset.text.includes(word));
 });
@@ -42,7 +44,7 @@ if (part("live")) {
     plot({ bins: plots.all, width: plots.width_s, faults, from, until: Math.max(until, 1), size: 1, recent: 3 });
     if (Date.now() - toldAt > 1000) tell();
   };
-  events.onerror = () => { notice.textContent = "The connection is lost. If the run has ended, its terminal says where the report is."; };
+  events.onerror = () => { notice.textContent = "Connection lost. If the run has ended, see its terminal for the report's path."; };
   events.addEventListener("over", () => {
     events.close();
     document.querySelector("fieldset").disabled = true;

@@ -117,7 +117,7 @@ fn beliefs(seen: &Seen) -> Markup {
                 }
             } } }
         } }
-        @if !has_beliefs { p.note { "These nodes do not report what they believe of each other." } }
+        @if !has_beliefs { p.note { "These nodes do not report their beliefs about each other." } }
     }
 }
 

@@ -132,7 +132,8 @@ impl Seen {
             Event::Returned(operation) if operation.purpose.is_measured() => {
                 let is_stale =
                     matches!(verdict, Some(Verdict::Judged(it)) if it.staleness.is_some());
-                self.timeline.add(operation, is_stale);
+                // By their start, the newest bins would lack the requests that are about to time out.
+                self.timeline.add(operation.returned, operation, is_stale);
             }
             Event::Machine { node, change, .. } => match change {
                 MachineChange::Restarted

@@ -20,6 +20,8 @@ pub struct Evidence {
     pub(super) memory: Duration,
     writes: Lookup<OperationId, Write>,
     sweep_at: usize,
+    /// If more writes than this are waiting for a replica, the old ones are forgotten too.
+    pub(crate) most_writes: usize,
     /// The write that each message belongs to, until the message's fate is known.
     sent: Lookup<Number, OperationId>,
     /// When a node received the `Fetch` of a read.
@@ -75,6 +77,7 @@ impl Evidence {
             memory: memory(time_scale),
             writes: Lookup::default(),
             sweep_at: 0,
+            most_writes: usize::MAX,
             sent: Lookup::default(),
             asked: Recent::default(),
             replicas: Lookup::default(),
@@ -418,6 +421,9 @@ impl Evidence {
             let is_everywhere = write.legs.iter().all(|leg| leg.held.is_some_and(is_old));
             !(is_old(write.begun) && is_everywhere && write.hints.is_empty())
         });
+        if self.writes.len() > self.most_writes {
+            self.writes.retain(|_, write| !is_old(write.begun));
+        }
         self.sweep_at = 2 * self.writes.len();
     }
 }

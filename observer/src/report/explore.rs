@@ -33,8 +33,9 @@ pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
         }
         div.timeline role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
         p.note {
-            "Point at a plot to read it, and drag across it to zoom in. Shaded areas are faults. The list has up to 200 keys, those with "
-            "the most stale reads first. These shares include reads of keys without a complete write, which other chapters leave out."
+            "Point at a plot to read it, and drag across it to zoom in. Shaded areas are faults. The key list shows up to 200 keys, sorted by "
+            "stale reads. Unlike other chapters, these plots include reads of keys that had no completed write."
+            @if timeline.is_cut { " The plots end early, because stale.csv holds only the first million stale reads." }
         }
         script { (PreEscaped(SCRIPT)) (PreEscaped(include_str!("explore.js"))) }
     }

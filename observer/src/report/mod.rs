@@ -171,6 +171,12 @@ fn contents(chapters: impl IntoIterator<Item = (&'static str, Markup)>) -> Marku
 }
 
 fn document(title: &str, body: &Markup) -> String {
+    document_with(title, &html! {}, body)
+}
+
+/// A page in the style of the report, with more in its head.
+#[must_use]
+pub fn document_with(title: &str, head: &Markup, body: &Markup) -> String {
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
@@ -180,6 +186,7 @@ fn document(title: &str, body: &Markup) -> String {
                 meta name="color-scheme" content="light dark";
                 title { (title) }
                 style { (PreEscaped(STYLE)) }
+                (head)
             }
             body { main { (body) } }
         }
@@ -208,7 +215,7 @@ fn svg(text: &str) -> PreEscaped<String> {
 /// What stands between cargo's arguments and the program's.
 const CARGO: &str = " -- ";
 /// The style sheet of all pages.
-pub const STYLE: &str = include_str!("style.css");
+const STYLE: &str = include_str!("style.css");
 
 #[cfg(test)]
 mod tests {

@@ -40,8 +40,10 @@ impl Narrator {
     /// Starts without any events, for a run whose times were stretched by `time_scale`.
     #[must_use]
     pub fn new(view: View, time_scale: f64) -> Self {
+        let mut inquiry = Inquiry::new(Judge::with_horizon(view, HORIZON), time_scale);
+        inquiry.evidence.most_writes = HORIZON;
         Self {
-            inquiry: Inquiry::new(Judge::with_horizon(view, HORIZON), time_scale),
+            inquiry,
             recent: VecDeque::new(),
             faults: VecDeque::new(),
             cases: VecDeque::new(),
