@@ -2,6 +2,7 @@
 #
 #   kubectl create secret generic tidemark --from-literal=token="$(openssl rand -hex 16)"
 #   kubectl apply --filename experiments/deploy/cluster.yaml
+#   kubectl rollout status statefulset/tidemark-agent && kubectl wait --for=condition=Ready pod/tidemark-runner
 #   kubectl exec tidemark-runner -- tidemark deploy /etc/tidemark/hosts.toml quickstart
 #   kubectl cp tidemark-runner:/tmp/results results
 apiVersion: v1
@@ -25,7 +26,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 1
-      securityContext: { runAsNonRoot: true, runAsUser: 1000 }
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, seccompProfile: { type: RuntimeDefault } }
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -34,10 +35,11 @@ spec:
       containers:
         - name: agent
           image: tidemark
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           command: [tidemark, agent, --listen, "0.0.0.0:7600"]
           env: [{ name: TIDEMARK_TOKEN, valueFrom: { secretKeyRef: { name: tidemark, key: token } } }]
           ports: [{ containerPort: 7600 }]
-          resources: { requests: { cpu: "1" } }
+          resources: { requests: { cpu: "1", memory: 1Gi } }
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -56,12 +58,13 @@ metadata: { name: tidemark-runner }
 spec:
   automountServiceAccountToken: false
   terminationGracePeriodSeconds: 1
-  securityContext: { runAsNonRoot: true, runAsUser: 1000 }
+  securityContext: { runAsNonRoot: true, runAsUser: 1000, seccompProfile: { type: RuntimeDefault } }
   containers:
     - name: runner
       image: tidemark
+      securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
       command: [sleep, infinity]
       env: [{ name: TIDEMARK_TOKEN, valueFrom: { secretKeyRef: { name: tidemark, key: token } } }]
-      resources: { requests: { cpu: "2" } }
+      resources: { requests: { cpu: "2", memory: 1Gi } }
       volumeMounts: [{ name: hosts, mountPath: /etc/tidemark }]
   volumes: [{ name: hosts, configMap: { name: tidemark-hosts } }]

@@ -47,7 +47,7 @@ impl Token {
         &self.0
     }
 
-    /// Whether someone has shown this token. Comparing hashes takes a time that says nothing about it.
+    /// Whether someone has shown this token. Hashes are compared, so that timing does not leak the token.
     pub(crate) fn is(&self, shown: &str) -> bool {
         Sha256::digest(shown) == Sha256::digest(&self.0)
     }

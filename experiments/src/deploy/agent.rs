@@ -1,7 +1,7 @@
 //! The agent of a host. It serves one run at a time, and starts nothing but Tidemark's own nodes.
 
 use super::tunnel::{Keys, PATIENCE, Tunnel, answer, hear, join, send};
-use super::{Ask, News, Order, Told, version};
+use super::{AgentMessage, NodeEvent, Order, Request, version};
 use crate::backend::real::child::{self, NodeStart, SHIFT, Said, Start};
 use crate::run::print;
 use crate::scratch::Scratch;
@@ -31,17 +31,17 @@ struct Agent {
 /// The agent's part in a run.
 struct Run {
     data: Scratch,
-    told: mpsc::Sender<Told>,
+    told: mpsc::Sender<AgentMessage>,
     over: CancellationToken,
-    doors: Mutex<Doors>,
+    routes: Mutex<Routes>,
 }
 
 #[derive(Default)]
-struct Doors {
+struct Routes {
     /// The ports of the run's nodes. Tunnels lead nowhere else.
     ports: BTreeSet<u16>,
-    /// For each address on the runner's host, the one on this host that leads there.
-    stand_ins: BTreeMap<SocketAddr, SocketAddr>,
+    /// For each address on the runner's host, the local address that forwards to it.
+    forwarders: BTreeMap<SocketAddr, SocketAddr>,
     /// The calls that wait for their tunnel, and how many there have been.
     calls: BTreeMap<u64, oneshot::Sender<Tunnel>>,
     called: u64,
@@ -72,45 +72,47 @@ pub(crate) fn serve(
 
 impl Agent {
     async fn accept(self: Arc<Self>, listener: TcpListener) -> anyhow::Result<()> {
-        let mut strangers = VecDeque::<CancellationToken>::new();
+        let mut unauthenticated = VecDeque::<CancellationToken>::new();
         loop {
             let Ok((stream, caller)) = listener.accept().await else {
                 sleep(RETRY).await;
                 continue;
             };
-            // The oldest makes room, so that idle connections cannot keep the runner out.
-            strangers.retain(|seat| !seat.is_cancelled());
-            if strangers.len() == MOST_STRANGERS {
-                strangers[0].cancel();
+            // Drop the oldest unauthenticated connection, so that idle connections cannot keep the runner out.
+            unauthenticated.retain(|seat| !seat.is_cancelled());
+            if unauthenticated.len() == MOST_UNAUTHENTICATED {
+                unauthenticated[0].cancel();
             }
             let (agent, seat) = (
                 Arc::clone(&self),
-                strangers.push_back_mut(CancellationToken::new()).clone(),
+                unauthenticated
+                    .push_back_mut(CancellationToken::new())
+                    .clone(),
             );
             tokio::spawn(async move {
                 let accepted = seat.run_until_cancelled(agent.keys.accept(stream)).await;
                 seat.cancel();
                 match accepted
-                    .unwrap_or_else(|| Err(anyhow!("too many connections have shown no token")))
+                    .unwrap_or_else(|| Err(anyhow!("too many unauthenticated connections")))
                 {
                     // Tunnels break whenever a fault kills a node.
-                    Ok((tunnel, ask)) => drop(agent.obey(tunnel, ask).await),
+                    Ok((tunnel, request)) => drop(agent.handle(tunnel, request).await),
                     Err(error) => eprintln!("refused {caller}: {error:#}"),
                 }
             });
         }
     }
 
-    async fn obey(&self, mut tunnel: Tunnel, ask: Ask) -> anyhow::Result<()> {
+    async fn handle(&self, mut tunnel: Tunnel, request: Request) -> anyhow::Result<()> {
         let run = lock(&self.run)
             .upgrade()
             .filter(|run| !run.over.is_cancelled());
-        let run = match (run, &ask) {
-            (None, Ask::Run { version: theirs }) if *theirs == version() => {
+        let run = match (run, &request) {
+            (None, Request::Run { version: theirs }) if *theirs == version() => {
                 return self.run(tunnel).await;
             }
-            (None, Ask::Run { version: theirs }) => Err(anyhow!(
-                "it has version {} of tidemark, but you have {theirs}",
+            (None, Request::Run { version: theirs }) => Err(anyhow!(
+                "the agent runs tidemark {}, but you run {theirs}",
                 version()
             )),
             (None, _) => Err(anyhow!("the run is over")),
@@ -119,7 +121,7 @@ impl Agent {
         match run {
             Ok(run) => run
                 .over
-                .run_until_cancelled(run.obey(tunnel, ask))
+                .run_until_cancelled(run.handle(tunnel, request))
                 .await
                 .unwrap_or(Ok(())),
             Err(error) => answer(&mut tunnel, Err(error)).await,
@@ -132,12 +134,12 @@ impl Agent {
             Err(error) => return answer(&mut tunnel, Err(error)).await,
         };
         let (told, mut telling) = mpsc::channel(MOST_CALLS);
-        let (over, doors) = (CancellationToken::new(), Mutex::default());
+        let (over, routes) = (CancellationToken::new(), Mutex::default());
         let run = Arc::new(Run {
             data,
             told,
             over,
-            doors,
+            routes,
         });
         let _ends = run.over.clone().drop_guard();
         *lock(&self.run) = Arc::downgrade(&run);
@@ -148,7 +150,7 @@ impl Agent {
             loop {
                 timeout(LONGEST_SILENCE, hear::<()>(&mut from)).await??;
                 run.told
-                    .send(Told::Reading(
+                    .send(AgentMessage::Reading(
                         Clock::name(),
                         nanoseconds(Clock::since(0).elapsed()),
                     ))
@@ -169,28 +171,28 @@ impl Agent {
 }
 
 impl Run {
-    async fn obey(self: &Arc<Self>, mut tunnel: Tunnel, ask: Ask) -> anyhow::Result<()> {
-        match ask {
-            Ask::Run { .. } => {
+    async fn handle(self: &Arc<Self>, mut tunnel: Tunnel, request: Request) -> anyhow::Result<()> {
+        match request {
+            Request::Run { .. } => {
                 answer(&mut tunnel, Err(anyhow!("it is busy with another run"))).await
             }
-            Ask::HasData(id) => answer(&mut tunnel, Ok(self.data.has_data(id))).await,
-            Ask::Wipe(id) => answer(&mut tunnel, self.data.wipe(id).map(|()| true)).await,
-            Ask::Node { shift_ns } => {
+            Request::HasData(id) => answer(&mut tunnel, Ok(self.data.has_data(id))).await,
+            Request::Wipe(id) => answer(&mut tunnel, self.data.wipe(id).map(|()| true)).await,
+            Request::Node { shift_ns } => {
                 answer(&mut tunnel, Ok(true)).await?;
                 self.node(tunnel, shift_ns).await
             }
-            Ask::Port(port) => {
+            Request::Port(port) => {
                 ensure!(
-                    lock(&self.doors).ports.contains(&port),
+                    lock(&self.routes).ports.contains(&port),
                     "no node has the port"
                 );
                 let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
                 answer(&mut tunnel, Ok(true)).await?;
                 join(tunnel, stream).await
             }
-            Ask::Answer(call) => {
-                let call = lock(&self.doors)
+            Request::Answer(call) => {
+                let call = lock(&self.routes)
                     .calls
                     .remove(&call)
                     .context("the call is over")?;
@@ -238,14 +240,14 @@ impl Run {
         };
         let mut ports = Vec::new();
         let telling = async {
-            send(&mut to, &News::Started(id)).await?;
+            send(&mut to, &NodeEvent::Started(id)).await?;
             let mut said = BufReader::new(said.context("it is piped")?);
             while let Ok(said) = hear(&mut said).await {
                 if let Said::Listening(address) | Said::Front(_, address) = said {
                     ports.push(address.port());
-                    lock(&self.doors).ports.insert(address.port());
+                    lock(&self.routes).ports.insert(address.port());
                 }
-                send(&mut to, &News::Said(said)).await?;
+                send(&mut to, &NodeEvent::Said(said)).await?;
             }
             anyhow::Ok(())
         };
@@ -254,30 +256,32 @@ impl Run {
             failed = ordering => failed,
             told = telling => told,
         };
-        lock(&self.doors).ports.retain(|port| !ports.contains(port));
+        lock(&self.routes)
+            .ports
+            .retain(|port| !ports.contains(port));
         told?;
-        send(&mut to, &News::Ended(child.wait().await?.into_raw())).await
+        send(&mut to, &NodeEvent::Ended(child.wait().await?.into_raw())).await
     }
 
     /// Replaces the addresses and the folder in a node's orders by ones on this host.
     fn localized(self: &Arc<Self>, mut start: Box<NodeStart>) -> anyhow::Result<Box<NodeStart>> {
         for address in start.links.values_mut() {
-            *address = self.stand_in(address.parse()?)?.to_string();
+            *address = self.forwarder(address.parse()?)?.to_string();
         }
         if let Some(reporting) = &mut start.reporting {
-            reporting.observer = self.stand_in(reporting.observer)?;
+            reporting.observer = self.forwarder(reporting.observer)?;
         }
         start.data = Some(self.data.of(start.id));
         Ok(start)
     }
 
-    fn stand_in(self: &Arc<Self>, far: SocketAddr) -> anyhow::Result<SocketAddr> {
-        let mut doors = lock(&self.doors);
-        if let Some(near) = doors.stand_ins.get(&far) {
+    fn forwarder(self: &Arc<Self>, far: SocketAddr) -> anyhow::Result<SocketAddr> {
+        let mut routes = lock(&self.routes);
+        if let Some(near) = routes.forwarders.get(&far) {
             return Ok(*near);
         }
         let (listener, near) = super::host::listen()?;
-        doors.stand_ins.insert(far, near);
+        routes.forwarders.insert(far, near);
         let run = Arc::clone(self);
         tokio::spawn(self.over.clone().run_until_cancelled_owned(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -294,13 +298,13 @@ impl Run {
     async fn call(self: Arc<Self>, stream: TcpStream, far: SocketAddr) -> anyhow::Result<()> {
         let (answer, answered) = oneshot::channel();
         let number = {
-            let doors = &mut *lock(&self.doors);
-            doors.called += 1;
-            doors.calls.retain(|_, call| !call.is_closed());
-            doors.calls.insert(doors.called, answer);
-            doors.called
+            let routes = &mut *lock(&self.routes);
+            routes.called += 1;
+            routes.calls.retain(|_, call| !call.is_closed());
+            routes.calls.insert(routes.called, answer);
+            routes.called
         };
-        self.told.send(Told::Call(far, number)).await?;
+        self.told.send(AgentMessage::Call(far, number)).await?;
         join(timeout(PATIENCE, answered).await??, stream).await
     }
 }
@@ -314,6 +318,6 @@ pub(super) const LISTENS: &str = "the agent listens on ";
 /// A run ends if its runner is silent for this long.
 pub(super) const LONGEST_SILENCE: Duration = Duration::from_secs(30);
 /// How many connections may be waiting to show their token.
-const MOST_STRANGERS: usize = 1_024;
+const MOST_UNAUTHENTICATED: usize = 1_024;
 const MOST_CALLS: usize = 1_024;
 const RETRY: Duration = Duration::from_millis(50);

@@ -2,7 +2,7 @@
 
 use super::agent::{LONGEST_SILENCE, lock};
 use super::tunnel::{Keys, Tunnel, hear, join, send};
-use super::{Ask, News, Order, Told, version};
+use super::{AgentMessage, NodeEvent, Order, Request, version};
 use crate::backend::real::child::Said;
 use anyhow::{Context as _, bail};
 use std::collections::BTreeSet;
@@ -47,17 +47,19 @@ pub(crate) struct Remote {
 impl Host {
     /// Begins a run on the host's agent.
     pub(super) async fn connect(address: String, keys: Keys) -> anyhow::Result<Arc<Self>> {
-        let (mut tunnel, _) = keys.dial(&address, Ask::Run { version: version() }).await?;
+        let (mut tunnel, _) = keys
+            .dial(&address, Request::Run { version: version() })
+            .await?;
         let now = || nanoseconds(Clock::since(0).elapsed()).cast_signed();
         // The reading with the shortest round trip is the most accurate.
         let mut best = (i64::MAX, 0);
         for _ in 0..READINGS {
             let asked = now();
             send(&mut tunnel, &()).await?;
-            let Told::Reading(clock, theirs) =
+            let AgentMessage::Reading(clock, theirs) =
                 timeout(LONGEST_SILENCE, hear(&mut tunnel)).await??
             else {
-                bail!("it did not tell its time");
+                bail!("the agent sent no clock reading");
             };
             let shift_ns = asked.midpoint(now()) - theirs.cast_signed();
             best = best.min((
@@ -77,12 +79,12 @@ impl Host {
         Ok(host)
     }
 
-    /// Starts a node. Also returns the lines that it says.
+    /// Starts a node. Also returns its output lines.
     pub(crate) fn start(self: &Arc<Self>) -> anyhow::Result<(Remote, Receiver<String>)> {
-        let (mut tunnel, _) = self.ask(Ask::Node {
+        let (mut tunnel, _) = self.ask(Request::Node {
             shift_ns: self.shift_ns,
         })?;
-        let News::Started(id) = self
+        let NodeEvent::Started(id) = self
             .runtime
             .block_on(async { timeout(LONGEST_SILENCE, hear(&mut tunnel)).await })??
         else {
@@ -111,16 +113,18 @@ impl Host {
     }
 
     pub(crate) fn has_data(&self, id: NodeId) -> bool {
-        self.ask(Ask::HasData(id))
+        self.ask(Request::HasData(id))
             .is_ok_and(|(_, has_data)| has_data)
     }
 
     pub(crate) fn wipe(&self, id: NodeId) -> anyhow::Result<()> {
-        self.ask(Ask::Wipe(id)).map(drop)
+        self.ask(Request::Wipe(id)).map(drop)
     }
 
-    fn ask(&self, ask: Ask) -> anyhow::Result<(Tunnel, bool)> {
-        let dialled = self.runtime.block_on(self.keys.dial(&self.address, ask));
+    fn ask(&self, request: Request) -> anyhow::Result<(Tunnel, bool)> {
+        let dialled = self
+            .runtime
+            .block_on(self.keys.dial(&self.address, request));
         dialled.with_context(|| format!("the agent at {}", self.address))
     }
 
@@ -134,12 +138,16 @@ impl Host {
         });
         let mut from = BufReader::new(from);
         loop {
-            if let Told::Call(to, number) = timeout(LONGEST_SILENCE, hear(&mut from)).await??
+            if let AgentMessage::Call(to, number) =
+                timeout(LONGEST_SILENCE, hear(&mut from)).await??
                 && lock(&self.given).contains(&to.to_string())
             {
                 let host = Arc::clone(&self);
                 tokio::spawn(async move {
-                    let (tunnel, _) = host.keys.dial(&host.address, Ask::Answer(number)).await?;
+                    let (tunnel, _) = host
+                        .keys
+                        .dial(&host.address, Request::Answer(number))
+                        .await?;
                     join(tunnel, TcpStream::connect(to).await?).await
                 });
             }
@@ -165,7 +173,7 @@ impl Host {
         let mut from = BufReader::new(from);
         loop {
             match hear(&mut from).await? {
-                News::Said(mut said) => {
+                NodeEvent::Said(mut said) => {
                     if let Said::Listening(address) | Said::Front(_, address) = &mut said {
                         let (listener, near) = listen()?;
                         tasks.spawn(Arc::clone(&self).forward(listener, address.port()));
@@ -173,8 +181,8 @@ impl Host {
                     }
                     say.send(serde_json::to_string(&said)?)?;
                 }
-                News::Ended(status) => return Ok(status),
-                News::Started(_) => {}
+                NodeEvent::Ended(status) => return Ok(status),
+                NodeEvent::Started(_) => {}
             }
         }
     }
@@ -184,7 +192,7 @@ impl Host {
             let (host, (stream, _)) = (Arc::clone(&self), listener.accept().await?);
             tokio::spawn(async move {
                 join(
-                    host.keys.dial(&host.address, Ask::Port(port)).await?.0,
+                    host.keys.dial(&host.address, Request::Port(port)).await?.0,
                     stream,
                 )
                 .await

@@ -43,6 +43,7 @@ struct Entry {
     address: String,
     #[serde(default)]
     port: u16,
+    listen: Option<IpAddr>,
     ssh: Option<String>,
     srun: Option<String>,
     via: Option<Vec<String>>,
@@ -114,7 +115,7 @@ impl Hosts {
 impl Drop for Hosts {
     fn drop(&mut self) {
         for agent in &mut self.agents {
-            // Waiting closes its standard input, at which it ends. If it does not, it is killed.
+            // Waiting closes the agent's standard input, which makes it exit. If it does not, it is killed.
             let _ = self
                 .runtime
                 .block_on(async { timeout(ENDED_WITHIN, agent.wait()).await });
@@ -131,10 +132,15 @@ impl Entry {
     fn command(&self) -> anyhow::Result<Option<Vec<String>>> {
         ensure!(
             self.ip().is_some() || !self.address.contains(':'),
-            "its address has a port; put that in the key port"
+            "the address includes a port; set `port` instead"
         );
         // On the host itself, its name often stands for loopback.
-        let listen = SocketAddr::new(self.ip().unwrap_or(Ipv4Addr::UNSPECIFIED.into()), self.port);
+        let listen = SocketAddr::new(
+            self.listen
+                .or(self.ip())
+                .unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
+            self.port,
+        );
         let program = self.program.as_deref().unwrap_or("tidemark");
         let agent = [
             program,
@@ -182,7 +188,7 @@ impl Entry {
     }
 }
 
-/// The members of each host. Those that no host names are dealt out to the hosts that name none.
+/// The members of each host. Unassigned ones go round-robin to the hosts without a `nodes` list.
 fn places(listed: &[Entry], plan: &Plan) -> anyhow::Result<Vec<Vec<NodeId>>> {
     let system = &plan.system.kind;
     ensure!(
@@ -252,7 +258,7 @@ async fn launch(words: &[String], token: &Token, agents: &mut Vec<Child>) -> any
         .collect::<Vec<_>>()
         .join(" ");
     Ok(address
-        .with_context(|| format!("this command started no agent: {command}"))?
+        .with_context(|| format!("the agent exited, or did not start within 60 s: {command}"))?
         .port())
 }
 

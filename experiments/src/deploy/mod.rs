@@ -21,10 +21,10 @@ use tidemark_proto::id::NodeId;
 /// What a tunnel is for.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Ask {
-    /// Begins a run, which lasts as long as this tunnel. The agent answers every line with a reading of its clock; see [`Told`].
+enum Request {
+    /// Begins a run, which lasts as long as this tunnel. The agent answers every line with a reading of its clock; see [`AgentMessage`].
     Run { version: String },
-    /// Starts a node, which lives as long as this tunnel. It takes [`Order`]s, and sends [`News`].
+    /// Starts a node, which lives as long as this tunnel. It takes [`Order`]s, and sends [`NodeEvent`].
     Node {
         /// What the node adds to its clock, so that it shows about the runner's time.
         shift_ns: i64,
@@ -42,7 +42,7 @@ enum Ask {
 /// What an agent sends on the tunnel of its run.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Told {
+enum AgentMessage {
     /// The name of its clock, and the time on it.
     Reading(String, u64),
     /// A node dials this address of the runner's host, and needs a tunnel. The call has this number.
@@ -63,7 +63,7 @@ pub(crate) enum Order {
 /// What the runner hears of a node.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum News {
+enum NodeEvent {
     /// Its process id.
     Started(u32),
     Said(crate::backend::real::child::Said),
@@ -71,7 +71,7 @@ enum News {
     Ended(i32),
 }
 
-/// Both sides must have the same.
+/// The runner and the agent must have the same version.
 fn version() -> String {
     format!(
         "{} ({})",

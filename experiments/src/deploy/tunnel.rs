@@ -5,7 +5,7 @@
 //!
 //! Reference: RFC 7250, raw public keys in TLS.
 
-use super::Ask;
+use super::Request;
 use crate::record::from_json;
 use crate::store::provider;
 use crate::token::Token;
@@ -37,7 +37,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 pub(super) type Tunnel = BufReader<TlsStream<TcpStream>>;
 
-/// Everything that follows from a token.
+/// The TLS configuration that is derived from a token.
 #[derive(Clone)]
 pub(super) struct Keys {
     token: Token,
@@ -75,7 +75,11 @@ impl Keys {
     }
 
     /// Opens a tunnel, and returns it with the agent's answer.
-    pub(super) async fn dial(&self, address: &str, ask: Ask) -> anyhow::Result<(Tunnel, bool)> {
+    pub(super) async fn dial(
+        &self,
+        address: &str,
+        request: Request,
+    ) -> anyhow::Result<(Tunnel, bool)> {
         let dialled = async {
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
@@ -85,7 +89,7 @@ impl Keys {
                 .await?;
             let mut tunnel = BufReader::new(TlsStream::from(stream));
             send(&mut tunnel, &self.token.secret()).await?;
-            send(&mut tunnel, &ask).await?;
+            send(&mut tunnel, &request).await?;
             let answer: Result<bool, String> = hear(&mut tunnel).await?;
             Ok((tunnel, answer.map_err(|reason| anyhow!(reason))?))
         };
@@ -95,7 +99,7 @@ impl Keys {
     }
 
     /// Returns a tunnel and its purpose, if the caller has the token. The agent must then [`answer`].
-    pub(super) async fn accept(&self, stream: TcpStream) -> anyhow::Result<(Tunnel, Ask)> {
+    pub(super) async fn accept(&self, stream: TcpStream) -> anyhow::Result<(Tunnel, Request)> {
         let accepted = async {
             stream.set_nodelay(true)?;
             let stream = self
@@ -108,12 +112,12 @@ impl Keys {
             if !self.token.is(&shown) {
                 answer(&mut tunnel, Err(anyhow!("the token is wrong"))).await?;
             }
-            let ask = hear(&mut tunnel).await?;
-            Ok((tunnel, ask))
+            let request = hear(&mut tunnel).await?;
+            Ok((tunnel, request))
         };
         timeout(PATIENCE, accepted)
             .await
-            .context("it showed no token in time")?
+            .context("the caller sent no token in time")?
     }
 }
 
@@ -172,7 +176,9 @@ impl ServerCertVerifier for Pinned {
     ) -> Result<ServerCertVerified, Error> {
         match key[..] == self.0 {
             true => Ok(ServerCertVerified::assertion()),
-            false => Err(Error::General("the agent has another token".to_owned())),
+            false => Err(Error::General(
+                "the agent uses a different token".to_owned(),
+            )),
         }
     }
 
@@ -231,7 +237,7 @@ mod tests {
             (careless, "the token is wrong", "the token is wrong"),
             (
                 keys("b"),
-                "the agent has another token",
+                "the agent uses a different token",
                 "the TLS handshake failed",
             ),
         ] {
@@ -241,7 +247,7 @@ mod tests {
                 let (mut tunnel, _) = keys("a").accept(listener.accept().await?.0).await?;
                 answer(&mut tunnel, Ok(true)).await.map(|()| true)
             };
-            let (dialled, accepted) = tokio::join!(caller.dial(&address, Ask::Port(1)), agent);
+            let (dialled, accepted) = tokio::join!(caller.dial(&address, Request::Port(1)), agent);
             for (found, expected) in [(dialled.map(|it| it.1), told), (accepted, noted)] {
                 let found = found.map_or_else(|error| error.to_string(), |it| it.to_string());
                 assert!(found.ends_with(expected), "{found}");

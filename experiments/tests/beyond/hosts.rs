@@ -121,7 +121,9 @@ fn an_agent_refuses_a_wrong_token_and_a_plain_connection() {
         )
     };
     assert!(ends(&mut deploy(), 2).contains("set TIDEMARK_TOKEN"));
-    assert!(ends(deploy().env(TOKEN, "b".repeat(32)), 6).contains("the agent has another token"));
+    assert!(
+        ends(deploy().env(TOKEN, "b".repeat(32)), 6).contains("the agent uses a different token")
+    );
     assert!(!folder.path().join("results").exists());
     ends(deploy().env(TOKEN, &token), 0);
 }
@@ -133,7 +135,7 @@ fn mistakes_in_the_file_of_hosts_are_named() {
     for (host, plan, expected) in [
         ("address = 'a', shh = 'a'", "", "unknown field `shh`"),
         ("address = 'a'", "", "say how to start its agent"),
-        ("address = 'a:1', ssh = 'a'", "", "put that in the key port"),
+        ("address = 'a:1', ssh = 'a'", "", "set `port` instead"),
         ("address = 'a', ssh = 'a', srun = 'a'", "", "choose one"),
         (
             "address = 'a', ssh = 'a', nodes = ['n9']",
