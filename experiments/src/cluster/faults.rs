@@ -270,7 +270,7 @@ impl Standing {
     }
 }
 
-/// Checks a plan whose last fault was given by hand, and so has no position that an error could name.
+/// Checks the plan after a fault was added by hand. Errors name no position, because that fault is in no file.
 fn resolved(plan: Plan) -> anyhow::Result<Plan> {
     let place = format!("fault[{}]", plan.fault.len() - 1);
     let resolved = plan.resolve().and_then(|plan| {

@@ -1,6 +1,7 @@
 //! `tidemark cluster up`, `fault`, `heal`, `join`, `leave`, `replace`, `status`, `down`.
 
 use super::exit::Class;
+use super::plan::Changes;
 use super::plan_name::PlanName;
 use super::program::program;
 use crate::cluster::{self, UpRequest};
@@ -41,12 +42,8 @@ pub(super) struct Up {
     /// A plan file, or the name of a built-in plan (see `tidemark list`).
     #[arg(value_parser = PlanName, hide_possible_values = true)]
     plan: String,
-    /// Use this seed in place of the plan's.
-    #[arg(long)]
-    seed: Option<u64>,
-    /// Change the plan, like `--set replication.r=2`; may be repeated.
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    sets: Vec<String>,
+    #[command(flatten)]
+    changes: Changes,
     /// Base port: control uses PORT, n1 uses PORT+1, and so on, and front ends use the ports after those; by default any free ports.
     #[arg(long)]
     port: Option<u16>,
@@ -114,8 +111,8 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
     match command {
         Command::Up(up) => cluster::up(&UpRequest {
             plan: up.plan,
-            seed: up.seed,
-            sets: up.sets,
+            seed: up.changes.seed,
+            sets: up.changes.sets,
             out: up.of.out,
             port: up.port,
             length: up.length,

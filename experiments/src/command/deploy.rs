@@ -1,6 +1,7 @@
 //! `tidemark deploy` and `agent`.
 
 use super::exit::{Class, Classed as _};
+use super::plan::Changes;
 use super::plan_name::PlanName;
 use super::run::code;
 use crate::record::History;
@@ -18,12 +19,8 @@ pub(super) struct Arguments {
     /// A plan file, or the name of a built-in plan.
     #[arg(default_value = "quickstart", value_parser = PlanName, hide_possible_values = true)]
     plan: String,
-    /// Use this seed in place of the plan's.
-    #[arg(long)]
-    seed: Option<u64>,
-    /// Change the plan, like `--set replication.r=2`; may be repeated.
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    sets: Vec<String>,
+    #[command(flatten)]
+    changes: Changes,
     /// Run this cell of a sweep.
     #[arg(long)]
     cell: Option<String>,
@@ -52,8 +49,8 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let request = Request {
         plan: arguments.plan,
         backends: vec![DEFAULT_BACKEND.to_owned()],
-        seed: arguments.seed,
-        sets: arguments.sets,
+        seed: arguments.changes.seed,
+        sets: arguments.changes.sets,
         out: arguments.out,
         cell: arguments.cell,
         history: History::Kept,

@@ -43,6 +43,16 @@ enum Command {
 }
 
 #[derive(clap::Args)]
+pub(super) struct Changes {
+    /// Use this seed in place of the plan's.
+    #[arg(long)]
+    pub(super) seed: Option<u64>,
+    /// Change the plan, like `--set replication.r=2`; may be repeated.
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    pub(super) sets: Vec<String>,
+}
+
+#[derive(clap::Args)]
 pub(super) struct Which {
     /// A plan file, or the name of a built-in plan (see `tidemark list`).
     #[arg(value_parser = PlanName, hide_possible_values = true)]

@@ -1,6 +1,7 @@
 //! `tidemark run`.
 
 use super::exit::{Class, Classed as _};
+use super::plan::Changes;
 use super::plan_name::PlanName;
 use crate::backend;
 use crate::plan::{Figure, Goal, Varied};
@@ -24,12 +25,8 @@ pub(super) struct Arguments {
     /// seeds, `sim,real` tests whether the two are equivalent.
     #[arg(long, value_delimiter = ',', value_parser = sources())]
     backend: Vec<String>,
-    /// Use this seed in place of the plan's.
-    #[arg(long)]
-    seed: Option<u64>,
-    /// Change the plan, like `--set replication.r=2`; may be repeated.
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    sets: Vec<String>,
+    #[command(flatten)]
+    changes: Changes,
     /// Run the plan with each of these values and compare them, like `--vary versioning.kind=vector,dotted`; may be repeated.
     /// Skips the plan's `oracle` checks, which are valid only for its original sweep.
     #[arg(long = "vary", value_name = "KEY=VALUE,...")]
@@ -84,8 +81,8 @@ impl Arguments {
             },
             live: self.live,
             hosts: None,
-            seed: self.seed,
-            sets: self.sets,
+            seed: self.changes.seed,
+            sets: self.changes.sets,
             out: self.out,
             cell: self.cell,
             history: if self.keep {
@@ -114,7 +111,7 @@ impl Arguments {
             (!report.is_empty()).then(|| Figure::set(report)),
             (!goals.is_empty()).then(|| Goal::set(goals)),
         ];
-        self.sets.extend(sets.into_iter().flatten());
+        self.changes.sets.extend(sets.into_iter().flatten());
     }
 }
 

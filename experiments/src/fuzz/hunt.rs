@@ -87,7 +87,7 @@ pub fn hunt(request: &Request, progress: &Progress) -> anyhow::Result<(Corpus, V
 pub(super) struct Subject {
     /// The name of its folder.
     pub(super) name: String,
-    /// The plan whose faults are drawn; empty if whole plans are.
+    /// The plan that gets random faults. Empty if the whole plan is random.
     pub(super) plan_toml: String,
     /// Changes with that plan, and with the version of the program.
     pub(super) identity: String,

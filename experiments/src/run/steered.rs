@@ -1,4 +1,4 @@
-//! A run on real processes that people watch and break, or whose nodes are on other hosts.
+//! Runs on real processes with `--live`, or with nodes on other hosts.
 
 use super::{Request, run_one};
 use crate::backend::real::Real;
