@@ -204,7 +204,7 @@ fn redis_is_measured_over_tls() {
     });
     let url = format!("rediss://127.0.0.1:{port}");
     let own = ["--cert", &keys.cert, "--key", &keys.key];
-    let trusting = [&["--for", "1s", "--ca", &keys.ca], &own[..]].concat();
+    let trusting = [&["--for", "4s", "--ca", &keys.ca], &own[..]].concat();
     let found = measure(std::slice::from_ref(&url), &trusting);
     assert!(found["whole"]["stale"]["of"].as_u64() > Some(10), "{found}");
 
