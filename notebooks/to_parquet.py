@@ -51,6 +51,8 @@ arguments = parser.parse_args()
 for folder in arguments.folders:
     if not folder.is_dir() or not any(results(folder)):
         sys.exit(f"{folder} has no complete run or sweep")
-runs = pl.concat([table(found) for folder in arguments.folders for found in results(folder)], how="diagonal_relaxed")
+# `latest` is a link to another result, and folders may contain each other.
+unique = {found.resolve(): found for folder in arguments.folders for found in results(folder)}
+runs = pl.concat([table(found) for found in unique.values()], how="diagonal_relaxed")
 runs.write_parquet(arguments.out)
 print(f"{arguments.out}: {runs.height:,} runs, {runs.width:,} columns")

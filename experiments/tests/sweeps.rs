@@ -211,9 +211,9 @@ fn what_cannot_vary_is_refused_with_its_place() {
         ("vary.seed = [1, 1]", &[], &["has 1 twice"]),
         ("vary.seed = [-1]", &[], &["vary.seed is [-1]"]),
         (
-            "vary.seed = { count = 10001 }",
+            "vary.seed = { count = 200001 }",
             &[],
-            &["vary.seed.count is 10001", "at most 10000"],
+            &["vary.seed.count is 200001", "at most 200000"],
         ),
         (
             "vary.seed = [1, 2]",
@@ -241,9 +241,9 @@ fn what_cannot_vary_is_refused_with_its_place() {
             &["sets cluster.nodes to 4, but vary.size.large.\"cluster.nodes\" sets it to 6"],
         ),
         (
-            "[vary]\nseed = { count = 5001 }\n\"replication.r\" = [1, 2]",
+            "[vary]\nseed = { count = 100001 }\n\"replication.r\" = [1, 2]",
             &[],
-            &["10002 runs", "2 combinations", "at most 10000"],
+            &["200002 runs", "2 combinations", "at most 200000"],
         ),
     ] {
         let error = refused(vary, sets);

@@ -30,7 +30,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     merge(&all, &arguments.out, Say::json(arguments.json))
 }
 
-/// Joins shards, and ends as the command that one machine would have run.
+/// Joins shards, and exits with the same code as an unsharded run.
 pub(super) fn merge(all: &[Shards], out: &Path, how: Say) -> anyhow::Result<ExitCode> {
     check(all).class(Class::File)?;
     if let Work::Sweep(record) = &all[0].record.work {

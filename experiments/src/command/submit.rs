@@ -21,7 +21,7 @@ pub(super) struct Arguments {
     /// Print the job script or manifest, and submit nothing.
     #[arg(long)]
     print: bool,
-    /// Number of shards; by default as many as take about 5 minutes each, up to 1,000.
+    /// Number of shards; by default enough for each to take about 5 minutes, up to 1,000.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     shards: Option<u32>,
     /// Cores for each shard.
@@ -33,7 +33,8 @@ pub(super) struct Arguments {
     /// For Kubernetes: a container image with this version of tidemark; see experiments/deploy/Containerfile.
     #[arg(long, required_if_eq("to", "kubernetes"))]
     image: Option<String>,
-    /// For Kubernetes: an existing volume claim that all pods can write to; by default, one of 20 GiB is created.
+    /// For Kubernetes: an existing volume claim that all pods can write to; by default, one of 20 GiB is created with
+    /// the access mode ReadWriteMany.
     #[arg(long, requires = "image")]
     claim: Option<String>,
     #[command(subcommand)]

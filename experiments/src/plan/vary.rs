@@ -489,4 +489,4 @@ pub(super) const SEED: &str = "seed";
 const ALL: &str = "all";
 const MOST_CELLS: usize = 256;
 /// The samples of all runs are in memory together.
-const MOST_RUNS: usize = 10_000;
+const MOST_RUNS: usize = 200_000;

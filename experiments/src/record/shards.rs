@@ -24,7 +24,7 @@ pub struct Shards {
     pub record: ShardsRecord,
 }
 
-/// The content of its `manifest.json`. Like any result's folder, it stands for its plan.
+/// The content of its `manifest.json`. You can pass the folder as a plan, like any result folder.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ShardsRecord {
     /// The plan's short name.
@@ -60,8 +60,18 @@ pub struct Claim {
 }
 
 impl Shards {
+    /// The variable that tells a submitted shard which fingerprint its work must have.
+    pub(crate) const FINGERPRINT: &str = "TIDEMARK_FINGERPRINT";
+
     /// Opens the folder for this work below `out`, and creates it if this is the first shard.
     pub fn join(out: &Path, record: ShardsRecord) -> anyhow::Result<Self> {
+        if let Ok(submitted) = std::env::var(Self::FINGERPRINT) {
+            ensure!(
+                submitted == record.fingerprint,
+                "this shard was submitted by another version of tidemark; this one was built from commit {:?}",
+                env!("TIDEMARK_COMMIT")
+            );
+        }
         let path = out.join(record.place());
         if !path.join(MANIFEST).exists() {
             fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
@@ -72,7 +82,12 @@ impl Shards {
                 .tempfile_in(&path)
                 .with_context(|| path.display().to_string())?;
             new.write_all((serde_json::to_string_pretty(&record)? + "\n").as_bytes())?;
-            new.persist(path.join(MANIFEST))?;
+            new.as_file().sync_all()?;
+            if let Err(failed) = new.persist_noclobber(path.join(MANIFEST))
+                && failed.error.kind() != ErrorKind::AlreadyExists
+            {
+                return Err(failed.error).with_context(|| path.display().to_string());
+            }
         }
         Self::open(&path)
     }
@@ -111,10 +126,32 @@ impl Shards {
                 self.path().display()
             );
         }
-        // This spoils a last line that a killed process left unfinished.
+        // Invalidates a partial last line, so that it is not read as a run's number.
         runs.write_all(b"resumed\n").with_context(name)?;
         let folder = Folder::at(path);
         Ok(Claim { folder, runs })
+    }
+
+    /// Records the number of shards of a submission, before any of them has begun.
+    pub(crate) fn split(&self, count: u32) -> anyhow::Result<()> {
+        let path = self
+            .path()
+            .join(DONE)
+            .join(Shard { index: 1, count }.slug());
+        fs::create_dir_all(&path).with_context(|| path.display().to_string())
+    }
+
+    /// The folder's own copy of this program, so that a rebuild does not change shards that are waiting.
+    pub(crate) fn program(&self) -> anyhow::Result<PathBuf> {
+        let path = std::path::absolute(self.path().join("tidemark"))?;
+        if !path.exists() {
+            let new = tempfile::tempdir_in(self.path())?;
+            let new = new.path().join("tidemark");
+            fs::copy(std::env::current_exe()?, &new)
+                .and_then(|_| fs::rename(&new, &path))
+                .with_context(|| path.display().to_string())?;
+        }
+        Ok(path)
     }
 
     /// Fails if the work cannot be split into this many shards now. A sweep can be split anew, once its earlier shards have ended.
@@ -126,19 +163,19 @@ impl Shards {
             let (path, earlier) = (self.path().display(), other.count);
             ensure!(
                 !is_running && matches!(self.record.work, Work::Sweep(_)),
-                "{path} is split into {earlier} shards, not {count}; choose {earlier}"
+                "{path} already uses {earlier} shards, not {count}; choose {earlier}"
             );
         }
         Ok(())
     }
 
-    /// The shards of a split that are not complete, or whose runs have lost their files.
+    /// The shards of a split that are not complete, or that have a damaged run.
     pub(crate) fn missing(&self, count: u32) -> anyhow::Result<Vec<Shard>> {
         let (complete, folder) = (self.complete()?, SweepFolder::of(self));
         let has_files = |mut numbers: Range<u64>| match &self.record.work {
             Work::Sweep(record) => numbers.all(|number| {
                 let (cell, seed) = run_of(&record.sweep, number);
-                folder.has_run(&record.sweep.cells[cell].slug, seed)
+                folder.sample(&record.sweep.cells[cell].slug, seed).is_ok()
             }),
             Work::Search { .. } => true,
         };
@@ -190,12 +227,13 @@ impl Shards {
         Ok(self.begun()?.into_iter().filter_map(shard).collect())
     }
 
-    /// Adds the files of a tar archive that a command prints.
+    /// Adds the files of a tar archive that a command prints, unless the archive is incomplete.
     pub(crate) fn unpack(&self, archive: &mut Command) -> anyhow::Result<()> {
+        let incoming = tempfile::tempdir_in(self.path())?;
         let mut packing = archive.stdout(Stdio::piped()).spawn()?;
         let unpacked = Command::new("tar")
-            .args(["-x", "--no-same-owner", "--exclude=./manifest.json", "-C"])
-            .arg(self.path())
+            .args(["-x", "--no-same-owner", "-C"])
+            .arg(incoming.path())
             .stdin(packing.stdout.take().context("it is piped")?)
             .status();
         let (packed, unpacked) = (packing.wait()?, unpacked.context("cannot run tar")?);
@@ -203,6 +241,18 @@ impl Shards {
             packed.success() && unpacked.success(),
             "the archive is incomplete"
         );
+        // A run counts as complete once it is listed in `done`, so that moves last.
+        for part in [RUNS, DONE] {
+            let (from, to) = (incoming.path().join(part), self.path().join(part));
+            let all = from.exists().then(|| entries(&from)).transpose()?;
+            for entry in all.into_iter().flatten() {
+                let path = to.join(entry.file_name());
+                remove(&path)?;
+                fs::create_dir_all(&to)
+                    .and_then(|()| fs::rename(entry.path(), &path))
+                    .with_context(|| path.display().to_string())?;
+            }
+        }
         Ok(())
     }
 
@@ -255,13 +305,14 @@ pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Copies a folder.
+/// Copies a folder, with hard links where the file system allows them.
 pub(super) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(to).with_context(|| to.display().to_string())?;
     for entry in entries(from)? {
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         match entry.file_type()?.is_dir() {
             true => copy(&from, &to)?,
+            false if fs::hard_link(&from, &to).is_ok() => {}
             false => drop(fs::copy(&from, &to).with_context(|| to.display().to_string())?),
         }
     }

@@ -76,17 +76,21 @@ impl SweepFolder {
         Self(Folder::at(shards.path().to_owned()))
     }
 
-    /// Copies a run from another folder of the same sweep.
-    pub fn take_run(&self, from: &Self, cell: &str, seed: u64) -> anyhow::Result<()> {
-        copy(&from.run(cell, seed), &self.run(cell, seed))
-    }
-
-    /// Whether the files that a sample is made of exist for a run.
-    pub(super) fn has_run(&self, cell: &str, seed: u64) -> bool {
-        let run = self.run(cell, seed);
-        let has = |name| run.join(name).metadata().is_ok_and(|file| file.len() > 0);
-        // A prediction has no figures, nor the table of them.
-        has("manifest.json") && has(hlog::FILE) && (has("metrics.json") || !has("summary.csv"))
+    /// Copies a run from another folder of the same sweep. `replay` gives the command that repeats the run in a folder.
+    pub fn take_run(
+        &self,
+        from: &Self,
+        cell: &str,
+        seed: u64,
+        replay: &dyn Fn(&Path) -> String,
+    ) -> anyhow::Result<()> {
+        let path = self.run(cell, seed);
+        copy(&from.run(cell, seed), &path)?;
+        // The old command names the shards' folder, or a path inside a pod.
+        let (folder, mut run) = Folder::open(&path)?;
+        (run.manifest.folder, run.manifest.replay) = (path.display().to_string(), replay(&path));
+        fs::remove_file(path.join("manifest.json"))?;
+        folder.write_json("manifest.json", &run)
     }
 
     /// The sample of a run. Fails if its files are missing or damaged.

@@ -17,7 +17,7 @@ use tidemark_observer::report::words::{count, counted};
 use tidemark_proto::event::Milestone;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The sweep that a request asks for, its manifest, and that of its shards.
+/// The sweep that a request asks for, the sweep's manifest, and the shards' manifest.
 pub(crate) fn sharded(
     request: &Request,
 ) -> anyhow::Result<(Box<Sweep>, SweepRecord, ShardsRecord)> {
@@ -79,7 +79,7 @@ pub(super) fn run(request: &Request, shard: Shard) -> anyhow::Result<Milestone> 
     }
     let own = shard.part(total).count() as u64;
     print(&format!(
-        "shard {shard} is complete: {} of {}, {} of them from before\nonce all shards are complete, run: {} merge {}\n",
+        "shard {shard} is complete: {} of the sweep's {}; {} were done earlier\nonce all shards are complete, run: {} merge {}\n",
         count(own),
         counted(total, "runs"),
         count(own - missing.len() as u64),
@@ -105,19 +105,29 @@ pub(crate) fn merge(
     for number in 0..runs(&record.sweep) {
         let (cell, seed) = run_of(&record.sweep, number);
         let slug = &record.sweep.cells[cell].slug;
-        let source = complete
+        let copies = all
             .iter()
-            .position(|it| it.covers(&(number..number + 1)));
-        let source = SweepFolder::of(&all[source.context("a run is missing")?]);
-        let sample = source
-            .sample(slug, seed)
-            .context("a run is damaged; repeat the shards, which redo only what is missing");
-        samples[cell].insert(seed, sample.class(Class::File)?);
+            .zip(&complete)
+            .filter(|(_, it)| it.covers(&(number..number + 1)));
+        let read = copies.map(|(shards, _)| {
+            let source = SweepFolder::of(shards);
+            source.sample(slug, seed).map(|sample| (source, sample))
+        });
+        let read = read
+            .reduce(|first, next| first.or(next))
+            .context("a run is missing")?;
+        let (source, sample) = read
+            .context("a run is damaged; rerun its shard, which skips complete runs")
+            .class(Class::File)?;
+        samples[cell].insert(seed, sample);
         sources.push((source, slug, seed));
     }
     let (folder, record) = SweepFolder::anew(out, record.clone()).class(Class::File)?;
+    let replay = |run: &Path| format!("{} run {}", program(), quoted(&run.to_string_lossy()));
     for (source, slug, seed) in sources {
-        folder.take_run(&source, slug, seed).class(Class::File)?;
+        folder
+            .take_run(&source, slug, seed, &replay)
+            .class(Class::File)?;
     }
     point_latest(out, folder.path());
     say_sweep(&folder, &record, &samples, how)

@@ -12,16 +12,18 @@ spec:
   completions: $SHARDS
   parallelism: $SHARDS
   backoffLimitPerIndex: 3
+  podFailurePolicy: { rules: [{ action: Ignore, onPodConditions: [{ type: DisruptionTarget, status: "True" }] }] }
   template:
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
-      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, seccompProfile: { type: RuntimeDefault }, fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
       containers:
         - name: shard
           image: $IMAGE
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           command: [sh, -c, $COMMAND]
-          resources: { requests: { cpu: $CPUS } }
+          resources: { requests: { cpu: $CPUS, memory: 1Gi } }
           volumeMounts:
             - { name: plan, mountPath: /plan }
             - { name: results, mountPath: /results }

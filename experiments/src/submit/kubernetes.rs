@@ -1,6 +1,6 @@
 //! Runs shards as an Indexed Job on Kubernetes. They write to a shared volume, from which a pod sends the results back.
 
-use super::{Engine, Job, ask};
+use super::{Engine, Job, State, ask};
 use anyhow::Context as _;
 use serde_json::{Value, json};
 use std::path::Path;
@@ -20,6 +20,25 @@ impl Kubernetes {
         let mut command = Command::new("kubectl");
         command.args(&self.options).args(words);
         command
+    }
+
+    /// The latest warning about the job, its pods or its volume, such as an image that cannot be pulled.
+    fn warning(&self, job: &Job) -> Option<String> {
+        let words = [
+            "get",
+            "events",
+            "--field-selector=type=Warning",
+            "--sort-by=.lastTimestamp",
+            "--output=json",
+        ];
+        let events: Value = serde_json::from_str(&ask(&mut self.kubectl(&words), "").ok()?).ok()?;
+        let is_own = |event: &&Value| {
+            event["involvedObject"]["name"]
+                .as_str()
+                .is_some_and(|name| name.starts_with(&job.name()))
+        };
+        let latest = events["items"].as_array()?.iter().rfind(is_own)?;
+        latest["message"].as_str().map(str::to_owned)
     }
 
     fn shown(&self, words: &str) -> String {
@@ -63,7 +82,7 @@ impl Engine for Kubernetes {
         ask(&mut self.kubectl(&["apply", "--filename", "-"]), text).map(drop)
     }
 
-    fn progress(&self, job: &Job) -> anyhow::Result<Option<String>> {
+    fn state(&self, job: &Job) -> anyhow::Result<State> {
         let found = ask(
             &mut self.kubectl(&[
                 "get",
@@ -76,7 +95,7 @@ impl Engine for Kubernetes {
             "",
         )?;
         if found.trim().is_empty() {
-            return Ok(None);
+            return Ok(State::Absent);
         }
         let found: Value = serde_json::from_str(&found).context("kubectl printed no JSON")?;
         let status = &found["status"];
@@ -90,7 +109,17 @@ impl Engine for Kubernetes {
             .any(is_end);
         let [done, running] =
             ["succeeded", "ready"].map(|count| status[count].as_u64().unwrap_or(0));
-        Ok((!is_over).then(|| format!("{done} of {} shards; {running} running", job.count)))
+        if is_over {
+            return Ok(State::Over);
+        }
+        let warning = (running == 0).then(|| self.warning(job)).flatten();
+        let warning = warning
+            .map(|it| format!("; Kubernetes warns: {it}"))
+            .unwrap_or_default();
+        Ok(State::Running(format!(
+            "{done} of {} shards; {running} running{warning}",
+            job.count
+        )))
     }
 
     fn collect(&self, job: &Job) -> anyhow::Result<()> {
@@ -111,10 +140,10 @@ impl Engine for Kubernetes {
             &mut self.kubectl(&["apply", "--filename", "-"]),
             &filled(COLLECTOR, &values),
         )?;
-        ask(
+        let ready = ask(
             &mut self.kubectl(&["wait", &pod, "--for=condition=Ready", "--timeout=10m"]),
             "",
-        )?;
+        );
         let folder = Path::new(RESULTS).join(job.shards.record.place());
         let archive = [
             "exec",
@@ -126,7 +155,7 @@ impl Engine for Kubernetes {
             &folder.to_string_lossy(),
             ".",
         ];
-        let unpacked = job.shards.unpack(&mut self.kubectl(&archive));
+        let unpacked = ready.and_then(|_| job.shards.unpack(&mut self.kubectl(&archive)));
         remove()?;
         unpacked.with_context(|| {
             let (image, commit) = (&self.image, env!("TIDEMARK_COMMIT"));
@@ -138,7 +167,9 @@ impl Engine for Kubernetes {
         let rest = self.shown(&format!(
             "delete job,configmap,pvc --selector tidemark={name}"
         ));
-        eprintln!("{name}: fetched the results; to free the cluster's copy, run: {rest}");
+        if job.missing()?.is_empty() {
+            eprintln!("{name}: fetched the results; to free the cluster's copy, run: {rest}");
+        }
         Ok(())
     }
 

@@ -25,14 +25,24 @@ pub(crate) trait Engine {
     fn text(&self, job: &Job) -> anyhow::Result<String>;
     /// Submits that text.
     fn submit(&self, job: &Job, text: &str) -> anyhow::Result<()>;
-    /// The job's progress in words; `None` if no part of it is waiting or running.
-    fn progress(&self, job: &Job) -> anyhow::Result<Option<String>>;
+    /// How far the job has come.
+    fn state(&self, job: &Job) -> anyhow::Result<State>;
     /// Brings the results of a job that is over into its folder.
     fn collect(&self, job: &Job) -> anyhow::Result<()>;
     /// The command that cancels the job.
     fn cancel(&self, job: &Job) -> String;
     /// Where to read what the shards printed.
     fn logs(&self, job: &Job) -> String;
+}
+
+/// What a scheduler knows of a job.
+pub(crate) enum State {
+    /// It was never submitted, or the scheduler has forgotten it.
+    Absent,
+    /// Shards are waiting or running. The text says how many.
+    Running(String),
+    /// No shard will run any more.
+    Over,
 }
 
 /// The shards of one sweep or search.
@@ -61,7 +71,10 @@ impl Job {
         });
         let (words, count, cpus) = (words.collect::<Vec<_>>().join(" "), self.count, self.cpus);
         let (program, out) = (quoted(program), quoted(out));
-        format!("exec {program} {words} --shard \"{index}/{count}\" --jobs {cpus} --out {out}")
+        let (variable, fingerprint) = (Shards::FINGERPRINT, &self.shards.record.fingerprint);
+        format!(
+            "exec env {variable}={fingerprint} {program} {words} --shard \"{index}/{count}\" --jobs {cpus} --out {out}"
+        )
     }
 
     /// The shards that are not complete in its folder.
@@ -70,20 +83,31 @@ impl Job {
         Ok(missing.map(|shard| shard.index).collect())
     }
 
-    /// Submits what is missing, unless that has happened, and waits for it. Returns `false` if the wait was interrupted.
+    /// Submits the missing shards unless the job is already queued, and waits for it. Returns `false` if the wait was interrupted.
     pub(crate) fn see_through(
         &self,
         engine: &dyn Engine,
         progress: &Progress,
     ) -> anyhow::Result<bool> {
-        let (name, missing) = (self.name(), self.missing()?.len() as u64);
+        let (name, mut missing) = (self.name(), self.missing()?.len() as u64);
         if missing == 0 {
             return Ok(true);
         }
-        if engine.progress(self)?.is_some() {
-            eprintln!("{name} was submitted earlier");
+        let state = engine.state(self)?;
+        // If the job left nothing to fetch, it is submitted again.
+        if matches!(state, State::Over) && engine.collect(self).is_ok() {
+            missing = self.missing()?.len() as u64;
+        }
+        if missing == 0 {
+            return Ok(true);
+        } else if let State::Running(_) = state {
+            let cancel = engine.cancel(self);
+            eprintln!(
+                "{name} was submitted earlier; to change its options, cancel it first: {cancel}"
+            );
         } else {
             engine.submit(self, &engine.text(self)?)?;
+            self.shards.split(self.count)?;
             eprintln!("{name}: submitted {}", counted(missing, "shards"));
         }
         let (clock, mut said, mut failures) = (Clock::start(), String::new(), 0);
@@ -100,9 +124,9 @@ impl Job {
                 );
                 return Ok(false);
             }
-            match engine.progress(self) {
-                Ok(None) => break,
-                Ok(Some(now)) => {
+            match engine.state(self) {
+                Ok(State::Absent | State::Over) => break,
+                Ok(State::Running(now)) => {
                     if now != said {
                         eprintln!("{name}: {now}");
                     }
@@ -160,7 +184,7 @@ pub(crate) const PLAN: &str = "<plan>";
 const SHORTEST_SHARD: Duration = Duration::from_secs(300);
 /// Slurm's default limit for a job array.
 const MOST_SHARDS: u64 = 1_000;
-/// How often in a row the scheduler may fail to answer.
+/// The most status queries that may fail in a row.
 const MOST_FAILURES: u32 = 5;
 const SHORTEST_WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(60);

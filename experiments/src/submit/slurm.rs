@@ -1,6 +1,6 @@
-//! Runs shards as a Slurm job array. Every node must see this program and the results folder under the same paths.
+//! Runs shards as a Slurm job array. Every node must see the results folder under the same path.
 
-use super::{Engine, Job, ask};
+use super::{Engine, Job, State, ask};
 use std::fmt::Write as _;
 use std::path::{PathBuf, absolute};
 use std::process::Command;
@@ -36,7 +36,7 @@ impl Engine for Slurm {
             writeln!(text, "#SBATCH {option}")?;
         }
         let command = job.command(
-            &std::env::current_exe()?,
+            &job.shards.program()?,
             (&folder, &out),
             "$SLURM_ARRAY_TASK_ID",
         );
@@ -47,7 +47,7 @@ impl Engine for Slurm {
         ask(&mut Command::new("sbatch"), text).map(drop)
     }
 
-    fn progress(&self, job: &Job) -> anyhow::Result<Option<String>> {
+    fn state(&self, job: &Job) -> anyhow::Result<State> {
         let options = [
             "--me",
             "--noheader",
@@ -62,7 +62,12 @@ impl Engine for Slurm {
         let done = count(job.shards.complete()?.count());
         let total = counted(record.total, record.unit());
         let running = counted((all - waiting) as u64, "shards");
-        Ok((all > 0).then(|| format!("{done} of {total}; {running} running, {waiting} waiting")))
+        Ok(match all {
+            0 => State::Absent,
+            _ => State::Running(format!(
+                "{done} of {total}; {running} running, {waiting} waiting"
+            )),
+        })
     }
 
     fn collect(&self, _: &Job) -> anyhow::Result<()> {

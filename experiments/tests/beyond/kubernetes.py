@@ -24,7 +24,6 @@ def checked(text):
 
 def kubectl(verb, *words):
     root = Path(os.environ["CLUSTER"])
-    job = root / "job.json"
 
     def run(command, **variables):
         command = [re.sub(r"(^| )(/plan|/results)", rf"\1{root}\2", word) for word in command]
@@ -41,11 +40,15 @@ def kubectl(verb, *words):
                 indexes = [str(index) for index in range(one["spec"]["completions"])]
                 codes = [index == os.environ.get("FAILING") or run(command, JOB_COMPLETION_INDEX=index) for index in indexes]
                 end = {"type": "Failed" if any(codes) else "Complete", "status": "True"}
-                job.write_text(json.dumps({"status": {"conditions": [end]}}))
-    elif verb == "get" and job.exists():
-        print(job.read_text())
+                (root / one["metadata"]["name"]).write_text(json.dumps({"status": {"conditions": [end]}}))
+                (root / "pending").write_text(one["metadata"]["name"])
+    elif (verb, words[0]) == ("get", "events"):
+        print(json.dumps({"items": [{"involvedObject": {"name": (root / "pending").read_text()}, "message": "no volume yet"}]}))
+        (root / "pending").unlink()
+    elif verb == "get" and (root / words[1]).exists():
+        print("{}" if (root / "pending").exists() else (root / words[1]).read_text())
     elif verb == "exec":
-        sys.exit(run(words[words.index("--") + 1 :]))
+        sys.exit(run(words[words.index("--") + 1 :]) or "CUT" in os.environ)
 
 
 if Path(sys.argv[0]).name == "kubectl":

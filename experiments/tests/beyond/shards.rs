@@ -44,16 +44,34 @@ fn a_sweep_that_is_killed_three_times_has_the_files_of_an_undisturbed_one() {
     assert!(ends(&mut merge(), 4).contains(" 3/3\n"));
     // A power loss may take the files of a complete run.
     fs::write(there.join("runs/r-1-17/metrics.json"), "").unwrap();
-    assert!(!ends(&mut run("--shard 2/3 --out there"), 0).contains(", 0 of them from before"));
+    assert!(!ends(&mut run("--shard 2/3 --out there"), 0).contains("; 0 were done earlier"));
     // Another split has its share of the same runs.
     assert!(
         ends(&mut run("--shard 2/2 --out there"), 0)
-            .contains("30 of 60 runs, 10 of them from before")
+            .contains("30 of the sweep's 60 runs; 10 were done earlier")
     );
     ends(&mut merge(), 0);
     assert_same(
         &folder.path().join("one/latest"),
         &folder.path().join("results/latest"),
+    );
+
+    // A merged run can be repeated without its shards.
+    let manifest = fs::read(
+        folder
+            .path()
+            .join("results/latest/runs/r-1-17/manifest.json"),
+    )
+    .unwrap();
+    let manifest: serde_json::Value = serde_json::from_slice(&manifest).unwrap();
+    let (_, replay) = manifest["replay"]
+        .as_str()
+        .unwrap()
+        .split_once(" run results")
+        .unwrap();
+    ends(
+        &mut tidemark(folder.path(), &format!("run results{replay} --out again")),
+        0,
     );
 
     ends(&mut run("--shard 1/30 --set client.rate=21 --out other"), 0);
@@ -128,8 +146,12 @@ fn manifests_fit_their_schemas_and_each_index_gives_its_shard() {
         submit
     };
     let sweep = "run small.toml --seeds 4 --set 'client.route=\"random\"'";
-    assert!(ends(submit(sweep).env("FAILING", "1"), 5).contains("these shards did not finish: 2;"));
-    ends(&mut submit(sweep), 0);
+    let said = ends(submit(sweep).env("FAILING", "1"), 5);
+    assert!(said.contains("Kubernetes warns: no volume yet"), "{said}");
+    assert!(said.contains("these shards did not finish: 2;"), "{said}");
+    // A fetch that breaks off leaves nothing behind, and the next one needs no new job.
+    assert!(ends(submit(sweep).env("CUT", "1"), 1).contains("the archive is incomplete"));
+    assert!(!ends(&mut submit(sweep), 0).contains("submitted"));
     ends(
         &mut tidemark(folder.path(), &format!("{sweep} --out one")),
         0,
@@ -163,6 +185,18 @@ fn a_job_array_has_only_the_missing_shards() {
         0,
     );
     assert!(script().contains("#SBATCH --array=1,3-4\n"));
+
+    let mut other = Command::new("sh");
+    other.args(["-c", &first.replace("FINGERPRINT=", "FINGERPRINT=0")]);
+    assert!(ends(other.env("SLURM_ARRAY_TASK_ID", "1"), 4).contains("another version of tidemark"));
+    // The README's example has 80,000 runs.
+    ends(
+        &mut tidemark(
+            folder.path(),
+            "submit --to slurm --print run base-matrix --seeds 10000",
+        ),
+        0,
+    );
 }
 
 fn with_plan() -> TempDir {
