@@ -31,7 +31,7 @@ def table(folder):
         axes = sweep["axes"]
         cells = [
             {"plan": sweep["plan"], "backend": sweep["backend"], "cell": cell["label"]}
-            | {axis["name"]: axis["cases"][case] for axis, case in zip(axes, cell["cases"])}
+            | {axis["name"]: axis["cases"][case].removeprefix(axis["name"].rsplit(".")[-1] + " = ") for axis, case in zip(axes, cell["cases"])}
             for cell in sweep["cells"]
         ]
     else:
@@ -54,5 +54,14 @@ for folder in arguments.folders:
 # `latest` is a link to another result, and folders may contain each other.
 unique = {found.resolve(): found for folder in arguments.folders for found in results(folder)}
 runs = pl.concat([table(found) for found in unique.values()], how="diagonal_relaxed")
+# Axes come before the figures, and are numbers if all their cases are.
+axes = [name for name, kind in runs.schema.items() if kind == pl.String and name not in ("plan", "backend", "cell", "result", "commit")]
+for axis in axes:
+    for kind in (pl.Int64, pl.Float64):
+        if runs[axis].cast(kind, strict=False).null_count() == runs[axis].null_count():
+            runs = runs.with_columns(pl.col(axis).cast(kind))
+            break
+first = ["plan", "backend", "cell", *axes, "seed"]
+runs = runs.select(*first, pl.exclude(first))
 runs.write_parquet(arguments.out)
 print(f"{arguments.out}: {runs.height:,} runs, {runs.width:,} columns")
