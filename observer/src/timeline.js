@@ -21,7 +21,7 @@ function timeline(root, onDrag) {
     {
       title: "Latency", least: 1, unit: " ms",
       lines: [(bin) => bin[SUM] / bin[SERVED] / 1e3, (bin) => bin[SERVED] ? bin[MOST] / 1e3 : NaN],
-      text: (bin) => bin[SERVED] ? `mean ${digits(bin[SUM] / bin[SERVED] / 1e3)} ms, maximum ${digits(bin[MOST] / 1e3)} ms` : "no answers",
+      text: (bin) => bin[SERVED] ? `mean ${digits(bin[SUM] / bin[SERVED] / 1e3)} ms, maximum (thin) ${digits(bin[MOST] / 1e3)} ms` : "no answers",
     },
     share("Siblings", SIBLINGS, READS, "successful reads", 10),
   ];

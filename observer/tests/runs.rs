@@ -680,7 +680,7 @@ fn replicas_have_converged_when_the_last_difference_is_gone() {
     let unhealed = figures("placed x n1 n2\nstored 5 n1 x c1.1 Put 1 c1.1\nended 10");
     assert_eq!(
         unhealed.convergence.missing(),
-        Some("the run ended before all faults had ended")
+        Some("the run was stopped before the replicas had time to settle")
     );
 }
 

@@ -88,7 +88,9 @@ impl Metric for Convergence {
             );
         }
         let Some(healed) = run.healed else {
-            return Measured::Missing("the run ended before all faults had ended".to_owned());
+            return Measured::Missing(
+                "the run was stopped before the replicas had time to settle".to_owned(),
+            );
         };
         let keys = run.holdings.keys().iter();
         let keys = keys.filter(|key| !key.replicas.is_empty()).count() as u64;

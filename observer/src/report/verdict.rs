@@ -49,7 +49,7 @@ pub fn verdict(figures: &Figures) -> Vec<String> {
     sentences.extend(guarantees(&figures.guarantees));
     sentences.extend(members::verdict(figures));
     sentences.extend(figures.detection.known().into_iter().flat_map(detection));
-    sentences.extend(figures.clocks.iter().map(clock));
+    sentences.extend(clocks(&figures.clocks));
     sentences.extend(gaps(figures));
     sentences
 }
@@ -141,6 +141,18 @@ fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
     others.chain(killed)
 }
 
+fn clocks(all: &[ClockFigures]) -> Option<String> {
+    if let [one] = all {
+        return Some(clock(one));
+    }
+    let bound = all.iter().map(|it| it.bound_ms).reduce(f64::max)?;
+    Some(format!(
+        "{} clocks differ from the observer's. Their timestamps were corrected, with an error of at most {}.",
+        all.len(),
+        milliseconds(bound)
+    ))
+}
+
 fn clock(other: &ClockFigures) -> String {
     let sources = other.sources.join(", ");
     let reads = if other.sources.len() == 1 {
@@ -219,12 +231,15 @@ fn causes(causes: &Causes) -> Option<String> {
     if others > 0 {
         parts.push(format!("{} others", share(others)));
     }
-    let reads = counted(causes.reads, "stale reads");
+    let reads = match causes.reads {
+        1 => "the only stale read".to_owned(),
+        reads => format!("all {}", counted(reads, "stale reads")),
+    };
     let found = match causes.is_likely {
         true => "Likely causes",
         false => "Causes",
     };
-    (causes.reads > 0).then(|| format!("{found} of all {reads}: {}.", parts.join(", ")))
+    (causes.reads > 0).then(|| format!("{found} of {reads}: {}.", parts.join(", ")))
 }
 
 fn stale(stale: &Rate) -> String {
@@ -276,6 +291,10 @@ fn after(figures: &Figures) -> Option<String> {
     let later = last.map(|last| {
         let until = last.caught_up_s.filter(|_| !last.stale.is_thin());
         let until = until.map_or_else(String::new, |until| {
+            // A few fresh reads at the very end prove nothing.
+            if until > 0.8 * (last.until_s - last.from_s) {
+                return ", and reads were still catching up near the end of the load".to_owned();
+            }
             // Streams hold back what a partition stops.
             let causes = figures.causes.known().filter(|causes| causes.is_likely);
             let is_held =
@@ -485,6 +504,16 @@ mod tests {
                 "n2~1, n3~1 read a different clock than the observer. Those timestamps were shifted by −86,400 s (± 0.42 ms).",
             ],
         );
+        figures.clocks.push(figures.clocks[0].clone());
+        figures.clocks[1].bound_ms = 53.7;
+        check(&figures, &["with an error of at most 53.7 ms."]);
+    }
+
+    #[test]
+    fn reads_have_not_caught_up_if_the_last_stale_one_came_at_the_end() {
+        let mut figures = figures();
+        figures.phases[2].caught_up_s = Some(7.9);
+        check(&figures, &["reads were still catching up"]);
     }
 
     #[test]

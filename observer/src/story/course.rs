@@ -97,11 +97,11 @@ impl<'a> Course<'a> {
         for span in std::mem::take(&mut self.faults) {
             if self.overlaps(&span) {
                 let (name, about) = (&span.name, &span.about);
-                let begins = format!("the fault {name} begins ({} {about})", span.kind);
+                let begins = format!("the fault “{name}” begins ({}: {about})", span.kind);
                 self.say(span.from, (None, Step::Surroundings), begins);
                 // A fault in force when the run ended has only a planned end.
                 if span.until <= self.until {
-                    let ends = format!("the fault {name} ends");
+                    let ends = format!("the fault “{name}” ends");
                     self.say(span.until, (None, Step::Surroundings), ends);
                 }
             }
