@@ -232,7 +232,7 @@ fn labels(all: &[Stored], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<
     } else {
         Vec::new()
     };
-    // One setting that differs everywhere is enough: all others are listed above the figures.
+    // For results of one plan, one setting that differs everywhere is enough: all others are listed above the figures.
     let by_setting = plans.iter().map(|(key, values)| {
         let values = values
             .iter()
@@ -241,8 +241,8 @@ fn labels(all: &[Stored], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<
             .map(|value| format!("{} = {value}", name(key)))
             .collect()
     });
-    let choices = [by_plan].into_iter().chain(by_setting);
-    let choices = choices.chain([by_name, by_seeds]);
+    let choices = [by_plan, by_name].into_iter().chain(by_setting);
+    let choices = choices.chain([by_seeds]);
     choices
         .into_iter()
         .find(tell_apart)

@@ -422,6 +422,9 @@ fn replay(request: &Request, backends: &[String], cell: Option<&str>, seed: Opti
     for set in &request.sets {
         words.extend(["--set".to_owned(), quoted(set)]);
     }
+    if request.live {
+        words.push(" # without the faults that were added by hand".to_owned());
+    }
     words.join(" ")
 }
 

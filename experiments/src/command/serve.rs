@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// Address to listen on. Beyond loopback, it needs --cert and --key.
+    /// IP address and port to listen on. Beyond loopback, it needs --cert and --key.
     #[arg(long, value_name = "ADDRESS", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT)))]
     listen: SocketAddr,
     /// Serve over TLS with this certificate (PEM), and only to browsers that have the token. The token changes on every start unless

@@ -19,10 +19,10 @@ pub(super) struct Arguments {
     #[arg(long)]
     to: Scheduler,
     /// Print the job script or manifest, and submit nothing.
-    #[arg(long)]
+    #[arg(long, global = true)]
     print: bool,
     /// Number of shards; by default enough for each to take about 5 minutes, up to 1,000.
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, global = true, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     shards: Option<u32>,
     /// Cores for each shard.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
@@ -71,6 +71,12 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Fuzz(fuzz) => search(&fuzz)?,
     };
     let options = arguments.options;
+    if let Some(option) = options.iter().find(|option| !option.starts_with('-')) {
+        return Err(anyhow!(
+            "--option is {option:?}; write it with its dashes, like --option=--{option}"
+        ))
+        .class(Class::Usage);
+    }
     let engine: &dyn Engine = match arguments.to {
         Scheduler::Slurm => &Slurm {
             options,

@@ -57,7 +57,7 @@ impl Hosts {
     pub(crate) fn start(file: &Path, plan: &Plan) -> anyhow::Result<Self> {
         let name = || file.display().to_string();
         let text = std::fs::read_to_string(file)
-            .with_context(name)
+            .with_context(|| format!("cannot read the list of hosts {}", name()))
             .class(Class::File)?;
         let listed = toml::from_str::<Listed>(&text)
             .with_context(name)

@@ -4,7 +4,7 @@
 //! on a shared file system, or exist on several machines.
 
 use super::stored::entries;
-use super::{Folder, SweepFolder, from_json};
+use super::{Folder, SweepFolder};
 use crate::fuzz::Corpus;
 use crate::shard::{Complete, Shard};
 use crate::sweep::run_of;
@@ -95,7 +95,7 @@ impl Shards {
     /// Opens an existing folder.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         let folder = Folder::at(path.to_owned());
-        let record = from_json(&folder.read(MANIFEST)?).ok().with_context(|| {
+        let record = folder.read_json(MANIFEST).with_context(|| {
             let path = path.display();
             format!("{path} is not a folder of shards; the name of one begins with shards-")
         })?;
@@ -147,8 +147,10 @@ impl Shards {
         if !path.exists() {
             let new = tempfile::tempdir_in(self.path())?;
             let new = new.path().join("tidemark");
-            fs::copy(std::env::current_exe()?, &new)
-                .and_then(|_| fs::rename(&new, &path))
+            let own = std::env::current_exe()?;
+            fs::hard_link(&own, &new)
+                .or_else(|_| fs::copy(&own, &new).map(drop))
+                .and_then(|()| fs::rename(&new, &path))
                 .with_context(|| path.display().to_string())?;
         }
         Ok(path)

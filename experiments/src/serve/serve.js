@@ -12,6 +12,7 @@ if (part("live")) {
   const run = part("live").dataset.run;
   const plot = timeline(document.querySelector(".timeline"));
   const [reads, notice, shown] = [part("reads"), part("notice"), {}];
+  const controls = document.querySelector("fieldset") ?? {}, isReadOnly = controls.disabled;
   let chosen = null, toldAt = 0;
 
   async function tell() {
@@ -36,6 +37,7 @@ if (part("live")) {
     const { parts, timeline: plots, faults, from, until } = JSON.parse(data);
     if (!parts) return;
     notice.textContent = "";
+    controls.disabled = isReadOnly;
     for (const [id, html] of Object.entries(parts)) {
       // The list holds still while someone chooses from it.
       const isHeld = id === "reads" && (chosen || reads.matches(":focus-within:has(:focus-visible)") || matchMedia("(hover)").matches && reads.matches(":hover"));
@@ -44,10 +46,13 @@ if (part("live")) {
     plot({ bins: plots.all, width: plots.width_s, faults, from, until: Math.max(until, 1), size: 1, recent: 3 });
     if (Date.now() - toldAt > 1000) tell();
   };
-  events.onerror = () => { notice.textContent = "Connection lost. If the run has ended, see its terminal for the report's path."; };
+  events.onerror = () => {
+    controls.disabled = true;
+    notice.textContent = "Connection lost. If the run has ended, see its terminal for the report's path.";
+  };
   events.addEventListener("over", () => {
     events.close();
-    document.querySelector("fieldset").disabled = true;
+    controls.disabled = true;
     notice.replaceChildren("The run is over. ", Object.assign(document.createElement("a"), { href: notice.dataset.report, textContent: "Read its report." }));
   });
 

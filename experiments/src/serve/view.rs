@@ -134,7 +134,7 @@ fn in_force(seen: &Seen) -> Markup {
     let is_in_force = |fault: &&FaultSpan| seen.until < fault.until;
     let faults: Vec<_> = seen.narrator.faults().filter(is_in_force).collect();
     html! {
-        @for fault in &faults { li title={ (fault.kind) " " (fault.about) } { b { (fault.name) } " since " (fault.from.as_secs()) " s" } }
+        @for fault in &faults { li title={ (fault.kind) " " (fault.about) } { b { (fault.name) } " (began at " (fault.from.as_secs()) " s)" } }
         @if faults.is_empty() { li.muted { "No fault is active." } }
     }
 }
