@@ -50,7 +50,7 @@ function timeline(root, onDrag) {
     for (const [number, bin] of inside) joined.set(Math.floor(number / size), join(joined.get(Math.floor(number / size)), bin));
     points = [...joined].map(([place, bin]) =>
       ({ from: Math.max(first, place * size) * view.width, until: Math.min(last, (place + 1) * size) * view.width, bin }));
-    const step = round((view.until - view.from) / Math.max(2, (right - LEFT) / 90));
+    const step = round((view.until - view.from) / Math.max(2, (right - LEFT) / 65));
     const floor = HEIGHT - BOTTOM;
     let frame = view.faults.filter((fault) => fault.until > view.from && fault.from < view.until).map((fault) =>
       `<rect class="fault" x="${x(fault.from)}" y="${TOP}" width="${x(fault.until) - x(fault.from)}" height="${floor - TOP}"/>`).join("");

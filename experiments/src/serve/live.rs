@@ -61,7 +61,7 @@ pub(super) async fn page(State(site): State<Arc<Site>>, Query(asked): Query<Aske
                 section {
                     h2 { "Cluster" }
                     (view::ring(plan))
-                    p.legend { "Links: " @for (_, word) in view::STATES { span class=(word) { (word) } " " } br; "Arcs: each node's share of the keys" }
+                    p.legend { "Links: " @for (_, word) in view::STATES { span class=(word) { (word) } " " } @if view::has_shares(plan) { br; "Arcs: each node's share of the keys" } }
                 }
                 section {
                     h2 { "Break it" }

@@ -174,7 +174,7 @@ fn arcs(plan: &Plan) -> Vec<(NodeId, (f64, f64))> {
 }
 
 /// Whether the partitioner places the keys, on all members and for the whole run.
-fn has_shares(plan: &Plan) -> bool {
+pub(super) fn has_shares(plan: &Plan) -> bool {
     plan.system.kind == OWN
         && plan.log().is_none()
         && plan.members() == plan.nodes()
