@@ -8,7 +8,6 @@ The cost is that of the whole command: simulating, writing the history, computin
 import json
 import math
 import os
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -46,8 +45,9 @@ def measure(series, axis, size, changes):
 
 
 def exponent(rows, cost):
-    """The slope over the three largest sizes, on logarithmic axes."""
-    return statistics.linear_regression(*zip(*((math.log(row["size"]), math.log(row[cost])) for row in rows[-3:]))).slope
+    """The slope between the two largest sizes, on logarithmic axes. Fixed costs hide it at smaller ones."""
+    small, large = rows[-2:]
+    return math.log(large[cost] / small[cost], large["size"] / small["size"])
 
 
 def panel(rows, axis, cost, title):
@@ -78,5 +78,5 @@ alt.hconcat(*columns, spacing=40).resolve_scale(color="independent").configure_v
 print("| series | largest size | CPU time | exponent | peak memory | exponent |\n|---|---|---|---|---|---|")
 for name, own in measured.items():
     last = own[-1]
-    costs = f"{last['cpu_s']:,.0f} s | {exponent(own, 'cpu_s'):.2f} | {last['memory_mb']:,} MB | {exponent(own, 'memory_mb'):.2f}"
+    costs = f"{last['cpu_s']:,.1f} s | {exponent(own, 'cpu_s'):.2f} | {last['memory_mb']:,} MB | {exponent(own, 'memory_mb'):.2f}"
     print(f"| {name} | {last['size']:,} {last['axis']} | {costs} |")
