@@ -209,7 +209,7 @@ impl Reporter {
         Self::with_clock(address, source, limit, (Clock::name(), 0))
     }
 
-    /// Like [`Reporter::connect`], for a source that may be on another machine, and whose times count from the epoch of `clock`.
+    /// Like [`Reporter::connect`], but the source may be on another machine. Its times count from the epoch of `clock`.
     #[must_use]
     pub fn since(address: SocketAddr, source: &str, clock: Clock) -> Self {
         Self::with_clock(

@@ -84,7 +84,7 @@ impl Faults {
         Ok(ClusterFaultReply { fault: Some(fault) })
     }
 
-    /// Ends the faults whose time is up.
+    /// Ends the faults that have expired.
     pub(super) fn expire(&mut self, target: &mut dyn Breakable) -> anyhow::Result<()> {
         let now = target.now();
         let over: Vec<_> = self

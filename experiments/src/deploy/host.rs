@@ -104,7 +104,7 @@ impl Host {
                 .clone()
                 .run_until_cancelled_owned(host.relay(tunnel, ordered, &say))
                 .await;
-            // An agent kills a node whose tunnel breaks.
+            // If the tunnel breaks, the agent kills the node.
             ended.get_or_init(|| {
                 ExitStatus::from_raw(status.and_then(Result::ok).unwrap_or(KILLED))
             });

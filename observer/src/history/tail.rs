@@ -17,7 +17,7 @@ pub struct Tail {
 struct Table {
     /// The first line; empty until it is complete.
     header: Vec<u8>,
-    /// The start of a row whose end has not been written yet.
+    /// The last row, if it is still incomplete.
     rest: Vec<u8>,
     reached: Duration,
 }

@@ -37,7 +37,7 @@ pub struct StaleRead {
 }
 
 impl Narrator {
-    /// Starts without any events, for a run whose times were stretched by `time_scale`.
+    /// Creates an empty narrator. The run stretches its times by `time_scale`.
     #[must_use]
     pub fn new(view: View, time_scale: f64) -> Self {
         let mut inquiry = Inquiry::new(Judge::with_horizon(view, HORIZON), time_scale);
