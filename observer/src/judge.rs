@@ -8,7 +8,12 @@
 //! The store decides which view counts ([`View`]). If it keeps one value per key, one of two concurrent writes rightly replaces
 //! the other, so only the single-value view is fair.
 //!
-//! Doubt counts in the store's favour. A write that was not acknowledged need not be returned. A write that finishes exactly when a
+//! A write that was not acknowledged is never *complete*: no read must return it, and it is never lost. But once a read has returned
+//! it, it has taken effect. In the single-value view it has therefore finished when the first such read ends, and later writes are newer.
+//! [`Judge::observe`] alone applies this only to writes that have returned; [`observe`](crate::observe::observe) looks ahead for the
+//! outcomes of those in flight.
+//!
+//! Doubt counts in the store's favour. A write that finishes exactly when a
 //! read starts is concurrent with it, unless the same client issued the write first. A read that found nothing may have met any delete
 //! that could have taken effect. Such a delete excuses its ancestors. If it had no context, it deletes whatever its coordinator finds,
 //! so it excuses everything that began before it returned. A delete itself is missed only if one of its ancestors is returned.
@@ -26,6 +31,7 @@ mod behind;
 mod gaps;
 mod guarantees;
 mod known;
+mod lookahead;
 mod missing;
 mod order;
 mod past;
@@ -35,6 +41,7 @@ mod writes;
 pub(crate) use behind::Behind;
 pub use guarantees::{Guarantee, Guarantees};
 pub use known::Known;
+pub use lookahead::Lookahead;
 
 use crate::lookup::Lookup;
 use answers::{Answer, Answers};
@@ -186,6 +193,10 @@ impl Judge {
         }
     }
 
+    pub(crate) fn view(&self) -> View {
+        self.view
+    }
+
     /// What the last event says about session guarantees. Empty unless it is an answered read of the load.
     #[must_use]
     pub fn guarantees(&self) -> Guarantees {
@@ -297,7 +308,7 @@ impl Judge {
         self.keys[place as usize].1.lost(&held.told())
     }
 
-    /// Whether one write of a key was complete before another began. `None` if one of them is beyond the horizon.
+    /// Whether one write of a key had finished before another began. `None` if one of them is beyond the horizon.
     #[must_use]
     pub fn precedes(&self, first: OperationId, second: OperationId) -> Option<bool> {
         let both = [first, second];

@@ -14,7 +14,7 @@ use crate::figures::{
 use crate::history::{Events, FILES, HistoryError, clocks};
 use crate::hlog;
 use crate::holdings::Holdings;
-use crate::judge::Judge;
+use crate::judge::{Judge, Lookahead};
 use crate::lookup::memory;
 use crate::metric::arrivals::Arrivals;
 use crate::metric::atomicity::Atomicity;
@@ -60,7 +60,8 @@ pub struct Observed {
 #[must_use]
 pub fn observe(facts: &RunFacts, events: impl IntoIterator<Item = Event>) -> Observed {
     let mut observation = Observation::new(facts.clone());
-    for event in events {
+    let (mut events, mut ahead) = (events.into_iter(), Lookahead::default());
+    while let Some(event) = ahead.next(&mut observation.judge, &mut events) {
         observation.observe(&event);
     }
     observation.report()
@@ -72,9 +73,9 @@ pub fn observe_files<R: Read>(
     files: [R; FILES.len()],
 ) -> Result<Observed, HistoryError> {
     let mut observation = Observation::new(facts.clone());
-    let mut events = Events::new(files)?;
-    for event in &mut events {
-        observation.observe(&event?);
+    let (mut events, mut ahead) = (Events::new(files)?, Lookahead::default());
+    while let Some(event) = ahead.try_next(&mut observation.judge, &mut events)? {
+        observation.observe(&event);
     }
     let mut observed = observation.report();
     let (unreadable, first) = events.unreadable();
@@ -93,7 +94,8 @@ pub fn observe_files<R: Read>(
     Ok(observed)
 }
 
-/// A run as seen so far: does what [`observe`] does, one event at a time.
+/// A run as seen so far: does what [`observe`] does, one event at a time. It cannot look ahead, so it assumes that a write in flight
+/// will be acknowledged. [`Live`] waits for the outcome.
 pub struct Observation {
     facts: RunFacts,
     memory: Duration,

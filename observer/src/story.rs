@@ -12,7 +12,7 @@ pub use scene::{Holding, Letter, Scene, scenes};
 
 use crate::cause::{Blame, Cause, Cure, Evidence};
 use crate::history::{Key, Word};
-use crate::judge::{Judge, Staleness, Verdict, View};
+use crate::judge::{Judge, Lookahead, Staleness, Verdict, View};
 use crate::report::words::{milliseconds, seconds};
 use course::Course;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -39,8 +39,8 @@ where
     I: Iterator<Item = Result<Event, E>>,
 {
     let (mut inquiry, mut case) = (Inquiry::new(Judge::new(view), time_scale), None);
-    for event in events()? {
-        let event = event?;
+    let (mut first_pass, mut ahead) = (events()?, Lookahead::default());
+    while let Some(event) = ahead.try_next(&mut inquiry.judge, &mut first_pass)? {
         let verdict = inquiry.observe(&event, case.as_mut_slice());
         if let Event::Returned(returned) = &event
             && returned.id == operation
@@ -129,6 +129,8 @@ struct Subject {
     verdict: Option<Verdict>,
     /// The newest write that the read missed.
     missed: Option<OperationId>,
+    /// A returned write that was not acknowledged, and the first read that returned it. Only where this makes the read stale.
+    witnessed: Option<(OperationId, OperationId)>,
     /// Why each replica that answered did not have that write.
     blames: Vec<(NodeId, Blame)>,
     /// The cause under which the report counts the read.
@@ -191,7 +193,11 @@ impl Inquiry {
         let nodes = operation.answered.iter();
         let blames =
             nodes.filter_map(|node| Some((*node, self.evidence.blame(operation, missed?, *node))));
+        let mut returned = operation.versions.iter();
+        let witnessed = returned.find_map(|write| Some((*write, self.judge.witness(*write)?)));
         let subject = Subject {
+            witnessed: witnessed
+                .filter(|_| missed.is_some() && self.judge.view() == View::OneValue),
             blames: blames.collect(),
             label: self.evidence.label(operation, self.judge.missed()).0,
             operation: operation.clone(),
@@ -287,6 +293,14 @@ fn heading(subject: &Subject) -> String {
     };
     text.push_str(&verdict);
     text.push('\n');
+    if let Some(((write, read), missed)) = subject.witnessed.zip(subject.missed) {
+        let why = format!("{read} had returned it before {missed} began");
+        writeln!(
+            text,
+            "{write} was not acknowledged, but it is older: {why}."
+        )
+        .expect("memory takes every write");
+    }
     text
 }
 

@@ -6,7 +6,9 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tidemark_observer::judge::{Guarantee, Guarantees, Judge, Judgement, Staleness, Verdict, View};
+use tidemark_observer::judge::{
+    Guarantee, Guarantees, Judge, Judgement, Lookahead, Staleness, Verdict, View,
+};
 use tidemark_proto::event::{Event, Gap, Invocation, Kind, Operation, Outcome, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 
@@ -38,6 +40,25 @@ fn draft() -> impl Strategy<Value = Draft> {
                 returned,
             },
         )
+}
+
+/// Like [`draft`], but writes without an answer stay in flight until a timeout.
+fn slow_draft() -> impl Strategy<Value = Draft> {
+    (draft(), 0_u64..30).prop_map(|(mut draft, timeout)| {
+        draft.length = match (draft.kind, draft.outcome) {
+            (0..=3, 0..=4) => timeout,
+            _ => draft.length / 2,
+        };
+        draft
+    })
+}
+
+/// Leaves each read at most one version.
+fn one_value(mut operations: Vec<Operation>) -> Vec<Operation> {
+    for operation in &mut operations {
+        operation.versions.truncate(1);
+    }
+    operations
 }
 
 /// Makes a possible history: contexts come from operations that had returned, and versions from writes that had begun.
@@ -83,7 +104,7 @@ fn history(mut drafts: Vec<Draft>, with_deletes: bool) -> Vec<Operation> {
             outcome: match (kind, draft.outcome) {
                 (Kind::Get, _) => Outcome::Ok,
                 (_, 0) => Outcome::Failed,
-                (_, 1) => Outcome::Unknown,
+                (_, 1..=3) => Outcome::Unknown,
                 _ => Outcome::Ok,
             },
             status: "OK".into(),
@@ -152,14 +173,14 @@ fn promised(
     mut events: Vec<(Duration, u8, Event)>,
 ) -> Vec<(Operation, Verdict, Guarantees)> {
     events.sort_by_key(|event| (event.0, event.1));
-    let verdicts = events.into_iter().filter_map(|(_, _, event)| {
-        let verdict = judge.observe(&event)?;
-        match event {
-            Event::Returned(operation) => Some((*operation, verdict, judge.guarantees())),
-            _ => None,
+    let mut events = events.into_iter().map(|(_, _, event)| event);
+    let (mut ahead, mut verdicts) = (Lookahead::default(), Vec::new());
+    while let Some(event) = ahead.next(judge, &mut events) {
+        if let (Some(verdict), Event::Returned(operation)) = (judge.observe(&event), event) {
+            verdicts.push((*operation, verdict, judge.guarantees()));
         }
-    });
-    verdicts.collect()
+    }
+    verdicts
 }
 
 struct Definition<'a> {
@@ -316,7 +337,23 @@ impl Definition<'_> {
         (!before.is_empty()).then(|| missing.next().is_some())
     }
 
-    fn single_value(&self, read: &Operation) -> Option<Staleness> {
+    /// Whether a write began after another had ended: with its acknowledgement, or else with the first read that returned it.
+    fn is_newer(&self, write: &Operation, than: &Operation) -> bool {
+        let reads = self
+            .operations
+            .iter()
+            .filter(|read| read.versions.contains(&than.id));
+        let first = reads.min_by_key(|read| (read.returned, read.id.sequence()));
+        self.precedes(
+            first
+                .filter(|_| than.outcome != Outcome::Ok)
+                .unwrap_or(than),
+            write,
+        )
+    }
+
+    /// What a read returned in the single-value view. A read that found nothing may have met the last delete.
+    fn answer(&self, read: &Operation) -> Vec<&Operation> {
         let mut answer: Vec<&Operation> = read.versions.iter().map(|id| self.find(*id)).collect();
         if answer.is_empty() {
             let deletes = self.deletes(read).into_iter();
@@ -327,11 +364,18 @@ impl Definition<'_> {
             });
             answer.extend(best);
         }
-        let newer = |write: &&Operation| answer.iter().all(|other| self.precedes(other, write));
-        self.staleness(
-            read,
-            self.complete(read).into_iter().filter(newer).collect(),
-        )
+        answer
+    }
+
+    /// The writes that are newer than everything that a read returned.
+    fn newer<'a>(&self, read: &Operation, mut writes: Vec<&'a Operation>) -> Vec<&'a Operation> {
+        let answer = self.answer(read);
+        writes.retain(|write| answer.iter().all(|other| self.is_newer(write, other)));
+        writes
+    }
+
+    fn single_value(&self, read: &Operation) -> Option<Staleness> {
+        self.staleness(read, self.newer(read, self.complete(read)))
     }
 }
 
@@ -375,6 +419,30 @@ proptest! {
             prop_assert_eq!(found.monotonic_reads.map(is_broken), definition.goes_back(&read), "{:?}", read);
             let follows = found.writes_follow_reads.map(is_broken);
             prop_assert_eq!(follows, definition.shows_without_what_was_read(&read), "{:?}", read);
+        }
+    }
+
+    /// If this fails, a store that keeps one value hides stale reads behind a write that timed out, or is blamed for one.
+    #[test]
+    fn a_write_without_an_answer_ends_with_the_first_read_of_it(
+        drafts in vec(slow_draft(), 1..32), with_deletes: bool,
+    ) {
+        let operations = one_value(history(drafts, with_deletes));
+        let definition = Definition { operations: &operations };
+        for (read, verdict, found) in promised_by(&mut Judge::new(View::OneValue), &operations) {
+            let staleness = match verdict {
+                Verdict::Judged(judgement) => judgement.staleness,
+                Verdict::NothingWritten | Verdict::Unmatched => None,
+            };
+            prop_assert_eq!(staleness, definition.single_value(&read), "{:?}", read);
+            let own = definition.own_before(&read);
+            let missed = definition.staleness(&read, definition.newer(&read, own.clone()));
+            prop_assert_eq!(found.read_your_writes, (!own.is_empty()).then(|| guarantee(missed)), "{:?}", read);
+            let before = definition.read_before(&read);
+            let mut newer = definition.newer(&read, before.clone());
+            newer.retain(|write| !definition.has_failed(write.id, &read));
+            let goes_back = found.monotonic_reads.map(|found| found != Guarantee::Kept);
+            prop_assert_eq!(goes_back, (!before.is_empty()).then_some(!newer.is_empty()), "{:?}", read);
         }
     }
 
@@ -423,10 +491,12 @@ proptest! {
     fn a_linearizable_register_breaks_nothing(
         drafts in vec(draft(), 1..24), moments in vec(any::<Index>(), 24),
     ) {
+        // A write without an answer may take effect long after its client has given up.
+        let delay = |operation: &Operation| if operation.outcome == Outcome::Ok { 0 } else { 20 };
         let mut operations = history(drafts, false);
         // Each operation takes effect at a random moment between its start and its end.
         let moment = |operation: &Operation| {
-            let length = (operation.returned - operation.invoked).as_millis() as usize;
+            let length = (operation.returned - operation.invoked).as_millis() as usize + delay(operation);
             let after = moments[operation.id.sequence() as usize % 24].index(length + 1);
             (operation.invoked + Duration::from_millis(after as u64), operation.id.sequence())
         };
@@ -435,7 +505,9 @@ proptest! {
         let mut value = None;
         for place in order {
             let operation = &mut operations[place];
-            operation.outcome = Outcome::Ok;
+            if operation.outcome == Outcome::Failed {
+                operation.outcome = Outcome::Unknown;
+            }
             match operation.kind {
                 Kind::Get => operation.versions = value.into_iter().collect(),
                 Kind::Put | Kind::Delete => value = Some(operation.id),

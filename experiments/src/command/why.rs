@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use tidemark_observer::history::Events;
-use tidemark_observer::judge::Judge;
+use tidemark_observer::judge::{Judge, Lookahead};
 use tidemark_observer::story::story;
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Detail, Event};
@@ -124,13 +124,13 @@ fn unreported(
 
 /// The last operation if it was made by hand, or else the last stale read if there is one.
 fn chosen(
-    events: impl Iterator<Item = anyhow::Result<Event>>,
+    mut events: impl Iterator<Item = anyhow::Result<Event>>,
     plan: &Plan,
 ) -> anyhow::Result<Option<OperationId>> {
     let mut judge = Judge::new(plan.view());
     let (mut last, mut stale) = (None, None);
-    for event in events {
-        let event = event?;
+    let mut ahead = Lookahead::default();
+    while let Some(event) = ahead.try_next(&mut judge, &mut events)? {
         judge.observe(&event);
         if let Event::Returned(operation) = event {
             last = Some(operation.id);

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_observer::history::{FILES, Tail};
-use tidemark_observer::judge::Verdict;
+use tidemark_observer::judge::{Lookahead, Verdict};
 use tidemark_observer::story::Narrator;
 use tidemark_observer::timeline::Timeline;
 use tidemark_proto::event::{Event, MachineChange};
@@ -86,7 +86,7 @@ impl Watcher {
     }
 
     fn follow(&self, folder: &Folder, send: &watch::Sender<Arc<str>>) {
-        let mut files = Files::default();
+        let (mut files, mut ahead) = (Files::default(), Lookahead::within(LONGEST_WAIT));
         while folder.is_running() {
             // A run that began long ago takes many rounds to catch up with.
             let behind = files.read(folder.path());
@@ -94,7 +94,10 @@ impl Watcher {
             seen.now = behind.unwrap_or_else(|| seen.now.max(files.now(folder.path())));
             seen.until = seen.now.saturating_sub(LAG);
             for event in files.tail.take(seen.until) {
-                seen.observe(&event);
+                ahead.push(event);
+                while let Some(event) = seen.narrator.ready(&mut ahead) {
+                    seen.observe(&event);
+                }
             }
             let before = seen.until.saturating_sub(view::SHOWN + BIN);
             seen.timeline.forget(before);
@@ -207,6 +210,8 @@ impl Files {
 
 /// Processes report ten times a second. An event that takes longer than this to arrive is judged out of order.
 const LAG: Duration = Duration::from_millis(700);
+/// How long the view stands still at most, while the verdict on a read depends on a write in flight.
+const LONGEST_WAIT: Duration = Duration::from_secs(10);
 const EVERY: Duration = Duration::from_millis(250);
 const BIN: Duration = Duration::from_secs(1);
 const PIECE: usize = 1 << 18;

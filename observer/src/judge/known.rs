@@ -36,4 +36,11 @@ impl Judge {
             None => Known::Nothing,
         }
     }
+
+    /// If a write was not acknowledged: the read by whose end it had taken effect.
+    pub(crate) fn witness(&self, id: OperationId) -> Option<OperationId> {
+        let answer = self.answers.get(id).filter(|answer| answer.is_write)?;
+        let write = self.keys[answer.place as usize].1.get(answer.versions[0])?;
+        write.witness().map(|(_, read)| read)
+    }
 }

@@ -68,7 +68,9 @@ pub(super) struct Write {
     /// It may also have superseded every write with a lower index than this.
     pub(super) doubt: u32,
     /// The first return of a read that found it.
-    seen: Option<Duration>,
+    seen: Option<Moment>,
+    /// The outcome that it will have, if it is open and that is known.
+    foreseen: Option<Outcome>,
     /// Whether it became an ancestor of other writes before it was known to have taken effect.
     is_late: bool,
     /// Whether its context came from a read that found nothing, and so may cover tombstones.
@@ -191,6 +193,7 @@ impl Writes {
             ancestors,
             doubt,
             seen: None,
+            foreseen: None,
             is_late: false,
             found_nothing: !is_blind && told.versions.is_empty(),
             follows_reads: !found.is_empty(),
@@ -248,7 +251,7 @@ impl Writes {
         self.past.is_asked_for |= told.has_forgotten;
         self.first_read.get_or_insert(read);
         for index in returned {
-            self.see(*index, read.0);
+            self.see(*index, read);
         }
         let covered = self.covered(returned);
         let session = self.sessions.entry(read.1.issuer()).or_default();
@@ -320,12 +323,12 @@ impl Writes {
             resurrected: self.resurrected(read, returned),
             gone: self.first_read.filter(before).map(|_| match self.view {
                 View::Siblings => {
-                    let seen = uncovered.writes.iter().map(|(_, write)| write.seen);
+                    let seen = uncovered.writes.iter().map(|(_, write)| write.seen_at());
                     let seen = seen.chain([self.past.seen.filter(|_| is_all)]);
                     seen.flatten().any(|seen| seen < begun)
                 }
                 View::OneValue => {
-                    let seen = self.begun_after(&answer).map(|write| write.seen);
+                    let seen = self.begun_after(&answer).map(Write::seen_at);
                     let seen = seen.chain([self.past.seen.filter(|_| answer.is_empty())]);
                     seen.flatten().any(|seen| seen < begun)
                 }
@@ -343,10 +346,10 @@ impl Writes {
         (Some(judgement), guarantees)
     }
 
-    /// Whether one write was complete before another began; `None` if either is forgotten.
+    /// Whether one write had finished before another began; `None` if either is forgotten.
     pub(super) fn precedes(&self, first: u32, second: u32) -> Option<bool> {
         let [first, second] = [self.get(first)?, self.get(second)?];
-        Some(precedes(first.finish(), (second.begun, second.id)))
+        Some(precedes(first.end(), (second.begun, second.id)))
     }
 
     fn uncovered(&self, told: &Told<'_>) -> Uncovered<'_> {
@@ -404,12 +407,16 @@ impl Writes {
 }
 
 impl Write {
-    /// When it finished, and its id. A write that was not acknowledged never finishes.
+    /// When it was complete, and its id. A write that was not acknowledged never is.
     pub(super) fn finish(&self) -> Moment {
         match self.state {
             State::Complete(finish) => (finish, self.id),
             State::Open | State::Failed | State::Unknown => (Duration::MAX, self.id),
         }
+    }
+
+    fn seen_at(&self) -> Option<Duration> {
+        self.seen.map(|(at, _)| at)
     }
 
     pub(super) fn has_failed(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use super::{Observation, Observed, RunFacts};
 use crate::history::rank;
+use crate::judge::Lookahead;
 use std::cmp::Ordering;
 use std::time::Duration;
 use tidemark_proto::event::Event;
@@ -15,6 +16,7 @@ pub struct Live {
     now: Duration,
     /// All events at that time. They are observed in the order that they have in files.
     waiting: Vec<Event>,
+    ahead: Lookahead,
 }
 
 impl Live {
@@ -25,6 +27,7 @@ impl Live {
             observation: Some(Observation::new(facts)),
             now: Duration::ZERO,
             waiting: Vec::new(),
+            ahead: Lookahead::default(),
         }
     }
 
@@ -39,7 +42,7 @@ impl Live {
             Ordering::Less => self.observation = None,
             Ordering::Equal => self.waiting.push(event),
             Ordering::Greater => {
-                settle(observation, &mut self.waiting);
+                settle(observation, &mut self.ahead, &mut self.waiting);
                 self.now = event.at();
                 self.waiting.push(event);
             }
@@ -51,15 +54,24 @@ impl Live {
     #[must_use]
     pub fn report(mut self) -> Option<Observed> {
         let mut observation = self.observation?;
-        settle(&mut observation, &mut self.waiting);
+        settle(&mut observation, &mut self.ahead, &mut self.waiting);
+        self.ahead.end();
+        catch_up(&mut observation, &mut self.ahead);
         Some(observation.report())
     }
 }
 
 /// Observes the events of one moment.
-fn settle(observation: &mut Observation, moment: &mut Vec<Event>) {
+fn settle(observation: &mut Observation, ahead: &mut Lookahead, moment: &mut Vec<Event>) {
     moment.sort_by_key(rank);
     for event in moment.drain(..) {
+        ahead.push(event);
+        catch_up(observation, ahead);
+    }
+}
+
+fn catch_up(observation: &mut Observation, ahead: &mut Lookahead) {
+    while let Some(event) = ahead.pop(&mut observation.judge) {
         observation.observe(&event);
     }
 }

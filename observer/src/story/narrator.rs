@@ -3,7 +3,7 @@
 use super::{Account, Case, Gathering, Inquiry, staleness};
 use crate::cause::Blame;
 use crate::history::Key;
-use crate::judge::{Judge, Verdict, View};
+use crate::judge::{Judge, Lookahead, Verdict, View};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_proto::event::{Event, FaultSpan};
@@ -48,6 +48,12 @@ impl Narrator {
             faults: VecDeque::new(),
             cases: VecDeque::new(),
         }
+    }
+
+    /// The next event of `ahead` that can be judged.
+    #[doc(hidden)]
+    pub fn ready(&mut self, ahead: &mut Lookahead) -> Option<Event> {
+        ahead.pop(&mut self.inquiry.judge)
     }
 
     /// Takes in the next event. Returns a verdict if it is an answered read.

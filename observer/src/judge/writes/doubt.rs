@@ -6,8 +6,8 @@
 
 use super::{State, Told, Writes};
 use crate::judge::View;
+use crate::judge::order::Moment;
 use crate::ranges::Ranges;
-use std::time::Duration;
 use tidemark_proto::event::Outcome;
 
 impl Writes {
@@ -35,10 +35,10 @@ impl Writes {
     }
 
     /// Records that a read returned a write. If that write is an unanswered update, it cannot supersede writes that begin after this point.
-    pub(super) fn see(&mut self, index: u32, at: Duration) {
+    pub(super) fn see(&mut self, index: u32, read: Moment) {
         let next = self.next_index();
         if let Some(write) = self.get_mut(index) {
-            write.seen.get_or_insert(at);
+            write.seen.get_or_insert(read);
             if matches!(write.state, State::Unknown) {
                 write.doubt = write.doubt.min(next);
             }
@@ -101,6 +101,7 @@ const LINEAGE: u32 = 64;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
     use tidemark_proto::event::{Invocation, Kind, Purpose};
     use tidemark_proto::id::{NodeId, OperationId};
 

@@ -57,7 +57,7 @@ impl Writes {
         if is_deleted || lasting.is_none() && write.seen.is_none() {
             past.idle.add(index);
         } else {
-            past.seen = past.seen.into_iter().chain(write.seen).min();
+            past.seen = past.seen.into_iter().chain(write.seen_at()).min();
             lasting
                 .into_iter()
                 .for_each(|finish| past.lasting.add(finish));

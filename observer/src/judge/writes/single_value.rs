@@ -1,12 +1,45 @@
 //! The single-value view: a write is newer than another if it began after the other had finished.
 
-use super::{Told, Write, Writes};
+use super::{State, Told, Write, Writes};
 use crate::judge::order::{Moment, precedes};
 use smallvec::SmallVec;
 use std::time::Duration;
+use tidemark_proto::event::Outcome;
 use tidemark_proto::id::OperationId;
 
+impl Write {
+    /// When it had finished at the latest. Writes that begin after this are newer.
+    pub(super) fn end(&self) -> Moment {
+        self.witness().unwrap_or_else(|| self.finish())
+    }
+
+    /// If it gets no acknowledgement: the end of the first read that returned it.
+    pub(in crate::judge) fn witness(&self) -> Option<Moment> {
+        self.seen.filter(|_| match self.state {
+            State::Open => self.foreseen.is_some_and(|outcome| outcome != Outcome::Ok),
+            State::Complete(_) => false,
+            State::Failed | State::Unknown => true,
+        })
+    }
+}
+
 impl Writes {
+    /// Whether the outcome of a write in flight decides if another write is newer.
+    pub(in crate::judge) fn awaits(&self, index: u32) -> bool {
+        self.get(index).is_some_and(|write| {
+            let has_successor = |seen| self.recent.back().is_none_or(|last| last.begun >= seen);
+            write.state == State::Open
+                && write.foreseen.is_none()
+                && write.seen_at().is_some_and(has_successor)
+        })
+    }
+
+    pub(in crate::judge) fn foresee(&mut self, index: u32, outcome: Outcome) {
+        if let Some(write) = self.get_mut(index) {
+            write.foreseen = Some(outcome);
+        }
+    }
+
     /// When the writes in an answer finished. A read that found nothing may have met the last delete.
     pub(super) fn single_value_answer(&self, told: &Told<'_>) -> SmallVec<[Moment; 2]> {
         let never = (Duration::MAX, OperationId::NONE);
@@ -19,7 +52,7 @@ impl Writes {
         let forgotten =
             (told.has_forgotten).then(|| last.map_or(never, |(at, _)| (at, OperationId::NONE)));
         let finishes = told.versions.iter().filter_map(|index| self.get(*index));
-        finishes.map(Write::finish).chain(forgotten).collect()
+        finishes.map(Write::end).chain(forgotten).collect()
     }
 
     /// The writes that were complete before `read` and began after every write in the answer had finished.
