@@ -30,6 +30,8 @@ pub(super) struct Leader {
     pub(super) first: u64,
     /// The leader's own disk has the log up to this index.
     durable: u64,
+    /// No follower has been sent an entry after this index.
+    pub(super) sent: u64,
     /// The stamp of the latest round of messages.
     pub(super) stamp: u64,
     elected: Duration,
@@ -110,6 +112,7 @@ impl Group {
             followers: followers.collect(),
             first,
             durable: 0,
+            sent: 0,
             stamp: 0,
             elected: now,
             heartbeat_due: now,
@@ -237,6 +240,7 @@ impl Group {
         };
         for follower in leader.followers.values_mut() {
             follower.send(context, &sending);
+            leader.sent = leader.sent.max(follower.sent());
         }
     }
 

@@ -86,7 +86,7 @@ pub struct LogOptions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reads {
-    /// The leader puts each read in its log. Linearizable, and as slow as a write.
+    /// A read waits until an entry that the leader sends after it is committed. Linearizable, and as slow as a write.
     Leader,
     /// The leader answers after one round of heartbeats. Linearizable.
     #[default]

@@ -83,6 +83,11 @@ impl Progress {
         }
     }
 
+    /// The last index that was sent since the follower last differed.
+    pub(super) fn sent(&self) -> u64 {
+        self.next - 1
+    }
+
     /// The first index that the follower may still need.
     pub(super) fn needs(&self) -> u64 {
         match &self.transfer {

@@ -117,7 +117,7 @@ impl Group {
         reads: Reads,
     ) {
         let now = context.now.elapsed;
-        let logged = (reads == Reads::Leader).then(|| self.propose(context, shared, None));
+        let logged = (reads == Reads::Leader).then(|| self.unsent_entry(context, shared));
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -137,6 +137,19 @@ impl Group {
             index,
             stamp,
         });
+    }
+
+    /// The index of an entry that has not left the leader yet, which is a new one if need be. Its commit proves that this node still
+    /// led after the read arrived. Reads share it, so that neither they nor their resent copies can flood the log.
+    fn unsent_entry(&mut self, context: &mut Context<'_>, shared: &mut Shared) -> Option<u64> {
+        let Role::Leader(leader) = &self.role else {
+            return None;
+        };
+        let unsent = (leader.sent.max(self.commit) + 1).max(leader.first);
+        match unsent <= self.journal.last().index {
+            true => Some(unsent),
+            false => self.propose(context, shared, None).ok(),
+        }
     }
 
     fn write(
