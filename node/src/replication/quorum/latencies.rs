@@ -30,7 +30,7 @@ impl Latencies {
         }
         self.recent.push_back(latency);
         self.since += 1;
-        if self.since == TAKEN_EVERY {
+        if self.since == TAKEN_EVERY || self.recent.len() <= TAKEN_EVERY {
             self.since = 0;
             let mut sorted: Vec<_> = self.recent.iter().copied().collect();
             // `share` is less than 1, so the index is in bounds.
@@ -39,7 +39,7 @@ impl Latencies {
         }
     }
 
-    /// The latest quantile; `None` until there are enough samples.
+    /// The latest quantile; `None` without samples.
     pub(super) fn quantile(&self) -> Option<Duration> {
         self.quantile
     }
@@ -47,23 +47,22 @@ impl Latencies {
 
 /// Samples kept. Too few: high quantiles are unreliable; too many: the quantile is slow to follow changes.
 const WINDOW: usize = 1_000;
-/// The quantile is computed each time this many samples have been added.
+/// The quantile is computed with each of the first samples, and then each time this many have been added.
 const TAKEN_EVERY: usize = 100;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// If this fails, speculation is based on too few samples or on outdated ones.
+    /// If this fails, speculation waits for many samples, or is based on outdated ones.
     #[test]
     fn the_quantile_is_that_of_the_latest_answers_once_there_are_some() {
         let ms = Duration::from_millis;
         let mut latencies = Latencies::new(0.9);
-        for number in 1..100 {
-            latencies.add(ms(number));
-            assert_eq!(latencies.quantile(), None);
-        }
-        latencies.add(ms(100));
+        assert_eq!(latencies.quantile(), None);
+        latencies.add(ms(1));
+        assert_eq!(latencies.quantile(), Some(ms(1)));
+        (2..=100).for_each(|number| latencies.add(ms(number)));
         assert_eq!(latencies.quantile(), Some(ms(91)));
         for _ in 0..1_000 {
             latencies.add(ms(5));

@@ -4,6 +4,7 @@
 //! shared.
 
 mod counters;
+mod duplicates;
 mod flights;
 mod header;
 mod latencies;
@@ -23,6 +24,7 @@ use crate::seat::Seat;
 use crate::versioning::Versions;
 use crate::view::Belief;
 use counters::Counters;
+use duplicates::Duplicates;
 use flights::{Due, Flights};
 use header::{Header, Requester};
 use latencies::Latencies;
@@ -30,7 +32,7 @@ pub use quorums::{FailedWrite, Place, Quorums, ReadSet};
 use quorums::{Reading, SpeculateAfter};
 use read::{Read, Told};
 pub use route::{Route, Routing, Side, Target, Targets};
-use sequel::{Sequel, Then};
+use sequel::Then;
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId, Role};
 use tidemark_proto::message::{Message, Method};
@@ -44,6 +46,7 @@ pub struct Coordinator {
     routing: Routing,
     flights: Flights<Flight>,
     counters: Counters,
+    duplicates: Duplicates,
     outcomes: Outcomes,
     latencies: Latencies,
     /// The number of the last operation that this node named.
@@ -71,6 +74,7 @@ impl Coordinator {
             routing,
             flights: Flights::default(),
             counters: Counters::default(),
+            duplicates: Duplicates::default(),
             outcomes: Outcomes::default(),
             latencies: Latencies::new(share),
             named: seat.first_number(),
@@ -266,8 +270,13 @@ impl Coordinator {
     fn read(&mut self, context: &mut Context<'_>, header: Header, reading: Reading, then: Then) {
         let (operation, deadline) = (header.operation, header.deadline);
         let speculate_after = match self.quorums.speculate_after {
-            SpeculateAfter::Share(_) => self.latencies.quantile(),
-            SpeculateAfter::Time(time) => Some(time.0),
+            SpeculateAfter::Share(_) => {
+                let half = header.patience(context, Duration::MAX);
+                self.latencies
+                    .quantile()
+                    .map_or(half, |usual| usual.min(half))
+            }
+            SpeculateAfter::Time(time) => time.0,
         };
         let read = Read::new(
             context,
@@ -292,27 +301,11 @@ impl Coordinator {
         if step.over {
             self.flights.remove(number);
         }
-        let Some(Sequel {
-            header,
-            writing,
-            update,
-            read,
-        }) = step.write
-        else {
+        let Some(sequel) = step.write else {
             return;
         };
-        let (operation, requester) = (header.operation, header.requester);
-        let begun = if let Some(update) = update {
-            self.update(context, header, writing, &update, read)
-        } else {
-            let tombstone = Written {
-                value: None,
-                seen: &context.shelf.versioning.resolve(&read),
-                read,
-            };
-            self.write(context, header, writing, tombstone, Siblings::Omitted)
-        };
-        if let Err(refusal) = begun
+        let (operation, requester) = (sequel.header.operation, sequel.header.requester);
+        if let Err(refusal) = self.follow_up(context, sequel)
             && let Some(requester) = requester
         {
             requester.answer(context, operation, Reply::Refused(refusal));
@@ -370,6 +363,10 @@ impl Replication for Coordinator {
         };
         match forward.call.map(Request::try_from) {
             Some(Ok(mut request)) => {
+                let is_write = request.method().may_store();
+                if is_write && !self.duplicates.is_new((from, forward.request, operation)) {
+                    return;
+                }
                 self.name(context, &mut request);
                 let route = (self.routing)(context.view, &request.key, self.quorums.n);
                 let requester = Requester::Peer(from, forward.request);

@@ -57,7 +57,7 @@ pub struct Quorums {
     #[serde(default)]
     pub read_set: ReadSet,
     /// When a speculative read asks one more replica: at a percentile of recent response times, like `0.99`, or after a
-    /// time, like `"10ms"`. Too early: reads cost one more message; too late: it does not help.
+    /// time, like `"10ms"`. A percentile waits for at most half the timeout. Too early: reads cost one more message; too late: it does not help.
     #[serde(default)]
     pub speculate_after: SpeculateAfter,
     /// What happens to a write that too few replicas acknowledged in time.

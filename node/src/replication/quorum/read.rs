@@ -70,7 +70,7 @@ impl Read {
         reading: Reading,
         then: Then,
         quorums: &Quorums,
-        speculate_after: Option<Duration>,
+        speculate_after: Duration,
     ) -> Self {
         let patience = header.patience(context, quorums.preferred_within.0);
         let (now, targets) = (context.now.elapsed, &mut header.targets);
@@ -106,7 +106,7 @@ impl Read {
             asked_at_once: asked,
             by_digest: quorums.read_set == ReadSet::Digest,
             patient_until: now + patience,
-            speculates_at: speculate_after
+            speculates_at: Some(speculate_after)
                 .filter(|_| speculates)
                 .map(|after| now + after),
             repairing: None,

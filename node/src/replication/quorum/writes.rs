@@ -2,6 +2,7 @@
 
 use super::header::Header;
 use super::quorums::{FailedWrite, Writing};
+use super::sequel::Sequel;
 use super::votes::Votes;
 use super::write::{self, Replying, Write, Written};
 use super::{Coordinator, Flight, NOBODY_WAITS};
@@ -22,6 +23,36 @@ impl Coordinator {
     ) -> Result<(), Refusal> {
         let stamped = write::stamp(context, &mut self.counters, &header, written)?;
         self.spread(context, header, writing, stamped, Replying::Write(siblings))
+    }
+
+    /// Starts the write of an update, or of a delete without a context, once its read is over.
+    pub(super) fn follow_up(
+        &mut self,
+        context: &mut Context<'_>,
+        sequel: Sequel,
+    ) -> Result<(), Refusal> {
+        let Sequel {
+            mut header,
+            writing,
+            update,
+            read,
+        } = sequel;
+        // The key may have changed hands during the read. Its old holders may have handed it over already.
+        let roll = context.view.roll().number;
+        if header.roll != roll {
+            let route = (self.routing)(context.view, &header.key, self.quorums.n);
+            (header.replicas, header.targets, header.roll) = (route.replicas, route.targets, roll);
+            header.check_reach(writing.need)?;
+        }
+        if let Some(update) = update {
+            return self.update(context, header, writing, &update, read);
+        }
+        let tombstone = Written {
+            value: None,
+            seen: &context.shelf.versioning.resolve(&read),
+            read,
+        };
+        self.write(context, header, writing, tombstone, Siblings::Omitted)
     }
 
     /// Sends a stamped write to its targets.
