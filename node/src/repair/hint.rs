@@ -243,10 +243,12 @@ impl HintRepair {
 /// Readdresses a hint to the current replicas of its key, as space allows. Returns `false` if no copy could be kept.
 fn readdress(context: &mut Context<'_>, former: NodeId, key: &Bytes, hint: &Hint) -> bool {
     let mut is_kept = false;
+    context.shelf.hints.leaving = Some(bytes_of(key, &hint.versions));
     for replica in context.view.preference(key, context.replicas) {
         let kept = context.stand_in(replica, key, &hint.versions, hint.operation);
         is_kept |= kept.is_ok();
     }
+    context.shelf.hints.leaving = None;
     if is_kept {
         forget(context, former, key, Chore::HintDelivered);
     }

@@ -5,6 +5,8 @@ mod pull;
 mod read;
 mod sweep;
 
+pub use sweep::sweep_patience;
+
 use crate::context::Context;
 use crate::news::News;
 use crate::seat::Seat;

@@ -26,6 +26,8 @@ pub struct Hints {
     /// An index of `kept`, oldest first.
     ages: BTreeSet<(Duration, NodeId, Bytes)>,
     bytes: u64,
+    /// The size of a hint that is being readdressed. Its room counts as free.
+    pub(crate) leaving: Option<u64>,
 }
 
 /// The versions of one key that are kept for one node.
@@ -140,9 +142,10 @@ impl Hints {
     #[must_use]
     pub fn has_room(&self, replica: NodeId, key: &Bytes, hint: &Hint) -> bool {
         let old = self.get(replica, key);
-        let count = self.len() + usize::from(old.is_none());
+        let count = self.len() + usize::from(old.is_none()) - usize::from(self.leaving.is_some());
         let old_bytes = old.map_or(0, |old| bytes_of(key, &old.versions));
-        let bytes = self.bytes - old_bytes + bytes_of(key, &hint.versions);
+        let bytes =
+            self.bytes - old_bytes - self.leaving.unwrap_or(0) + bytes_of(key, &hint.versions);
         self.limits
             .is_some_and(|limits| count <= limits.hints && bytes <= limits.bytes)
     }

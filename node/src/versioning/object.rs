@@ -11,6 +11,7 @@ use crate::versioning::dated_set::{self, Memory, dots};
 use crate::versioning::dot_set::{self, Dot};
 use crate::versioning::{Stamp, Updated, Versions, Write};
 use bytes::Bytes;
+use std::cmp::{Reverse, min_by_key};
 use tidemark_proto::id::{Actor, OperationId};
 use tidemark_proto::time::Timestamp;
 use tidemark_proto::wire::StoredVersion;
@@ -125,11 +126,7 @@ pub(crate) fn sync(a: &Versions, b: &Versions, memory: Memory) -> Versions {
     for version in a {
         let dot = dot_of(version);
         match same(version, b) {
-            // If an operation was stamped twice, keep the smaller dot.
-            Some(other) => {
-                let other = (dot_of(other), other);
-                kept.push(if other.0 < dot { other } else { (dot, version) });
-            }
+            Some(other) => kept.push(min_by_key((dot, version), (dot_of(other), other), rank)),
             None if planted!("sibling-lost-in-join") && !kept.is_empty() => {}
             None if !covers(right, version) => kept.push((dot, version)),
             None => {}
@@ -142,9 +139,15 @@ pub(crate) fn sync(a: &Versions, b: &Versions, memory: Memory) -> Versions {
         }
     }
     // Two stamps of one write may both have matched the same version in `b`.
-    kept.sort_unstable_by_key(|(dot, _)| *dot);
+    kept.sort_unstable_by_key(rank);
     kept.dedup_by_key(|(dot, _)| *dot);
     object(kept, &clock)
+}
+
+/// Which of two versions that count as the same stays: the lower rank. An operation that was stamped twice keeps its smaller dot.
+/// Two writes share a dot if a replica lost the key's clock in between. One of them is lost, but every replica must lose the same.
+fn rank<'a>((dot, version): &(Dot, &'a StoredVersion)) -> (Dot, Reverse<(u64, &'a Option<Bytes>)>) {
+    (*dot, Reverse((version.operation, &version.value)))
 }
 
 /// Finds `version` in `others`, either by its dot or as the same write with a different dot.

@@ -69,7 +69,8 @@ struct SweepOptions {
     /// Keys compared per step. Too few: many steps; too many: large messages.
     #[schemars(range(min = 1))]
     batch: u32,
-    /// How long to wait before repeating a step; grows with each retry. Too short: duplicate work; too long: lost time.
+    /// How long to wait before repeating a step; grows with each retry. Too short: duplicate work, and no sweep ends if a
+    /// round trip takes 19 times as long; too long: lost time.
     timeout: Period,
     /// The repair pauses while more requests than this are in flight. Too low: it never ends under load; too high: it slows clients.
     yield_above: u32,
@@ -396,6 +397,15 @@ impl Exchange {
     fn waits_for(&self, from: NodeId, sweep: &wire::Sweep) -> bool {
         self.peer == from && (self.number, self.step) == (sweep.exchange, sweep.step)
     }
+}
+
+/// How long a step with this `timeout` waits for an answer to any of its tries.
+#[doc(hidden)]
+#[must_use]
+pub fn sweep_patience(timeout: Duration) -> Duration {
+    (0..MOST_TRIES)
+        .map(|tries| backoff(timeout, tries))
+        .fold(Duration::ZERO, Duration::saturating_add)
 }
 
 fn build(options: &Options, seat: Seat) -> Result<Box<dyn Repair>, OptionError> {
