@@ -3,7 +3,7 @@
 use super::Plant;
 use super::history::Ancestry;
 use super::judged::Seen;
-use super::promised::{comes_to_rest, garbles_calls, loses_writes, promised};
+use super::promised::{comes_to_rest, garbles_calls, loses_writes, outlasts_sweeps, promised};
 use super::replicas::Replicas;
 use super::trial::Trial;
 use super::{logs, placing, settled};
@@ -168,7 +168,14 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
             Promise::AgreesInAnyOrder => None,
             Promise::RepairsWhatIsRead => Some(settled::reads(trial, &replicas)),
             Promise::DeliversHints => Some(settled::hints(trial)),
-            Promise::Converges => Some(settled::convergence(trial, &replicas)),
+            Promise::Converges => {
+                let mut record = settled::convergence(trial, &replicas);
+                record.skipped = record
+                    .broken
+                    .take_if(|_| outlasts_sweeps(plan))
+                    .map(|_| HASTY);
+                Some(record)
+            }
             Promise::DetectsCrashes => Some(settled::beliefs(trial)),
             Promise::Linearizable => Some(logs::linearizable(trial)),
             Promise::NoDeposedReads => Some(logs::deposed_reads(trial)),
@@ -242,6 +249,9 @@ const NEED_MEMORY: [Promise; 4] = [
 ];
 
 const FORGOTTEN: &str = "a retry arrived after the store had forgotten the original write; raise the limits in `versioning.retries`";
+
+const HASTY: &str =
+    "a round trip takes longer than a sweep waits for its answers; raise the sweep's `timeout`";
 
 pub(super) const ENDS: &str = "every run ends";
 const NO_PANIC: &str = "no node panics";

@@ -4,9 +4,11 @@ use super::findings::{Record, Records};
 use super::history::Ancestry;
 use super::replicas::Replicas;
 use super::trial::Trial;
-use tidemark_observer::judge::{Judge, Known, Verdict};
+use std::collections::BTreeSet;
+use tidemark_observer::judge::{Judge, Known, Lookahead, Verdict};
 use tidemark_proto::event::{Event, Kind, Outcome};
 use tidemark_proto::id::OperationId;
+use tidemark_proto::message::Method;
 
 /// What clients saw of a run.
 pub(super) struct Seen {
@@ -22,7 +24,8 @@ impl Seen {
     pub(super) fn of(trial: &Trial<'_>, ancestry: &Ancestry, replicas: &Replicas<'_>) -> Self {
         let mut judge = Judge::new(trial.plan.view());
         let mut stale = Record::default();
-        for event in &trial.events {
+        let (mut events, mut ahead) = (trial.events.iter(), Lookahead::default());
+        while let Some(event) = ahead.next(&mut judge, &mut events) {
             if let (Some(Verdict::Judged(judgement)), Event::Returned(read)) =
                 (judge.observe(event), event)
             {
@@ -74,12 +77,38 @@ fn never(trial: &Trial<'_>, ancestry: &Ancestry, judge: &Judge) -> Records {
             begun.is_some_and(|begun| begun > read.returned)
         };
         invented.add(|| returned(&|version| judge.known(&read.key, version) == Known::Nothing));
-        failed.add(|| returned(&|version| judge.known(&read.key, version) == Known::Failed));
+        let has_failed = |version| {
+            judge.known(&read.key, version) == Known::Failed
+                && !reaches_two_lives(&trial.events, version)
+        };
+        failed.add(|| returned(&has_failed));
         early.add(|| returned(&is_early));
     }
     [(INVENTED, invented), (EARLY, early), (FAILED, failed)].into()
 }
 
+/// Whether a coordinator got copies of a forwarded write before and after it restarted. Without a write to disk for every refusal, it
+/// cannot know that it carries out one copy and refuses the other.
+fn reaches_two_lives(events: &[Event], write: OperationId) -> bool {
+    let (mut reached, mut forgetful) = (BTreeSet::new(), BTreeSet::new());
+    events.iter().any(|event| match event {
+        Event::Received {
+            operation,
+            to,
+            method: Method::Forward,
+            ..
+        } if *operation == write => {
+            reached.insert(*to);
+            forgetful.contains(to)
+        }
+        Event::Machine { node, change, .. } if change.is_death() && reached.contains(node) => {
+            forgetful.insert(*node);
+            false
+        }
+        _ => false,
+    })
+}
+
 const INVENTED: &str = "reads return only what was written";
 const EARLY: &str = "no read returns a value from a future write";
-const FAILED: &str = "no read returns a write that failed";
+const FAILED: &str = "no read returns a write that failed, unless a copy of it reaches a coordinator that has restarted";

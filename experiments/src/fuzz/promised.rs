@@ -9,6 +9,7 @@ use std::time::Duration;
 use tidemark_netfuzz::Distribution;
 use tidemark_node::config::Choice;
 use tidemark_node::promises;
+use tidemark_node::repair::sweep_patience;
 use tidemark_proto::event::{Direction, Event, Kind, MachineChange};
 use tidemark_proto::message::Method;
 use tidemark_proto::registry::{OptionError, Promise, parse};
@@ -96,12 +97,18 @@ pub(super) fn garbles_calls(plan: &Plan) -> bool {
             })
         };
         plan.clients().into_iter().any(|client| {
-            [Method::Get, Method::Put, Method::Delete]
-                .iter()
-                .any(|method| {
-                    concerns(client, *method, Direction::Request)
-                        || concerns(client, *method, Direction::Response)
-                })
+            [
+                Method::Get,
+                Method::Put,
+                Method::Delete,
+                Method::Update,
+                Method::Scan,
+            ]
+            .iter()
+            .any(|method| {
+                concerns(client, *method, Direction::Request)
+                    || concerns(client, *method, Direction::Response)
+            })
         })
     })
 }
@@ -125,6 +132,23 @@ pub(super) fn comes_to_rest(plan: &Plan) -> bool {
         "duplicate" | "status" | "reset" => true,
         _ => false,
     })
+}
+
+/// Whether a round trip may take longer than a step of the plan's sweep waits, with all its tries.
+pub(super) fn outlasts_sweeps(plan: &Plan) -> bool {
+    let sweep = plan.repair.iter().find(|repair| repair.kind == "sweep");
+    let timeout = sweep.and_then(|sweep| sweep.options.get("timeout")?.as_str()?.parse().ok());
+    let one_way = plan.network.iter().map(|rule| match rule.kind.as_str() {
+        "latency" | "round-trip" => {
+            parse(&rule.options).map_or(Duration::ZERO, |it: Distribution| it.quantile(0.9))
+        }
+        "regions" => FARTHEST,
+        _ => Duration::ZERO,
+    });
+    let round_trip = one_way
+        .fold(Duration::ZERO, Duration::saturating_add)
+        .saturating_mul(2);
+    timeout.is_some_and(|Span(timeout)| round_trip >= sweep_patience(timeout))
 }
 
 /// Whether the failure detector's timeout, if it has one, is longer than the time between two heartbeats.

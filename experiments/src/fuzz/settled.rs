@@ -20,10 +20,15 @@ use tidemark_proto::upkeep::Chore;
 /// Checks that all replicas are equal, and that repairs no longer send keys.
 pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
     let mut record = Record::default();
-    let quiet = quiet(trial.plan);
+    let (mut quiet, end) = (
+        quiet(trial.plan),
+        trial.plan.duration.0 + trial.plan.settle.0,
+    );
     let mut hinted: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
     // Who was sent a key, and which one if it was a hint.
     let mut repairs: Vec<(NodeId, Option<&Bytes>)> = Vec::new();
+    // Each state that a replica has had. While repairs lead to new ones, they are slow but not in vain.
+    let mut states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
     let mut placed: BTreeMap<&Bytes, &[NodeId]> = BTreeMap::new();
     for event in &trial.events {
         match event {
@@ -35,7 +40,14 @@ pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record 
                 at,
                 method: Method::Store,
                 ..
-            } if *at > quiet => return record,
+            } if *at > self::quiet(trial.plan) => return record,
+            Event::Stored(it) if states.insert((it.node, &it.key, it.digest)) => {
+                let settled = it.at + end.saturating_sub(it.at) / 2;
+                if it.at > trial.plan.duration.0 && settled > quiet {
+                    quiet = settled;
+                    repairs.clear();
+                }
+            }
             Event::Upkeep(upkeep) if upkeep.chore == Chore::HintKept => {
                 hinted.insert(upkeep.operation, &upkeep.key);
             }

@@ -1,7 +1,6 @@
 //! Which acknowledged writes of a key are lost.
 
 use super::{Told, Write, Writes};
-use crate::judge::order::precedes;
 use crate::judge::past::Gap;
 use crate::judge::{Lost, View};
 use std::time::Duration;
@@ -42,11 +41,12 @@ impl Writes {
         };
         let uncovered = self.uncovered(held);
         let holds = |version: &u32| self.get(*version);
-        // A read that found nothing may have met a tombstone, which a write with its context then covers.
+        // No answer says which tombstones its read met, and a write with its context covers them.
         let is_covered = |delete: &Write| {
             let mut writes = held.versions.iter().filter_map(holds);
             writes.any(|write| {
-                write.found_nothing && precedes(delete.finish(), (write.begun, write.id))
+                let has_context = write.found_nothing || write.ancestors.end() > 0;
+                has_context && delete.begun < write.begun
             })
         };
         let missed = self.missed(&uncovered, held.versions);
