@@ -12,7 +12,7 @@ use crate::backend::{ENTRIES, PLANNED_FOR, Run};
 use crate::command::exit::{Class, Classed as _};
 use crate::command::program::program;
 use crate::hand::name::shortened;
-use crate::measure::RUNNING;
+
 use crate::plan::{Carrier, Cell, Draft, Plan, Sweep};
 use crate::prediction::quorums;
 use crate::record::{Folder, History, RunRecord, SweepFolder, SweepRecord, point_latest};
@@ -28,13 +28,14 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tidemark_observer::oracle::Oracle;
+use tidemark_observer::oracle::RUNNING;
 use tidemark_observer::overlay::PREDICT;
 use tidemark_observer::report::promises::{self, with_verdict};
 use tidemark_observer::summary::{self, Style};
 use tidemark_observer::sweep::Samples;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Options, find};
-use verdict::{equivalent, judged, passed};
+use verdict::{complete, equivalent, judged, passed};
 
 /// Options of `tidemark run`.
 #[derive(Clone, Debug)]
@@ -371,7 +372,8 @@ pub(crate) fn say(folder: &Folder, record: &RunRecord, how: Say) -> anyhow::Resu
     })?;
     let of = |verdict| with_verdict(&checks, verdict);
     passed(of, checks.len(), "promises", "broken")?;
-    judged(&figures.oracles)
+    judged(&figures.oracles)?;
+    complete(&figures)
 }
 
 /// Prints to standard output, where a closed pipe is no error. A terminal gets no control characters.

@@ -7,6 +7,9 @@
 //!
 //! A goal is met if the whole interval satisfies it, and missed if the whole interval violates it. Otherwise, or with too few
 //! observations, the run cannot tell; a longer run or more seeds could.
+//!
+//! Nobody plans the failures in a measurement of a running store, and they hide what it is about. There, a goal for a share is met only
+//! if it would be met whatever the failed operations had returned. If more than 1% failed, only goals for availability can be met.
 
 use crate::figure::{DURING, FRESH_AFTER, FRESH_AT, Figure, OverSeeds, Unit};
 use crate::figures::{Figures, WHOLE};
@@ -185,7 +188,7 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<Checked> {
         let row = rows
             .iter()
             .find(|row| (row.metric.as_str(), row.phase.as_str()) == wanted);
-        oracle.check(row.map(|row| Estimate {
+        let mut checked = oracle.check(row.map(|row| Estimate {
             metric: oracle.metric.clone(),
             value: row.value,
             low: row.low,
@@ -193,11 +196,63 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<Checked> {
             seeds: 1,
             runs: 1,
             count: row.count,
-        }))
+        }));
+        if checked.verdict == Verdict::Holds && !survives(&checked, unplanned_failures(figures)) {
+            checked.verdict = Verdict::Unknown;
+        }
+        checked
     });
     checked.collect()
 }
 
+/// Whether the figures are of a measurement in which too many operations failed.
+#[doc(hidden)]
+#[must_use]
+pub fn is_incomplete(figures: &Figures) -> bool {
+    unplanned_failures(figures) > MOST_FAILED
+}
+
+/// The share of reads or of writes that failed, whichever is larger; 0 unless a running store was measured.
+fn unplanned_failures(figures: &Figures) -> f64 {
+    if figures.run.backend != RUNNING {
+        return 0.0;
+    }
+    let available = [
+        figures.whole.reads_available,
+        figures.whole.writes_available,
+    ];
+    let shares = available.into_iter().filter_map(|rate| rate.share);
+    1.0 - shares.fold(1.0, f64::min)
+}
+
+/// Whether a goal that the successful operations meet is still met if this share of all operations failed.
+fn survives(
+    Checked {
+        oracle, measured, ..
+    }: &Checked,
+    failed: f64,
+) -> bool {
+    if failed == 0.0 || oracle.metric.contains("availab") {
+        return true;
+    }
+    let is_share = Figure::named(&oracle.metric).is_some_and(|metric| metric.unit == Unit::Share);
+    let holds_with = |of_failed: f64| {
+        let mixed = |share: f64| share * (1.0 - failed) + of_failed * failed;
+        let all = Estimate {
+            value: measured.value.map(mixed),
+            low: measured.low.map(mixed),
+            high: measured.high.map(mixed),
+            ..measured.clone()
+        };
+        oracle.judge(&all) == Verdict::Holds
+    };
+    failed <= MOST_FAILED && (!is_share || holds_with(0.0) && holds_with(1.0))
+}
+
+/// The back-end's name in the results of `tidemark measure`.
+#[doc(hidden)]
+pub const RUNNING: &str = "running";
+const MOST_FAILED: f64 = 0.01;
 /// Marks the cell of an ablation.
 pub(crate) const WITHOUT_CAUSE: &str = "(cause removed)";
 /// Relative tolerance for floating-point errors in sums.

@@ -1,6 +1,7 @@
 //! Exit codes: a class for every way in which a command can fail, and a code for each class.
 
 use crate::plan::{NoPlan, PlanErrors};
+use crate::store::may_hold_password;
 use crate::terminal::{escaped, harmless};
 use miette::GraphicalTheme;
 use std::io::IsTerminal as _;
@@ -109,8 +110,11 @@ pub(super) fn fail(error: &anyhow::Error) -> ExitCode {
 
 /// Prints what is wrong with the command line, or the help that was asked for.
 pub(super) fn misused(error: &clap::Error) -> ExitCode {
-    // If printing fails, nobody would read it anyway.
-    let _ = error.print();
+    match without_passwords(&error.to_string()).filter(|_| error.use_stderr()) {
+        Some(text) => eprint!("{}", harmless(&text)),
+        // If printing fails, nobody would read it anyway.
+        None => drop(error.print()),
+    }
     let is_check = std::env::args_os()
         .nth(1)
         .is_some_and(|word| word == "check");
@@ -119,6 +123,25 @@ pub(super) fn misused(error: &clap::Error) -> ExitCode {
         true if is_check => Class::Check.into(),
         true => Class::Usage.into(),
     }
+}
+
+/// Hides the words of `tidemark measure` that may hold a password. Returns `None` if the text repeats none.
+fn without_passwords(text: &str) -> Option<String> {
+    let words: Vec<_> = std::env::args_os()
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect();
+    if !words.iter().any(|word| word == "measure") {
+        return None;
+    }
+    let values = words.iter().map(|word| match word.split_once('=') {
+        Some((flag, value)) if flag.starts_with("--") => value,
+        _ => word,
+    });
+    let secrets = values.filter(|value| may_hold_password(value));
+    let hidden = secrets.fold(text.to_owned(), |text, secret| {
+        text.replace(secret, "<address>")
+    });
+    (hidden != text).then_some(hidden)
 }
 
 /// The exit codes, as `tidemark --help` lists them.
@@ -133,7 +156,7 @@ pub(super) const HELP: &str = "Exit codes:
     7  it is unknown whether a write happened
     8  the key or the operation was not found
     9  a goal was missed, a limit exceeded, or a promise broken
-   10  nothing failed, but a goal or limit could not be judged
+   10  a goal, a limit or a measurement could not be judged
   130  interrupted
 `tidemark check` uses Jepsen's codes instead: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.";
 const OUT_OF_FILES: &str = "(os error 24)";

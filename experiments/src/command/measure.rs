@@ -5,9 +5,10 @@ use crate::backend::Progress;
 use crate::measure::Measuring;
 use crate::plan::Goal;
 use crate::run::{Say, ctrlc};
-use crate::store::{Address, Encryption};
+use crate::store::{Address, CONNECTIONS, Encryption};
 use anyhow::anyhow;
 use std::collections::BTreeSet;
+use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -29,6 +30,9 @@ pub(super) struct Arguments {
     /// The longest wait between a write and its read.
     #[arg(long, value_name = "TIME", default_value = "100ms")]
     ages: Span,
+    /// The most connections to hold to each server of Redis, Postgres or MySQL.
+    #[arg(long, value_name = "N", default_value_t = CONNECTIONS)]
+    connections: NonZeroU16,
     /// What you require of a figure, like `--goal 'fresh at 50ms >= 99%'`; may be repeated.
     #[arg(long = "goal", value_name = "GOAL")]
     goals: Vec<Goal>,
@@ -50,10 +54,13 @@ pub(super) struct Arguments {
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     // Parsed here, because errors of the command line would repeat the password.
-    let servers = arguments.servers.iter().map(|server| server.parse());
-    let servers: Result<Vec<Address>, String> = servers.collect();
+    let servers = (1..).zip(&arguments.servers).map(|(number, server)| {
+        let address = server.parse::<Address>();
+        let address = address.map_err(|error| anyhow!("server {number}: {error}"))?;
+        Ok(address.limited(arguments.connections))
+    });
     let servers = servers
-        .map_err(|error| anyhow!(error))
+        .collect::<anyhow::Result<Vec<_>>>()
         .class(Class::Usage)?;
     let mut places = BTreeSet::new();
     if let Some(twice) = servers.iter().find(|server| !places.insert(server.place())) {
@@ -96,5 +103,6 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
 }
 
 const HELP: &str =
-    "It writes only keys that begin with tidemark- (in SQL databases, to a table of its own) and removes them at the end. Nothing else changes.
+    "It checks every server first. Then it writes keys that begin with tidemark- (in SQL databases, to a table of its own), and removes them at the end.
+If more than 1% of reads or writes fail, it ends with exit code 10.
 A password is taken from the URL, like redis://:password@host, or from REDISCLI_AUTH, ETCDCTL_PASSWORD, PGPASSWORD or MYSQL_PWD.";

@@ -11,12 +11,14 @@ pub(super) fn down() -> String {
     up(0) + END
 }
 
-/// Returns each figure as a gauge. The store was up if any operation succeeded.
+/// Returns the figures as metrics. The store was up if any operation succeeded.
 pub(super) fn text(figures: &Figures) -> String {
     let mut latency = figures.latency.iter();
     let mut text = up(latency.any(|row| row.outcome == Outcome::Ok).into());
     let mut gauge = |name: &str, about: &str, values: Vec<(String, f64)>| {
-        writeln!(text, "# TYPE tidemark_{name} gauge").expect("memory takes every write");
+        // Only a summary may have the label `quantile`.
+        let kind = if name == LATENCY { "summary" } else { "gauge" };
+        writeln!(text, "# TYPE tidemark_{name} {kind}").expect("memory takes every write");
         writeln!(text, "# HELP tidemark_{name} {about}").expect("memory takes every write");
         for (labels, value) in values {
             writeln!(text, "tidemark_{name}{labels} {value}").expect("memory takes every write");
@@ -28,6 +30,19 @@ pub(super) fn text(figures: &Figures) -> String {
         "stale_ratio",
         "Share of reads that missed a write.",
         stale.into_iter().collect(),
+    );
+    let failed = [
+        ("get", &whole.reads_available),
+        ("put", &whole.writes_available),
+    ]
+    .into_iter();
+    let failed = failed.filter_map(|(kind, available)| {
+        Some((format!("{{operation=\"{kind}\"}}"), 1.0 - available.share?))
+    });
+    gauge(
+        "failed_ratio",
+        "Share of operations that failed. The other metrics cover only those that succeeded.",
+        failed.collect(),
     );
     let fresh = figures.freshness.fresh_at.iter();
     let fresh = fresh.filter_map(|(age, fresh)| {
@@ -59,7 +74,7 @@ pub(super) fn text(figures: &Figures) -> String {
         })
     });
     gauge(
-        "latency_seconds",
+        LATENCY,
         "Latency of successful operations.",
         latency.collect(),
     );
@@ -72,4 +87,5 @@ fn up(value: u8) -> String {
     )
 }
 
+const LATENCY: &str = "latency_seconds";
 const END: &str = "# EOF\n";

@@ -5,6 +5,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a shell: it waits")]
 
+mod failures;
 mod metrics;
 
 use crate::backend::real::{Load, Note, runtime};
@@ -14,13 +15,15 @@ use crate::command::program::program;
 use crate::plan::{Draft, Goal};
 use crate::record::{Folder, Recorder};
 use crate::run::{Say, quoted, run_one};
-use crate::store::{Address, Attached, Encryption, Store};
+use crate::store::{Address, CONNECTIONS, Encryption, Store};
 use crate::terminal::escaped;
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
+use failures::Failures;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tidemark_observer::oracle::RUNNING;
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, Milestone};
 use tidemark_proto::span::Span;
@@ -47,7 +50,7 @@ pub struct Measuring {
 
 impl Measuring {
     /// Measures again and again, with this time between two beginnings, until `progress` is stopped. Once it has measured, it goes
-    /// on whatever happens to the store.
+    /// on whatever happens to the store, unless a server refuses the password.
     pub fn repeat(
         &self,
         every: Span,
@@ -60,11 +63,8 @@ impl Measuring {
             let begun = Clock::start();
             if let Err(error) = self.run(out, how) {
                 let is_judged = matches!(Class::of(&error), Class::Missed | Class::Untold);
-                if !is_judged && !has_measured {
+                if !is_judged && !has_measured || self.denied().is_some() {
                     return Err(error);
-                }
-                if !is_judged {
-                    self.publish(&metrics::down())?;
                 }
                 eprintln!("tidemark: {}", escaped(&format!("{error:#}")));
             }
@@ -91,16 +91,42 @@ impl Measuring {
         let expiry = sweep.plan.duration.0 + sweep.plan.settle.0 + SPARE;
         let runtime = runtime()?;
         let store = (system.attach)(self.servers.clone(), expiry);
-        let store = runtime.block_on(store).class(Class::Cluster)?;
+        let store = match runtime.block_on(store) {
+            Ok(store) => Arc::new(Failures::of(store)),
+            Err(error) => {
+                self.publish(&metrics::down())?;
+                return Err(error).class(Class::Cluster);
+            }
+        };
         let (plan, goals) = (&sweep.plan, sweep.oracles);
         let begun = Folder::create(out, &sweep.name, RUNNING, plan, goals, self.replay());
+        let begun = begun.inspect_err(|_| drop(runtime.block_on(store.store.clean())));
         let (servers, begun) = (Running { runtime, store }, begun.class(Class::File)?);
         let folder = begun.0.clone();
         let ended = run_one(&mut |run, folder| servers.run(run, folder), begun, out, how);
-        if let Ok(figures) = folder.figures() {
-            self.publish(&metrics::text(&figures))?;
+        for line in servers.store.lines(&self.servers) {
+            eprintln!("tidemark: {}", escaped(&line));
         }
-        ended
+        let figures = folder.figures();
+        self.publish(&figures.map_or_else(|_| metrics::down(), |figures| metrics::text(&figures)))?;
+        match self.denied() {
+            Some(denied) => Err(match &ended {
+                Err(error) => anyhow!("{error:#}; {denied}"),
+                Ok(_) => anyhow!(denied),
+            })
+            .class(Class::Cluster),
+            None => ended,
+        }
+    }
+
+    /// Says which server has refused the password, if one has.
+    fn denied(&self) -> Option<String> {
+        self.servers.iter().find_map(|server| {
+            let (place, why) = (server.place(), server.logins().denial()?);
+            Some(format!(
+                "{place} refused the password, which was not tried again: {why}"
+            ))
+        })
     }
 
     /// Replaces the file of metrics, if there is to be one.
@@ -154,8 +180,12 @@ impl Measuring {
         let servers: Vec<_> = servers.collect();
         let goals = self.goals.iter();
         let goals = goals.map(|goal| format!(" --goal {}", quoted(goal.given())));
+        let connections = match self.servers[0].connections() {
+            CONNECTIONS => String::new(),
+            most => format!(" --connections {most}"),
+        };
         format!(
-            "{} measure {}{} --for {} --rate {} --ages {}{}",
+            "{} measure {}{}{connections} --for {} --rate {} --ages {}{}",
             program(),
             servers.join(" "),
             self.encryption.words(),
@@ -170,7 +200,7 @@ impl Measuring {
 /// Servers that were running before.
 struct Running {
     runtime: Runtime,
-    store: Arc<dyn Attached>,
+    store: Arc<Failures>,
 }
 
 impl Backend for Running {
@@ -195,14 +225,14 @@ impl Backend for Running {
         let ended = wait(run, clock, reach);
         load.end();
         reach(ended);
-        let cleaned = self.runtime.block_on(self.store.clean());
+        let cleaned = self.runtime.block_on(self.store.store.clean());
         let recorder = recorder
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
         recorder.map_or(Ok(()), Recorder::close)?;
         cleaned.context(
-            "some keys of the measurement could not be removed; their names begin with tidemark-",
+            "some keys of the measurement could not be removed; their names, or that of their table, begin with tidemark",
         )?;
         Ok(ended)
     }
@@ -233,8 +263,6 @@ fn wait(run: &Run, clock: Clock, reach: impl Fn(Milestone)) -> Milestone {
     Milestone::Ended
 }
 
-/// The back-end's name in results.
-pub(crate) const RUNNING: &str = "running";
 const PLAN: &str = include_str!("plan.toml");
 /// The time before the measured time, as in the plan.
 const LEAD: Duration = Duration::from_secs(1);

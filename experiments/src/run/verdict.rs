@@ -2,7 +2,8 @@
 
 use crate::command::exit::{Class, Classed as _};
 use anyhow::anyhow;
-use tidemark_observer::oracle::{Checked, Verdict};
+use tidemark_observer::figures::Figures;
+use tidemark_observer::oracle::{Checked, Verdict, is_incomplete};
 use tidemark_observer::sweep::{SweepFigures, parity};
 
 pub(super) fn judged(oracles: &[Checked]) -> anyhow::Result<()> {
@@ -20,6 +21,16 @@ pub(super) fn judged(oracles: &[Checked]) -> anyhow::Result<()> {
         false => format!("missed; all goals are met by “{}”", met.join("”, “")),
     };
     passed(of, goals().count(), "goals", &missed)
+}
+
+/// Fails if too many operations of a measurement failed.
+pub(super) fn complete(figures: &Figures) -> anyhow::Result<()> {
+    if !is_incomplete(figures) {
+        return Ok(());
+    }
+    let incomplete =
+        anyhow!("the measurement is incomplete: more than 1% of its reads or writes failed");
+    Err(incomplete).class(Class::Untold)
 }
 
 /// Fails unless all goals or promises hold. `of` counts those with a verdict.

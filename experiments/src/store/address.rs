@@ -1,8 +1,10 @@
 //! Where a server listens, as a URL: `redis://user:password@host:6379`.
 
 use super::Tls;
+use super::login::Logins;
 use crate::system::{SYSTEMS, System};
 use std::fmt;
+use std::num::NonZeroU16;
 use std::str::FromStr;
 
 /// The address of a server. It is shown without its password.
@@ -16,6 +18,8 @@ pub struct Address {
     database: Option<String>,
     wants_tls: bool,
     tls: Option<Tls>,
+    connections: NonZeroU16,
+    logins: Logins,
 }
 
 impl Address {
@@ -30,6 +34,22 @@ impl Address {
     pub fn encrypted(self, tls: Tls) -> Self {
         let tls = Some(tls);
         Self { tls, ..self }
+    }
+
+    /// The same address, with a limit on the connections that a measurement holds.
+    pub(crate) fn limited(self, connections: NonZeroU16) -> Self {
+        Self {
+            connections,
+            ..self
+        }
+    }
+
+    pub(crate) fn connections(&self) -> NonZeroU16 {
+        self.connections
+    }
+
+    pub(crate) fn logins(&self) -> &Logins {
+        &self.logins
     }
 
     pub(crate) fn tls(&self) -> Option<&Tls> {
@@ -88,7 +108,7 @@ impl fmt::Debug for Address {
 impl FromStr for Address {
     type Err = String;
 
-    /// Errors do not repeat the user and the password.
+    /// Errors repeat nothing of the text: in an address that cannot be read, any part may be a password.
     fn from_str(text: &str) -> Result<Self, String> {
         let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
         let (who, place) = match rest.rsplit_once('@') {
@@ -97,11 +117,7 @@ impl FromStr for Address {
         };
         let refuse = |why: &str| {
             let example = format!("{}://127.0.0.1:{}", SYSTEMS[0].scheme, SYSTEMS[0].port);
-            let given = match scheme {
-                "" => place.to_owned(),
-                _ => format!("{scheme}://{place}"),
-            };
-            format!("{given:?} {why}; write an address like {example}")
+            format!("the address {why}; write an address like {example}")
         };
         let find = |scheme: &str| SYSTEMS.iter().find(|system| system.scheme == scheme);
         // As in `rediss://`.
@@ -113,6 +129,12 @@ impl FromStr for Address {
                 schemes.join(", ")
             ))
         })?;
+        // The `@` may belong to such a password.
+        if has_password_option(rest) {
+            return Err(refuse(
+                "has a password as an option, but it belongs before the host, as in user:password@host",
+            ));
+        }
         let (place, options) = match place.split_once('?') {
             Some((place, options)) if system.has_databases => (place, options),
             _ => (place, ""),
@@ -122,6 +144,9 @@ impl FromStr for Address {
         let options = options.ok_or_else(|| {
             refuse("has an unsupported option after the `?`, where only a valid sslmode is allowed")
         })?;
+        if place.contains('=') {
+            return Err(refuse("has an unsupported option"));
+        }
         let place = place.trim_end_matches('/');
         let (place, database) = match place.split_once('/') {
             Some((place, database)) if system.has_databases => (place, decoded(database)),
@@ -135,7 +160,10 @@ impl FromStr for Address {
             }
             Some(_) | None => (place, system.port),
         };
-        if host.is_empty() || host.contains('/') {
+        if host.is_empty()
+            || host.contains(['/', ' '])
+            || host.contains(':') && !host.starts_with('[')
+        {
             return Err(refuse("is not a host with a port"));
         }
         let (user, password) = match who.map(|who| who.split_once(':').unwrap_or((who, ""))) {
@@ -151,8 +179,25 @@ impl FromStr for Address {
             database,
             wants_tls: system.scheme != scheme || options.contains(&true),
             tls: None,
+            connections: CONNECTIONS,
+            logins: Logins::default(),
         })
     }
+}
+
+/// Whether a word of the command line may hold a password.
+pub(crate) fn may_hold_password(word: &str) -> bool {
+    word.contains("://") || has_password_option(word)
+}
+
+fn has_password_option(text: &str) -> bool {
+    let text = text.to_lowercase();
+    let mut options = text.split(['?', '&', ';', ',', ' ']);
+    options.any(|option| {
+        ["password=", "passwd=", "pwd="]
+            .iter()
+            .any(|name| option.starts_with(name))
+    })
 }
 
 /// Whether an option like `sslmode=require` (Postgres) or `ssl-mode=REQUIRED` (`MySQL`) asks for encryption; `None` if it is another.
@@ -192,6 +237,9 @@ fn decoded(text: &str) -> Option<String> {
     (!bytes.is_empty()).then(|| String::from_utf8_lossy(&bytes).into_owned())
 }
 
+/// How many connections a measurement holds to a server at most, by default.
+pub(crate) const CONNECTIONS: NonZeroU16 = NonZeroU16::new(10).expect("it is not 0");
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -228,14 +276,27 @@ mod tests {
     fn a_wrong_address_is_refused_without_its_password() {
         for (text, part) in [
             ("127.0.0.1:6379", "redis, etcd, postgres, mysql, grpc"),
+            ("mongodb://me:s3cr3t@host", "does not begin"),
+            ("host=db port=5432 password=s3cr3t", "does not begin"),
+            ("jdbc:mysql://host/shop?password=s3cr3t", "does not begin"),
+            ("me:s3cr3t@tcp(host)/shop", "does not begin"),
+            ("s3cr3t", "does not begin"),
+            ("redis://me:s3cr3t@host:x", "has no valid port"),
+            ("redis://me:s3cr3t", "has no valid port"),
+            ("redis://me:s3cr3t:6379", "is not a host"),
+            ("redis://host?password=s3cr3t", "before the host"),
+            ("redis://host,password=s3cr3t", "before the host"),
+            ("redis://host?auth=s3cr3t", "unsupported option"),
             (
-                "mongodb://me:s3cr3t@host",
-                "\"mongodb://host\" does not begin",
+                "postgres://host/shop?user=me&password=a@s3cr3t",
+                "before the host",
             ),
+            ("postgres://host/shop password=s3cr3t", "before the host"),
             (
-                "redis://me:s3cr3t@host:x",
-                "\"redis://host:x\" has no valid port",
+                "postgres://host/shop?sslpassword=s3cr3t",
+                "unsupported option",
             ),
+            ("mysql://host/shop;Pwd=s3cr3t", "before the host"),
             ("redis://host:0", "has no valid port"),
             ("redis://", "is not a host"),
             ("redis://host/3", "is not a host"),

@@ -3,14 +3,19 @@
 //! The observer needs nothing else, because every value names the operation that wrote it.
 
 mod address;
+mod attached;
 mod dial;
 mod idle;
+mod login;
 mod register;
 mod tls;
 
 pub use address::Address;
+pub(crate) use address::{CONNECTIONS, may_hold_password};
+pub(crate) use attached::attach;
 pub(crate) use dial::{Socket, is_silent};
 pub(crate) use idle::Idle;
+pub(crate) use login::NoLogin;
 pub(crate) use register::{Registers, Server, found, written};
 pub use tls::{Encryption, Tls};
 pub(crate) use tls::{acceptor, provider};

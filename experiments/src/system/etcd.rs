@@ -3,7 +3,7 @@
 mod watch;
 
 use super::{Build, ForeignStore, ForeignSystem, Listen, Nodes, Seat, SharedPort, System};
-use crate::store::{Address, Registers, Server, Soon, Store};
+use crate::store::{Address, NoLogin, Registers, Server, Soon, Store, attach};
 use anyhow::anyhow;
 use bytes::Bytes;
 use prost::Message;
@@ -35,7 +35,7 @@ pub(super) const SYSTEM: System = System {
     connect: |links| Registers::over(links, |address| Etcd::at(address, true)),
     attach: |addresses, expiry| {
         let dial = move |address| Etcd::new(address, Some(expiry), true);
-        Box::pin(Registers::attach(addresses, dial))
+        Box::pin(attach(addresses, dial))
     },
 };
 
@@ -150,6 +150,8 @@ struct Etcd {
 }
 
 impl Server for Etcd {
+    const MULTIPLEXES: bool = true;
+
     async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
         self.find(key, self.is_local).await
     }
@@ -241,15 +243,24 @@ impl Etcd {
 
     /// Returns the token for requests; `None` if the address has no password.
     async fn authenticate(&self) -> Result<Option<AsciiMetadataValue>, Refusal> {
-        let password = self.address.password("ETCDCTL_PASSWORD");
+        let password = self.address.password(PASSWORD);
         let (Some(name), Some(password)) = (self.address.user(), password) else {
             return Ok(None);
         };
         let name = name.to_owned();
         let login = Login { name, password };
-        let token: Token = self
-            .send("/etcdserverpb.Auth/Authenticate", login, None)
-            .await?;
+        let attempt = async {
+            let token = self
+                .send("/etcdserverpb.Auth/Authenticate", login, None)
+                .await;
+            token.map_err(
+                |refusal| match refusal.message.contains("authentication failed") {
+                    true => NoLogin::Denied(refusal.message.into_owned()),
+                    false => NoLogin::Failed(refusal.message.into_owned()),
+                },
+            )
+        };
+        let token: Token = self.address.log_in(PASSWORD, attempt).await?;
         let token = token.token.parse();
         token
             .map(Some)
@@ -287,6 +298,7 @@ impl Etcd {
     }
 }
 
+const PASSWORD: &str = "ETCDCTL_PASSWORD";
 const NO_LEASE: i64 = 0;
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 

@@ -7,7 +7,7 @@ mod wire;
 use super::{
     Build, ForeignStore, ForeignSystem, Nodes, Seat, SharedPort, System, run, settings_of,
 };
-use crate::store::{Address, Idle, Registers, Server, Soon, Store, own_table};
+use crate::store::{Address, Idle, NoLogin, Registers, Server, Soon, Store, attach, own_table};
 use anyhow::{anyhow, ensure};
 use bytes::Bytes;
 use rustix::process::geteuid;
@@ -23,7 +23,7 @@ use tidemark_node::request::{Code, Refusal};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, parse, resolve, schema};
 use tokio::time::sleep;
-use wire::{Connection, Trouble};
+use wire::{Connection, PASSWORD, Trouble};
 
 pub(super) const SYSTEM: System = System {
     scheme: "mysql",
@@ -42,7 +42,7 @@ pub(super) const SYSTEM: System = System {
             );
             Ok(MySql::new(address, table.clone()))
         };
-        Box::pin(Registers::attach(addresses, dial))
+        Box::pin(attach(addresses, dial))
     },
 };
 
@@ -128,7 +128,8 @@ impl ForeignSystem for MySqlOptions {
         let server = MySql::at(&format!("127.0.0.1:{}", seat.port));
         Box::pin(async move {
             let server = server?;
-            while server.check(false).await.is_err() {
+            // The table arrives once the server replicates.
+            while !server.is_prepared().await.unwrap_or(false) {
                 sleep(LOOK_EVERY).await;
             }
             Ok(())
@@ -173,26 +174,31 @@ impl Server for MySql {
         self.ask(&drop_table).await.map(drop)
     }
 
-    async fn check(&self, is_first: bool) -> Result<(), Refusal> {
-        let table = &self.table;
-        if !is_first {
-            // The table arrives once the server replicates.
-            while self
-                .ask(&format!("SELECT k FROM {table} LIMIT 0"))
-                .await
-                .is_err()
-            {
-                sleep(LOOK_EVERY).await;
-            }
-            return Ok(());
-        }
+    async fn check(&self, is_first: bool, _: &[u8]) -> Result<(), Refusal> {
+        self.ask("SELECT 1").await?;
         // A user without the right to ask may still measure.
-        if let Ok(Some(_)) = self.ask("SHOW REPLICA STATUS").await {
+        if is_first && let Ok(Some(_)) = self.ask("SHOW REPLICA STATUS").await {
             let reason = "it is a replica; list its primary first";
             return Err(Refusal::new(Code::FailedPrecondition, reason));
         }
-        let create = format!("CREATE TABLE {table} {COLUMNS}");
+        Ok(())
+    }
+
+    async fn prepare(&self) -> Result<(), Refusal> {
+        let create = format!("CREATE TABLE {} {COLUMNS}", self.table);
         self.ask(&create).await.map(drop)
+    }
+
+    async fn is_prepared(&self) -> Result<bool, Refusal> {
+        let select = format!("SELECT k FROM {} LIMIT 0", self.table);
+        match self.execute(&select).await? {
+            Ok(_) => Ok(true),
+            Err(Trouble::Refused {
+                code: NO_SUCH_TABLE,
+                ..
+            }) => Ok(false),
+            Err(trouble) => Err(refusal(&trouble)),
+        }
     }
 }
 
@@ -214,23 +220,44 @@ impl MySql {
 
     /// Executes a statement, and returns the first value that it finds. If it is given up, its connection is closed.
     async fn ask(&self, statement: &str) -> Result<Option<Bytes>, Refusal> {
-        let dial = Connection::dial(&self.address);
-        let connection = self.idle.get(Connection::is_open, dial).await;
-        // Nothing was sent yet when this fails.
-        let mut connection = connection
-            .map_err(|trouble| Refusal::new(Code::FailedPrecondition, trouble.to_string()))?;
+        self.execute(statement)
+            .await?
+            .map_err(|trouble| refusal(&trouble))
+    }
+
+    /// The outer error says that there is no connection.
+    async fn execute(&self, statement: &str) -> Result<Result<Option<Bytes>, Trouble>, Refusal> {
+        let dial = self.address.log_in(PASSWORD, self.dial());
+        let mut connection = self.idle.get(Connection::is_open, dial).await?;
         let answer = connection.ask(statement).await;
         if !matches!(answer, Err(Trouble::Broken(_))) {
             self.idle.put(connection);
         }
-        answer.map_err(|trouble| {
-            let code = match trouble {
-                Trouble::Refused(_) => Code::FailedPrecondition,
-                Trouble::Broken(_) => Code::Unavailable,
-            };
-            Refusal::new(code, trouble.to_string())
+        Ok(answer)
+    }
+
+    async fn dial(&self) -> Result<Connection, NoLogin> {
+        let dialled = async {
+            let mut connection = Connection::dial(&self.address).await?;
+            // An open transaction would read one snapshot for ever, and its lock would hold up the replica's applier.
+            connection.ask("SET autocommit = 1").await?;
+            Ok(connection)
+        };
+        dialled.await.map_err(|trouble| match trouble {
+            Trouble::Refused { code, .. } if DENIALS.contains(&code) => {
+                NoLogin::Denied(trouble.to_string())
+            }
+            trouble => NoLogin::Failed(trouble.to_string()),
         })
     }
+}
+
+fn refusal(trouble: &Trouble) -> Refusal {
+    let code = match trouble {
+        Trouble::Refused { .. } | Trouble::Unsupported(_) => Code::FailedPrecondition,
+        Trouble::Broken(_) => Code::Unavailable,
+    };
+    Refusal::new(code, trouble.to_string())
 }
 
 /// Bytes as a literal, whatever they are.
@@ -247,6 +274,10 @@ impl std::fmt::Display for Hex<'_> {
 /// The database and the table of a server that a plan starts.
 const OWN: &str = "tidemark";
 const COLUMNS: &str = "(k VARBINARY(255) PRIMARY KEY, v LONGBLOB NOT NULL)";
+/// Error codes of MySQL and MariaDB.
+const NO_SUCH_TABLE: u16 = 1146;
+/// Access denied (twice), host blocked, password expired, and account locked or blocked (twice in each of the two).
+const DENIALS: [u16; 8] = [1045, 1698, 1129, 1862, 3118, 3955, 4150, 4151];
 /// Enough for a run. By default, every server takes 100 MB.
 const LOG_SIZE: &str = "--innodb-log-file-size=16M";
 const MOST_CONNECTIONS: u32 = 500;

@@ -5,7 +5,9 @@
 mod folder;
 
 use super::{Build, ForeignStore, ForeignSystem, Nodes, Seat, SharedPort, System, settings_of};
-use crate::store::{Address, Idle, Registers, Server, Socket, Soon, Store, own_table};
+use crate::store::{
+    Address, Idle, NoLogin, Registers, Server, Socket, Soon, Store, attach, own_table,
+};
 use anyhow::anyhow;
 use bytes::Bytes;
 use schemars::JsonSchema;
@@ -20,8 +22,8 @@ use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, parse, resolve, schema};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::sleep;
-use tokio_postgres::error::{DbError, Severity};
-use tokio_postgres::{CancelToken, Client, Config, Error, NoTls, Statement};
+use tokio_postgres::error::{DbError, Severity, SqlState};
+use tokio_postgres::{CancelToken, Client, Config, Error, NoTls, SimpleQueryMessage, Statement};
 
 pub(super) const SYSTEM: System = System {
     scheme: "postgres",
@@ -34,7 +36,7 @@ pub(super) const SYSTEM: System = System {
     attach: |addresses, _| {
         let table = own_table();
         let dial = move |address| Ok(Postgres::new(&address, table.clone()));
-        Box::pin(Registers::attach(addresses, dial))
+        Box::pin(attach(addresses, dial))
     },
 };
 
@@ -145,8 +147,11 @@ impl ForeignSystem for PostgresOptions {
         let is_primary = seat.primary().is_none();
         Box::pin(async move {
             let server = server?;
+            while is_primary && server.create("").await.is_err() {
+                sleep(LOOK_EVERY).await;
+            }
             // The table arrives at a standby once that replicates.
-            while server.prepare(is_primary).await.is_err() {
+            while !server.is_prepared().await.unwrap_or(false) {
                 sleep(LOOK_EVERY).await;
             }
             Ok(())
@@ -207,30 +212,65 @@ impl Server for Postgres {
     }
 
     async fn clean(&self, _: Vec<Bytes>) -> Result<(), Refusal> {
-        let client = self.dial().await?;
-        let drop = format!("DROP TABLE IF EXISTS {}", self.table);
-        client
-            .batch_execute(&drop)
-            .await
-            .map_err(|error| refusal(&error))
+        let drop = format!("{BEGIN}; DROP TABLE IF EXISTS {}; COMMIT", self.table);
+        let dropped = self.dial().await?.batch_execute(&drop).await;
+        dropped.map_err(|error| refusal(&error))
     }
 
-    async fn check(&self, is_first: bool) -> Result<(), Refusal> {
+    async fn check(&self, is_first: bool, _: &[u8]) -> Result<(), Refusal> {
         let client = self.dial().await?;
-        let standby = client.query_one("SELECT pg_is_in_recovery()", &[]).await;
-        let is_standby: bool = standby.map_err(|error| refusal(&error))?.get(0);
+        let is_standby = first(&client, "SELECT pg_is_in_recovery()")
+            .await?
+            .as_deref()
+            == Some("t");
         let reason = match (is_first, is_standby) {
-            (true, true) => "it is a standby; list its primary first",
-            (false, false) => "it is not a standby, so it receives no writes from a primary",
-            (true, false) => return self.prepare(true).await,
-            (false, true) => {
-                while self.prepare(false).await.is_err() {
-                    sleep(LOOK_EVERY).await;
-                }
-                return Ok(());
+            (true, true) => "it is a standby; list its primary first".to_owned(),
+            (false, false) => {
+                "it is not a standby, so it receives no writes from a primary".to_owned()
             }
+            (false, true) => return Ok(()),
+            (true, false) => match first(&client, DECODED).await? {
+                Some(slot) => {
+                    format!("the logical replication slot {slot:?} {WOULD_GET_THE_TABLE}")
+                }
+                None => return Ok(()),
+            },
         };
-        Err(Refusal::new(Code::FailedPrecondition, reason.to_owned()))
+        Err(Refusal::new(Code::FailedPrecondition, reason))
+    }
+
+    /// A subscriber that gets a row of a table that it lacks stops for good. The table is only committed if no publication has it,
+    /// which also covers publications of a schema, and event triggers that add new tables.
+    async fn prepare(&self) -> Result<(), Refusal> {
+        let client = self.create(BEGIN).await?;
+        let published = format!(
+            "SELECT pubname FROM pg_publication_tables WHERE tablename = '{}'",
+            self.table
+        );
+        let Some(publication) = first(&client, &published).await? else {
+            return first(&client, "COMMIT").await.map(drop);
+        };
+        first(&client, "ROLLBACK").await?;
+        let reason = format!("the publication {publication:?} {WOULD_GET_THE_TABLE}");
+        Err(Refusal::new(Code::FailedPrecondition, reason))
+    }
+
+    async fn is_prepared(&self) -> Result<bool, Refusal> {
+        match self
+            .connection()
+            .await
+            .map(|connection| self.idle.put(connection))
+        {
+            Ok(()) => Ok(true),
+            Err(refusal) if refusal.message == NO_TABLE => Ok(false),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}
+
+impl Connection {
+    fn is_open(&self) -> bool {
+        !self.client.is_closed()
     }
 }
 
@@ -246,7 +286,7 @@ impl Postgres {
         let mut config = Config::new();
         config.user(address.user().unwrap_or(USER));
         config.dbname(address.database().unwrap_or(USER));
-        if let Some(password) = address.password("PGPASSWORD") {
+        if let Some(password) = address.password(PASSWORD) {
             config.password(password);
         }
         Self {
@@ -257,24 +297,18 @@ impl Postgres {
         }
     }
 
-    /// Creates the table at the primary; fails if it is missing at a standby.
-    async fn prepare(&self, is_primary: bool) -> Result<(), Refusal> {
+    /// Creates the table after the statements in `before`, and returns the connection.
+    async fn create(&self, before: &str) -> Result<Client, Refusal> {
         let (client, table) = (self.dial().await?, &self.table);
-        let prepare = match is_primary {
-            true => format!(
-                "CREATE TABLE IF NOT EXISTS {table} (key bytea PRIMARY KEY, value bytea NOT NULL)"
-            ),
-            false => format!("SELECT FROM {table} LIMIT 0"),
-        };
-        client
-            .batch_execute(&prepare)
-            .await
-            .map_err(|error| refusal(&error))
+        let create = format!(
+            "{before}; CREATE TABLE IF NOT EXISTS {table} (key bytea PRIMARY KEY, value bytea NOT NULL)"
+        );
+        first(&client, &create).await?;
+        Ok(client)
     }
 
     async fn connection(&self) -> Result<Connection, Refusal> {
-        let is_open = |connection: &Connection| !connection.client.is_closed();
-        self.idle.get(is_open, self.open()).await
+        self.idle.get(Connection::is_open, self.open()).await
     }
 
     async fn open(&self) -> Result<Connection, Refusal> {
@@ -284,7 +318,10 @@ impl Postgres {
             "INSERT INTO {table} VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = EXCLUDED.value"
         );
         // Nothing was written yet when this fails.
-        let refuse = |error: Error| Refusal::new(Code::FailedPrecondition, said(&error));
+        let refuse = |error: Error| match error.code() {
+            Some(&SqlState::UNDEFINED_TABLE) => Refusal::new(Code::FailedPrecondition, NO_TABLE),
+            _ => Refusal::new(Code::FailedPrecondition, said(&error)),
+        };
         Ok(Connection {
             read: client.prepare(&read).await.map_err(refuse)?,
             write: client.prepare(&write).await.map_err(refuse)?,
@@ -293,15 +330,37 @@ impl Postgres {
     }
 
     async fn dial(&self) -> Result<Client, Refusal> {
-        let refuse = |error: String| Refusal::new(Code::FailedPrecondition, error);
-        let socket = dial(&self.address).await;
-        let socket = socket.map_err(|error| refuse(error.to_string()))?;
-        let dialled = self.config.connect_raw(socket, NoTls).await;
-        let (client, connection) = dialled.map_err(|error| refuse(said(&error)))?;
+        let attempt = async {
+            let socket = dial(&self.address).await;
+            let socket = socket.map_err(|error| NoLogin::Failed(error.to_string()))?;
+            let dialled = self.config.connect_raw(socket, NoTls).await;
+            dialled.map_err(|error| {
+                // PgBouncer has one code for all its errors.
+                let is_denied = error
+                    .code()
+                    .is_some_and(|code| code.code().starts_with("28"))
+                    || said(&error).contains("authentication failed");
+                match is_denied {
+                    true => NoLogin::Denied(said(&error)),
+                    false => NoLogin::Failed(said(&error)),
+                }
+            })
+        };
+        let (client, connection) = self.address.log_in(PASSWORD, attempt).await?;
         // It ends with the client. Requests that are under way get its error.
         tokio::spawn(connection);
         Ok(client)
     }
+}
+
+/// Executes statements, and returns the first value that they find.
+async fn first(client: &Client, statements: &str) -> Result<Option<String>, Refusal> {
+    let found = client.simple_query(statements).await;
+    let found = found.map_err(|error| refusal(&error))?;
+    Ok(found.iter().find_map(|message| match message {
+        SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
+        _ => None,
+    }))
 }
 
 /// Connects. If the connection is to be encrypted, the server must agree first.
@@ -355,5 +414,14 @@ fn said(error: &Error) -> String {
 const ENCRYPT: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 /// The user and the database that every installation has.
 const USER: &str = "postgres";
+const PASSWORD: &str = "PGPASSWORD";
+/// Begins a transaction that waits neither for a stalled standby nor long for a lock.
+const BEGIN: &str = "BEGIN; SET LOCAL synchronous_commit = local; SET LOCAL lock_timeout = '20s'";
+/// Finds a slot that decodes every table of the database. Only Postgres's own plugin keeps to publications, and pglogical to its sets.
+const DECODED: &str = "SELECT slot_name FROM pg_replication_slots \
+    WHERE database = current_database() AND plugin NOT IN ('pgoutput', 'pglogical_output', 'pglogical')";
+const WOULD_GET_THE_TABLE: &str = "would include the measurement's table, which can stop its subscribers for good; \
+    name another database of this server in each address: a standby replays all databases in one stream, so the lag is the same";
+const NO_TABLE: &str = "the measurement's table does not exist there";
 const MOST_CONNECTIONS: u32 = 500;
 const LOOK_EVERY: Duration = Duration::from_millis(50);

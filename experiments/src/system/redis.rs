@@ -8,7 +8,9 @@ mod sentinel;
 use super::{
     Build, ForeignStore, ForeignSystem, Listen, Nodes, Seat, SharedPort, System, settings_of,
 };
-use crate::store::{Address, Idle, Registers, Server, Socket, Soon, Store, is_silent};
+use crate::store::{
+    Address, Idle, NoLogin, Registers, Server, Socket, Soon, Store, attach, is_silent,
+};
 use anyhow::anyhow;
 use bytes::Bytes;
 use schemars::JsonSchema;
@@ -36,7 +38,7 @@ pub(super) const SYSTEM: System = System {
     client: "redis-cli -p {port}",
     connect: |links| Registers::over(links, |address| Redis::at(address, 0)),
     attach: |addresses, expiry| {
-        Box::pin(Registers::attach(addresses, move |address| {
+        Box::pin(attach(addresses, move |address| {
             Ok(Redis {
                 address,
                 expiry: Some(expiry),
@@ -215,10 +217,10 @@ impl Server for Redis {
         self.ask(&[b"DEL", key]).await.map(drop)
     }
 
-    async fn check(&self, is_first: bool) -> Result<(), Refusal> {
+    async fn check(&self, is_first: bool, key: &[u8]) -> Result<(), Refusal> {
         // A user without the right to ask may still measure.
         let Ok(Answer::Value(Some(about))) = self.ask(&[b"INFO", b"replication"]).await else {
-            return Ok(());
+            return self.read(key).await.map(drop);
         };
         let about = String::from_utf8_lossy(&about);
         let has = |line: &str| about.lines().any(|other| other == line);
@@ -229,7 +231,7 @@ impl Server for Redis {
         } else if !is_first && has("master_link_status:down") {
             "it is not connected to its primary, or is still copying its data; wait until it has caught up"
         } else {
-            return Ok(());
+            return self.read(key).await.map(drop);
         };
         Err(Refusal::new(Code::FailedPrecondition, reason.to_owned()))
     }
@@ -265,7 +267,8 @@ impl Redis {
     }
 
     async fn connection(&self) -> Result<Connection, Refusal> {
-        self.idle.get(Connection::is_open, self.dial()).await
+        let dial = self.address.log_in(PASSWORD, self.dial());
+        self.idle.get(Connection::is_open, dial).await
     }
 
     /// After a broken connection, it is unknown whether the command was carried out.
@@ -280,21 +283,29 @@ impl Redis {
         }
     }
 
-    /// Nothing was sent yet when this fails.
-    async fn dial(&self) -> Result<Connection, Refusal> {
-        let refuse = |error: &dyn std::fmt::Display| {
-            Refusal::new(Code::FailedPrecondition, error.to_string())
-        };
+    async fn dial(&self) -> Result<Connection, NoLogin> {
+        let refuse = |error: &dyn std::fmt::Display| NoLogin::Failed(error.to_string());
         let socket = self.address.dial().await;
         let socket = socket.map_err(|error| refuse(&error))?;
         let mut connection = Connection(BufReader::new(socket));
-        if let Some(password) = self.address.password("REDISCLI_AUTH") {
+        if let Some(password) = self.address.password(PASSWORD) {
             let mut words = vec![b"AUTH".as_slice()];
             words.extend(self.address.user().map(str::as_bytes));
             words.push(password.as_bytes());
             let answer = connection.ask(&words).await;
             if let Answer::Error(message) = answer.map_err(|error| refuse(&error))? {
-                return Err(refuse(&message));
+                // A server that does not know the command repeats its arguments.
+                if message.contains("unknown command") {
+                    return Err(refuse(&"the server does not know the command AUTH"));
+                }
+                // The second is how Redis said it before version 6.
+                let is_denied =
+                    message.starts_with("WRONGPASS") || message.contains("invalid password");
+                return Err(if is_denied {
+                    NoLogin::Denied(message)
+                } else {
+                    NoLogin::Failed(message)
+                });
             }
         }
         Ok(connection)
@@ -348,6 +359,7 @@ impl Connection {
     }
 }
 
+const PASSWORD: &str = "REDISCLI_AUTH";
 const KEYS_AT_ONCE: usize = 1_000;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 const LONGEST_LINE: u64 = 1 << 16;

@@ -1,25 +1,39 @@
 //! What `tidemark measure` found, for the terminal.
 
-use super::{COLUMNS, DIM, Style, ended, heading, latency};
+use super::{COLUMNS, DIM, Style, YELLOW, ended, heading, latency};
 use crate::figures::{AgeBin, Figures, Measured};
 use crate::report::Manifest;
 use crate::report::table::table;
-use crate::report::words::{count, level, milliseconds, rate, share};
+use crate::report::words::{count, level, milliseconds, percent, rate, share};
 
 /// Returns how fresh reads were by the age of the write, in a sentence and in tables.
 #[must_use]
 pub fn measured(figures: &Figures, question: &str, manifest: &Manifest, style: Style) -> String {
     let mut lines = vec![heading(question, style), String::new()];
     let stale = &figures.whole.stale;
-    if stale.count == 0 && stale.of > 0 {
+    let failed = failed(figures);
+    let reads = if failed.is_empty() {
+        "reads"
+    } else {
+        "answered reads"
+    };
+    lines.extend(failed.iter().map(|line| style.paint(YELLOW, line)));
+    if stale.of == 0 {
+        lines.push("No read could be judged.".to_owned());
+    } else if stale.count == 0 && failed.is_empty() {
         lines.push(format!(
             "All {} reads were fresh, at every age.",
+            count(stale.of)
+        ));
+    } else if stale.count == 0 {
+        lines.push(format!(
+            "None of the {} {reads} was stale.",
             count(stale.of)
         ));
     } else {
         lines.push(sentence(figures));
         lines.push(format!(
-            "In all, {} of {} reads were stale.",
+            "In all, {} of {} {reads} were stale.",
             share(stale),
             count(stale.of)
         ));
@@ -39,6 +53,25 @@ pub fn measured(figures: &Figures, question: &str, manifest: &Manifest, style: S
         format!("repeat  {}", manifest.replay),
     ]);
     ended(&lines)
+}
+
+/// Says how many reads and writes failed, if any did.
+fn failed(figures: &Figures) -> Vec<String> {
+    let whole = &figures.whole;
+    let kinds = [
+        ("reads", whole.reads_available),
+        ("writes", whole.writes_available),
+    ];
+    let kinds = kinds
+        .into_iter()
+        .filter(|(_, succeeded)| succeeded.count < succeeded.of);
+    let lines = kinds.map(|(kind, succeeded)| {
+        let failed = succeeded.of - succeeded.count;
+        let share = percent(failed as f64 / succeeded.of as f64);
+        let (failed, all) = (count(failed), count(succeeded.of));
+        format!("{failed} of {all} {kind} failed ({share}). The figures below leave them out.")
+    });
+    lines.collect()
 }
 
 /// The highest probability for which the age is known, like “A read 25 ms after a write was fresh in 99% of cases.”
@@ -91,6 +124,12 @@ mod tests {
         let mut figures = sample::figures();
         for level in &mut figures.freshness.t_visibility {
             level.from_reads_ms = Measured::Missing("never".to_owned());
+        }
+        for available in [
+            &mut figures.whole.reads_available,
+            &mut figures.whole.writes_available,
+        ] {
+            available.count = available.of;
         }
         for (place, ms) in levels {
             figures.freshness.t_visibility[*place].from_reads_ms = Measured::Known(*ms);

@@ -85,6 +85,9 @@ pub fn verdict_of(checked: &Checked) -> String {
                 count(measured.count)
             );
         }
+        Verdict::Unknown if oracle.judge(measured) == Verdict::Holds => {
+            "inconclusive: too many operations failed"
+        }
         Verdict::Unknown => "inconclusive: the interval includes the goal; more data may tell",
     };
     words.to_owned()

@@ -15,8 +15,11 @@ pub(super) struct Connection(BufReader<Socket>);
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Trouble {
     /// The server did not do it.
+    #[error("{message}")]
+    Refused { code: u16, message: String },
+    /// This client cannot log in as the server demands.
     #[error("{0}")]
-    Refused(String),
+    Unsupported(String),
     /// It is not known whether the server did it.
     #[error("{0}")]
     Broken(#[from] io::Error),
@@ -35,7 +38,9 @@ impl Connection {
         }
         if is_encrypted {
             if hello.features & ENCRYPTED == 0 {
-                return Err(Trouble::Refused("the server does not offer TLS".to_owned()));
+                return Err(Trouble::Unsupported(
+                    "the server does not offer TLS".to_owned(),
+                ));
             }
             features |= ENCRYPTED;
         }
@@ -48,7 +53,7 @@ impl Connection {
             send(&mut plain, number, &login).await?;
         }
         let mut socket = BufReader::new(address.encrypt(plain).await?);
-        let password = address.password("MYSQL_PWD").unwrap_or_default();
+        let password = address.password(PASSWORD).unwrap_or_default();
         let proof = |method: &str, nonce: &[u8]| prove(method, &password, nonce, is_encrypted);
         // The server asks again if the account uses another method.
         let method = match hello.method.as_str() {
@@ -82,7 +87,7 @@ impl Connection {
                 [MORE, PASSWORD_NEEDED] => {
                     let reason =
                         "the server wants the password itself, which is only sent with --tls";
-                    return Err(Trouble::Refused(reason.to_owned()));
+                    return Err(Trouble::Unsupported(reason.to_owned()));
                 }
                 _ => return Err(odd().into()),
             };
@@ -181,12 +186,12 @@ fn prove(
         }
         SHA256 => {
             let once = Sha256::digest(password);
-            let twice = Sha256::digest(Sha256::digest(once));
+            let twice = Sha256::digest(once);
             let mixed = Sha256::new().chain_update(twice).chain_update(nonce);
             Ok(either(&once, &mixed.finalize()))
         }
         "mysql_clear_password" if is_encrypted => Ok(plainly(password)),
-        _ => Err(Trouble::Refused(format!(
+        _ => Err(Trouble::Unsupported(format!(
             "the account uses the login method {method}; choose an account with {SHA1} or {SHA256}"
         ))),
     }
@@ -240,7 +245,12 @@ fn refused(message: &[u8]) -> Trouble {
         [b'#', ..] => text.get(6..).unwrap_or_default(),
         text => text,
     };
-    Trouble::Refused(String::from_utf8_lossy(text).into_owned())
+    Trouble::Refused {
+        code: message
+            .get(1..3)
+            .map_or(0, |code| u16::from_le_bytes([code[0], code[1]])),
+        message: String::from_utf8_lossy(text).into_owned(),
+    }
 }
 
 fn take<'a>(rest: &mut &'a [u8], length: usize) -> io::Result<&'a [u8]> {
@@ -277,6 +287,7 @@ fn odd() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "this is not the MySQL protocol")
 }
 
+pub(super) const PASSWORD: &str = "MYSQL_PWD";
 /// Login methods that every server has.
 const SHA1: &str = "mysql_native_password";
 const SHA256: &str = "caching_sha2_password";

@@ -6,6 +6,8 @@
 )]
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod harm;
+
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
@@ -183,6 +185,22 @@ fn a_replica_of_mariadb_is_measured() {
     let refused = reversed.arg(out.path()).output().unwrap();
     let reason = String::from_utf8(refused.stderr).unwrap();
     assert!(reason.contains("it is a replica"), "{reason}");
+
+    let typo = [urls[0].clone(), urls[1].replace("s3cr3t", "typo")];
+    let (code, said) = harm::ended(harm::begin(&typo, &[], &out));
+    assert!(code == Some(6) && said.contains("Access denied"), "{said}");
+    let mut status = Command::new("mariadb");
+    status.args([
+        "--no-defaults",
+        "-h127.0.0.1",
+        "-ume",
+        "-ps3cr3t",
+        &format!("-P{}", ports[1]),
+    ]);
+    let status = status
+        .args(["-Ne", "SHOW GLOBAL STATUS LIKE 'Access_denied_errors'"])
+        .output();
+    assert_eq!(status.unwrap().stdout, b"Access_denied_errors\t1\n");
 }
 
 /// If this fails, a server that insists on TLS and on a client's certificate cannot be measured, or a stranger's server is trusted.
