@@ -28,8 +28,14 @@ impl Failures {
         let counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let lines = counts.iter().map(|((node, kind), (count, why))| {
             let place = servers[usize::from(node.number()) - 1].place();
+            // The figures count only the second write of a probe.
+            let twice = if *kind == WRITES {
+                " (a probe writes twice)"
+            } else {
+                ""
+            };
             format!(
-                "{} failed at {place}, the first with: {why}",
+                "{} failed at {place}{twice}, the first with: {why}",
                 counted(*count, kind)
             )
         });
@@ -47,7 +53,7 @@ impl Store for Failures {
         timeout: Duration,
     ) -> Option<Soon<Reply>> {
         let is_read = matches!(request.call, Call::Get { .. });
-        let kind = if is_read { "reads" } else { "writes" };
+        let kind = if is_read { "reads" } else { WRITES };
         let reply = self.store.call(client, node, request, k, timeout)?;
         let counts = Arc::clone(&self.counts);
         Some(Box::pin(async move {
@@ -61,3 +67,5 @@ impl Store for Failures {
         }))
     }
 }
+
+const WRITES: &str = "writes";
