@@ -267,6 +267,36 @@ fn what_is_printed_can_be_sent_back_and_codes_tell_what_came_of_it() {
     );
 }
 
+/// If this fails, a node that is restarted with the same command acknowledges writes and drops them.
+#[test]
+fn a_node_that_is_restarted_with_the_same_command_keeps_what_it_acknowledges() {
+    let all = ["replication.r=3", "replication.w=3"];
+    for (plan, sets, storage) in [
+        ("raft", &[][..], "lsm"),
+        ("quickstart", &all, "lsm"),
+        ("quickstart", &all, "memory"),
+    ] {
+        let mut nodes = Unobserved::start(plan, sets, storage);
+        let mut written = Vec::new();
+        for (round, end) in (1..).zip([Signal::TERM, Signal::KILL, Signal::KILL]) {
+            // A quorum store keeps every blind write as a sibling.
+            if plan == "raft" {
+                written.clear();
+            }
+            written.push(format!("v{round}"));
+            nodes.ask("", 2, &["put", "cart", &format!("v{round}")]);
+            let total = nodes
+                .ask("", 2, &["update", "--json", "incr", "visits"])
+                .json();
+            assert_eq!(total["number"], round, "{plan} in {storage}");
+            assert_eq!(nodes.values("cart"), written, "{plan} in {storage}");
+            if round < 3 {
+                nodes.restart("n2", end);
+            }
+        }
+    }
+}
+
 #[test]
 fn the_shell_remembers_contexts_and_survives_mistakes() {
     let mut deployment = Deployment::start();
@@ -562,7 +592,7 @@ impl Deployment {
         };
         for (node, name) in (1..=3).zip(["n1", "n2", "n3"]) {
             let (listen, mut arguments) = (address(node), vec!["node", "--id", name]);
-            arguments.extend(["--observer", &observer, "--listen", &listen]);
+            arguments.extend(["--observer", &observer, "--listen", &listen, "--life", "1"]);
             arguments.extend(plan);
             let others = (1..=3).filter(|other| *other != node);
             let peers: Vec<_> = others
@@ -649,6 +679,109 @@ impl Drop for Deployment {
             let _ = child.kill();
             let _ = child.wait();
         }
+    }
+}
+
+/// Three nodes that are started without `--life`, proxy or observer.
+struct Unobserved {
+    deployment: Deployment,
+    commands: BTreeMap<&'static str, Vec<String>>,
+    _reserved: [TcpSocket; 3],
+}
+
+impl Unobserved {
+    fn start(plan: &str, sets: &[&str], storage: &str) -> Self {
+        let (mut deployment, reserved) = (Deployment::empty(), [1, 2, 3].map(|_| reserve()));
+        let addresses = reserved
+            .iter()
+            .map(|it| it.local_addr().unwrap().to_string());
+        deployment.doors = (1..).zip(addresses).collect();
+        let mut commands = BTreeMap::new();
+        for (node, name) in (1..).zip(["n1", "n2", "n3"]) {
+            let mut command = vec![
+                "node".to_owned(),
+                format!("--id={name}"),
+                format!("--plan={plan}"),
+                format!("--listen={}", deployment.address(node)),
+                format!("--set=storage.kind={storage}"),
+            ];
+            let shared = ["cluster.nodes=3", "fault=[]", "replication.timeout=30s"];
+            command.extend(shared.iter().chain(sets).map(|set| format!("--set={set}")));
+            let peers = deployment.doors.iter().filter(|(peer, _)| **peer != node);
+            command.extend(peers.map(|(peer, address)| format!("--peer=n{peer}={address}")));
+            if storage == "lsm" {
+                command.push(format!(
+                    "--data={}",
+                    deployment.out.path().join(name).display()
+                ));
+            }
+            commands.insert(name, command);
+        }
+        let mut nodes = Self {
+            deployment,
+            commands,
+            _reserved: reserved,
+        };
+        for name in ["n1", "n2", "n3"] {
+            nodes.spawn(name);
+        }
+        nodes.wait();
+        nodes
+    }
+
+    fn spawn(&mut self, name: &'static str) {
+        let command: Vec<_> = self.commands[name].iter().map(String::as_str).collect();
+        self.deployment.spawn(name, &command, 1);
+    }
+
+    fn restart(&mut self, name: &'static str, signal: Signal) {
+        let mut child = self.deployment.processes.remove(name).unwrap();
+        kill_process(Pid::from_child(&child), signal).unwrap();
+        child.wait().unwrap();
+        self.spawn(name);
+        self.wait();
+    }
+
+    /// Waits until the nodes have connected to each other: a quorum does not resend what a link has dropped.
+    fn wait(&mut self) {
+        let deadline = Instant::now() + 4 * PATIENCE;
+        for node in 1..=3 {
+            while self
+                .deployment
+                .ask(node, &["get", "absent", "--timeout", "1s"])
+                .code
+                != 8
+            {
+                assert!(Instant::now() < deadline, "n{node} does not serve");
+            }
+        }
+    }
+
+    /// Asks for something that must succeed.
+    fn ask(&mut self, input: &str, node: u16, arguments: &[&str]) -> Answered {
+        let place = [
+            "--address",
+            self.deployment.address(node),
+            "--timeout",
+            "30s",
+        ];
+        let answered = run(input, &[&arguments[..1], &place, &arguments[1..]].concat());
+        assert!(
+            [0, 8].contains(&answered.code),
+            "{arguments:?}: {answered:?}"
+        );
+        answered
+    }
+
+    /// The values of a key as n1 reads them, sorted.
+    fn values(&mut self, key: &str) -> Vec<String> {
+        let answer = self.ask("", 1, &["get", key, "--json"]).json();
+        let versions = answer["versions"].as_array().unwrap().iter();
+        let mut values: Vec<_> = versions
+            .map(|it| it["text"].as_str().unwrap().to_owned())
+            .collect();
+        values.sort();
+        values
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::chance;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use tidemark_proto::id::NodeId;
+use tidemark_proto::id::{NodeId, OperationId};
 
 /// Identifies the node that a strategy is built for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +23,6 @@ impl Seat {
 
     /// The first sequence number of this life. It separates this life's messages from those of earlier lives.
     pub(crate) fn first_number(self) -> u64 {
-        u64::from(self.life) << 32
+        OperationId::first_in(self.life)
     }
 }

@@ -145,7 +145,18 @@ impl OperationId {
     /// Returns the ID for a request without one: the request with this number in the `life` of the node that received it.
     #[must_use]
     pub const fn by_hand(life: Actor, number: u32) -> Self {
-        Self::new(life.node(), (life.0 >> 24 & LIFE) << 32 | number as u64)
+        let first = Self::first_in((life.0 >> 24 & LIFE) as u32);
+        Self::new(life.node(), first + number as u64)
+    }
+
+    /// Returns the number from which a node counts its operations, requests and heartbeats in a `life`. It rises with the life.
+    ///
+    /// A counted life has room for 2^32 numbers. A life that is a second of the wall clock needs more bits itself, and has room for
+    /// 2^24 numbers for every second until the next life begins.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn first_in(life: u32) -> u64 {
+        (life as u64) << if life < Actor::TIMED { 32 } else { 24 }
     }
 
     /// Converts back from [`OperationId::bits`].
@@ -235,6 +246,10 @@ impl FromStr for OperationId {
 pub struct Actor(u64);
 
 impl Actor {
+    /// The bit that is set in a life that is a second of the wall clock. Lives that are counted from 1 stay below it.
+    #[doc(hidden)]
+    pub const TIMED: u32 = 1 << 23;
+
     /// Returns the actor of a `node` in a `life` and `epoch`, both counted from 1 in 24 bits.
     #[must_use]
     pub const fn new(node: NodeId, life: u32, epoch: u32) -> Self {

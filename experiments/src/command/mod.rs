@@ -11,6 +11,7 @@ pub mod exit;
 mod feed;
 mod fuzz;
 mod kv;
+mod life;
 mod list;
 mod man;
 mod measure;

@@ -3,6 +3,7 @@
 //! They belong to no run, so they count time from the machine's start, which all of them can read.
 
 use super::exit::{Class, Classed as _};
+use super::life;
 use super::new;
 use super::plan_name::PlanName;
 use super::program::program;
@@ -94,9 +95,10 @@ struct OwnNode {
     /// Address of another node or gateway, like `n2=127.0.0.1:7002`; give one for each.
     #[arg(long = "peer", value_name = "NAME=ADDRESS", value_parser = peer)]
     peers: Vec<(NodeId, SocketAddr)>,
-    /// This node's incarnation: 1 for the first start, one more for every restart.
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
-    life: u32,
+    /// This node's incarnation, which must rise with every start. By default it is taken from the clock, so the same command restarts a
+    /// node safely. For shorter names, give 1 for the first start and one more for every restart.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    life: Option<u32>,
     /// Address of the observer to report to.
     #[arg(long, value_name = "ADDRESS", value_parser = loopback)]
     observer: Option<SocketAddr>,
@@ -159,16 +161,26 @@ pub(super) fn node(node: Node) -> anyhow::Result<ExitCode> {
     }
     let node = node.own.0.context("say which node to run")?;
     let (_, plan) = node.deployed.load()?;
-    let (id, life) = (node.id, node.life);
+    let id = node.id;
+    let links = links(&plan, id, &node.peers)?;
+    let life = life::begin(node.life, node.data.as_deref()).class(Class::File)?;
+    if plan.log().is_some() && plan.storage.kind != "lsm" {
+        eprintln!(
+            "warning: {id} keeps its log and its votes only in memory, so restarting it can lose acknowledged writes; to prevent that, \
+             set storage.kind = \"lsm\" and give --data"
+        );
+    }
+    // The observer reads this name as an actor, which has 24 bits for the life.
+    let source = format!("{id}~{}", life % (1 << 24));
     let start = NodeStart {
         config: plan.config(),
         front: plan.front.clone(),
         id,
         life,
-        links: links(&plan, id, &node.peers)?,
+        links,
         epoch_ns: EPOCH_NS,
         conditions: Conditions::default(),
-        reporting: reporting(node.observer, format!("{id}~{life}"), &plan),
+        reporting: reporting(node.observer, source, &plan),
         data: node.data,
     };
     serve(async {

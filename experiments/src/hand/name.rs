@@ -24,11 +24,14 @@ pub fn read(name: &str) -> Result<OperationId, NameError> {
 /// Returns the short name of an operation; client operations, like `c3.17`, keep theirs.
 #[must_use]
 pub fn short(operation: OperationId) -> String {
-    let (life, number) = (operation.sequence() >> 32, operation.sequence() as u32);
+    let sequence = operation.sequence();
+    let is_timed = sequence >= OperationId::first_in(Actor::TIMED);
+    let life = (sequence >> if is_timed { 24 } else { 32 }) as u32;
+    let number = sequence - OperationId::first_in(life);
     if !operation.is_known() || operation.issuer().role() == Role::Client || life == 0 {
         return operation.to_string();
     }
-    let life = Actor::new(operation.issuer(), life as u32, 1);
+    let life = Actor::new(operation.issuer(), life, 1);
     format!("{life}.{number}")
 }
 
@@ -67,6 +70,7 @@ mod tests {
         for (long, name) in [
             ("n2.4294967303", "n2.7"),
             ("g1.12884901895", "g1~3.7"),
+            ("n2.140737505132551", "n2~8388609.7"),
             ("c3.17", "c3.17"),
         ] {
             let operation = long.parse().unwrap();

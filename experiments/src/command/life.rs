@@ -1,0 +1,159 @@
+//! Chooses the life of a node that is started by hand.
+//!
+//! Operation ids, actors, request numbers and heartbeats all derive from the life, so a node must never have the same life twice.
+//! Counting starts is not enough: a missing, empty or restored data folder cannot tell how often the node ran before. The life is
+//! therefore the second of the start. The data folder records it, in case the clock is set back.
+
+use anyhow::{Context as _, ensure};
+use serde::{Deserialize, Serialize};
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::Path;
+use std::time::Duration;
+use tidemark_proto::clock::Clock;
+use tidemark_proto::id::Actor;
+
+/// The content of `life.toml` in a data folder.
+#[derive(Serialize, Deserialize)]
+struct Record {
+    format: u32,
+    /// The greatest life that has used the folder.
+    life: u32,
+}
+
+/// Returns the life of a node that starts now, which is `given` if there is one. Otherwise it takes up to a second.
+pub(super) fn begin(given: Option<u32>, data: Option<&Path>) -> anyhow::Result<u32> {
+    let file = data.map(|data| data.join(FILE));
+    let last = file.as_deref().map_or(Ok(0), recorded)?;
+    let life = match given {
+        Some(life) => life,
+        None => next(last, claim_second()).context(
+            "no life can be derived from the system clock; set the clock, or give --life",
+        )?,
+    };
+    if life <= last {
+        eprintln!(
+            "warning: --life is {life}, but the data folder was already used in life {last}, so the node may acknowledge writes and drop \
+             them; leave out --life"
+        );
+    } else if let Some((data, Err(error))) = data.map(|data| (data, record(data, life))) {
+        // A node with a full disk still serves reads.
+        eprintln!(
+            "warning: {} cannot be written: {error:#}; do not set the clock back before the next start",
+            data.join(FILE).display()
+        );
+    }
+    Ok(life)
+}
+
+/// Returns the current Unix time in seconds, once that second is over. No later start can have the same one.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the life is taken from the wall clock"
+)]
+fn claim_second() -> u64 {
+    let now = Duration::from_nanos(Clock::start().now().wall.0);
+    std::thread::sleep(Duration::from_secs(now.as_secs() + 1) - now);
+    now.as_secs()
+}
+
+/// The life that begins at a Unix time, if the one before was `last`. `None` if the time is not between 2020 and 2088.
+fn next(last: u32, second: u64) -> Option<u32> {
+    let timed = u64::from(Actor::TIMED);
+    let second = second.checked_sub(YEAR_2020)?;
+    // An actor keeps 24 bits. The marker among them sets the life apart from counted ones, which older folders hold without a record.
+    let life = u32::try_from(second / timed * 2 * timed + timed + second % timed).ok()?;
+    match life > last {
+        true => Some(life),
+        false => Some(last.checked_add(STEP)? | Actor::TIMED),
+    }
+}
+
+/// The life in a record; 0 if there is no record.
+fn recorded(file: &Path) -> anyhow::Result<u32> {
+    if !file.exists() {
+        return Ok(0);
+    }
+    let name = file.display();
+    let text = fs::read_to_string(file).with_context(|| name.to_string())?;
+    let record: Record = toml::from_str(&text)
+        .with_context(|| format!("{name} is damaged; remove it if the system clock is right"))?;
+    ensure!(
+        record.format <= FORMAT,
+        "{name} has format {}, but this version reads formats up to {FORMAT}; use a newer version",
+        record.format
+    );
+    Ok(record.life)
+}
+
+/// Replaces the record atomically, and syncs it.
+fn record(data: &Path, life: u32) -> anyhow::Result<()> {
+    let format = FORMAT;
+    fs::create_dir_all(data)?;
+    let new = data.join(FILE).with_extension("new");
+    let mut file = File::create(&new)?;
+    file.write_all(toml::to_string(&Record { format, life })?.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(new, data.join(FILE))?;
+    Ok(File::open(data)?.sync_all()?)
+}
+
+const FILE: &str = "life.toml";
+const FORMAT: u32 = 1;
+/// The Unix time at which 2020 began.
+const YEAR_2020: u64 = 1_577_836_800;
+/// How far the life advances if the clock is behind the record. It skips 2^32 operation ids, and is odd because hand-over numbers its
+/// pages by the lowest 8 bits of the life.
+const STEP: u32 = 257;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_proto::id::{NodeId, OperationId};
+
+    const NOW: u64 = 1_800_000_000;
+
+    /// If this fails, a restarted node repeats an actor or an operation id, or its peers ignore its heartbeats.
+    #[test]
+    fn a_later_start_shares_no_number_with_an_earlier_one() {
+        let actor = |life| Actor::new(NodeId::node(1), life, 1);
+        let first = next(0, NOW).unwrap();
+        for seconds in [1, 256, 1 << 16, 1 << 22, (1 << 23) + 1, (1 << 24) + 1] {
+            let later = next(0, NOW + seconds).unwrap();
+            for (earlier, operations) in [(first, (1 << 24) - 1), (1, u32::MAX), (999, u32::MAX)] {
+                assert!(!actor(later).shares_life(actor(earlier)), "{seconds} s");
+                let last = OperationId::first_in(earlier) + u64::from(operations);
+                assert!(OperationId::first_in(later) > last, "{seconds} s");
+                let [old, new] = [earlier, later].map(|life| OperationId::by_hand(actor(life), 1));
+                assert_ne!(old, new, "{seconds} s");
+            }
+        }
+    }
+
+    /// If this fails, a clock that is wrong makes a node repeat a life.
+    #[test]
+    fn the_life_rises_if_the_clock_does_not() {
+        let first = next(0, NOW).unwrap();
+        for second in [NOW, NOW - 3_600] {
+            assert_eq!(next(first, second), Some(first + STEP));
+        }
+        assert_eq!(next(0, 0), None);
+        assert_eq!(next(u32::MAX, NOW), None);
+    }
+
+    /// If this fails, a record of format 1 cannot be read, or `--life` is ignored.
+    #[test]
+    fn a_folder_remembers_its_greatest_life() {
+        let data = tempfile::tempdir().unwrap();
+        let file = data.path().join(FILE);
+        for life in [7, 3] {
+            assert_eq!(begin(Some(life), Some(data.path())).unwrap(), life);
+        }
+        assert_eq!(fs::read_to_string(&file).unwrap(), "format = 1\nlife = 7\n");
+        assert_eq!(recorded(&file).unwrap(), 7);
+        for wrong in ["", "format = 2\nlife = 7\n"] {
+            fs::write(&file, wrong).unwrap();
+            assert!(recorded(&file).is_err(), "{wrong}");
+        }
+    }
+}
