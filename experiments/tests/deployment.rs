@@ -297,6 +297,30 @@ fn a_node_that_is_restarted_with_the_same_command_keeps_what_it_acknowledges() {
     }
 }
 
+/// If this fails, scripts that pass contexts work with quorums, but not with a log.
+#[test]
+fn an_answer_of_a_raft_node_is_accepted_as_a_context() {
+    let mut nodes = Unobserved::start("raft", &[], "lsm");
+    let written = nodes.ask("", 1, &["put", "cart", "apples"]).said;
+    let [text, json] =
+        [&["get", "cart"][..], &["get", "cart", "--json"]].map(|get| nodes.ask("", 1, get));
+    let bare = format!("{}\n", json.json()["context"].as_str().unwrap());
+    for answer in [written, text.said, json.said, bare] {
+        nodes.ask(&answer, 2, &["put", "cart", "pears", "--context", "-"]);
+        nodes.ask("", 2, &["put", "cart", "plums", "--context", &answer]);
+        assert_eq!(nodes.values("cart"), ["plums"], "{answer}");
+        nodes.ask(&answer, 3, &["delete", "cart", "--context", "-"]);
+        assert_eq!(nodes.values("cart"), [""; 0], "{answer}");
+    }
+    let nothing = nodes
+        .deployment
+        .ask_with("", 1, &["put", "cart", "x", "--context", "-"]);
+    assert_eq!(
+        nothing.code, 2,
+        "the command before the pipe failed: {nothing:?}"
+    );
+}
+
 #[test]
 fn the_shell_remembers_contexts_and_survives_mistakes() {
     let mut deployment = Deployment::start();

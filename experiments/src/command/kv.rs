@@ -232,8 +232,9 @@ fn context(argument: Option<&str>) -> anyhow::Result<Option<Bytes>> {
     let text = match argument {
         Some("-") => {
             let text = String::from_utf8(read_stdin()?).context("standard input is not text")?;
+            // An empty line is the empty context, as `jq -r .context` prints it.
             ensure!(
-                !text.trim().is_empty(),
+                !text.is_empty(),
                 "no context on standard input for --context -, so nothing was written; check the command before the pipe"
             );
             text

@@ -259,16 +259,25 @@ pub fn encode(context: &[u8]) -> String {
 }
 
 /// Finds the context in a text: the context itself, or all that a command printed with it, as text or as JSON. If the key held
-/// nothing, the context is empty.
+/// nothing, or the store has no contexts because a log orders its writes, the context is empty.
 pub fn decode(text: &str) -> anyhow::Result<Bytes> {
     let json = serde_json::from_str::<Value>(text).ok();
     let named = |line: &str| line.strip_prefix("context ").map(str::to_owned);
     let context = match json.as_ref().map(|json| &json["context"]) {
         Some(Value::String(context)) => context.clone(),
+        // gRPC's JSON leaves out an empty context.
+        Some(_)
+            if json
+                .as_ref()
+                .is_some_and(|it| it["coordinator"].is_string()) =>
+        {
+            String::new()
+        }
         Some(_) if text.trim_start().starts_with('{') => bail!("the JSON has no context"),
         _ => match text.lines().filter_map(named).next_back() {
             Some(context) => context,
             None if text.lines().any(|line| line.ends_with(NOT_FOUND)) => String::new(),
+            None if is_without_clocks(text) => String::new(),
             None => text.to_owned(),
         },
     };
@@ -277,6 +286,13 @@ pub fn decode(text: &str) -> anyhow::Result<Bytes> {
         .decode(context)
         .with_context(|| format!("{context:?} is not a valid context"))?;
     Ok(bytes.into())
+}
+
+/// Whether a text is an answer of a store without clocks. Other stores print `clock` before `coordinator`, so an answer that only lost its
+/// last lines does not pass.
+fn is_without_clocks(text: &str) -> bool {
+    let has = |name| text.lines().any(|line| line.starts_with(name));
+    has("coordinator ") && !has("clock ")
 }
 
 fn versions_json(versions: &[AnsweredVersion]) -> Value {
@@ -357,10 +373,21 @@ mod tests {
         for printed in [&encoded, &format!(" {encoded}\n"), &text, &json] {
             assert_eq!(decode(printed).unwrap(), context, "{printed}");
         }
-        for nothing in ["", "k: not found\ncoordinator  n1\n"] {
+        for nothing in [
+            "",
+            "k: not found\ncoordinator  n1\n",
+            "k: 1 version\n  v   clock    written by n1.1\ncoordinator  n1\nanswered     n1\n",
+            "k: written\ncoordinator  n1\n",
+            r#"{ "found": true, "coordinator": "n1" }"#,
+        ] {
             assert_eq!(decode(nothing).unwrap(), "", "{nothing}");
         }
-        for other in ["***", "{}", "k: 1 version\n"] {
+        for other in [
+            "***",
+            "{}",
+            "k: 1 version\n",
+            "k: 1 version\nclock        n1: 1\ncoordinator  n1\n",
+        ] {
             assert!(decode(other).is_err(), "{other}");
         }
     }
