@@ -53,6 +53,40 @@ fn a_change_on_the_command_line_is_told_what_is_wrong_with_it() {
     settings.bind(|| insta::assert_snapshot!("on-the-command-line", errors.join("\n")));
 }
 
+/// If this fails, a plan runs although none of its writes can succeed.
+#[test]
+fn a_durable_quorum_needs_storage_that_syncs_before_it_acknowledges() {
+    let step = "workload={ kind = 'script', keys = 1, value_bytes = 1, \
+        step = [{ at = '2s', client = 'c1', do = 'put', durable = 1 }] }";
+    for (plan, set, reason) in [
+        (
+            "systems/riak",
+            "storage.sync=off",
+            "replication.durable_write is 2, but storage.sync is \"off\"",
+        ),
+        (
+            "systems/riak",
+            "storage.sync=interval",
+            "but storage.sync is \"interval\"",
+        ),
+        (
+            "systems/riak",
+            "storage.kind=memory",
+            "but storage.kind is \"memory\"",
+        ),
+        (
+            "quickstart",
+            step,
+            "workload.step[0].durable is 1, but storage.kind",
+        ),
+    ] {
+        let error = refused(plan, &[set.to_owned()]);
+        assert!(error.contains(reason), "{error}");
+    }
+    let cured = ["storage.sync=off", "replication.durable_write=0"].map(str::to_owned);
+    tidemark::plan::load("systems/riak", "sim", &cured).unwrap();
+}
+
 /// The error that a user gets for this plan, without colours.
 fn refused(plan: &str, sets: &[String]) -> String {
     let loaded = Draft::read(plan, sets).and_then(|draft| {

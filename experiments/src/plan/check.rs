@@ -2,7 +2,7 @@
 
 use super::error::PlanError;
 use super::path::Path;
-use super::{Fault, Plan, cost, foreign, machine, members, schema, shape, text};
+use super::{Fault, Plan, cost, durable, foreign, machine, members, schema, shape, text};
 use crate::client::{MoveAfter, Route};
 use crate::system;
 use crate::workload::{self, Script, Source};
@@ -49,6 +49,7 @@ pub(super) fn resolve(plan: &mut Plan) -> Vec<PlanError> {
     errors.extend(times(plan));
     errors.extend(roles(plan));
     errors.extend(strategies(plan));
+    errors.extend(durable::check(plan));
     errors.extend(names(plan));
     errors.extend(machine::check::faults(plan));
     errors.extend(foreign::check(plan));

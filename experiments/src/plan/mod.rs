@@ -6,6 +6,7 @@ mod carrier;
 mod check;
 pub mod cost;
 mod draft;
+mod durable;
 pub mod error;
 mod foreign;
 mod form;
