@@ -530,6 +530,33 @@ fn members_come_and_go_by_hand() {
     assert_eq!(not_found.map(|reads| reads.count), Some(0));
 }
 
+/// If this fails, a change is refused without saying which node is missing, or the advice does not help.
+#[test]
+fn a_change_without_the_registrar_says_what_to_do() {
+    let up = Up::start(&["cluster.spares=1"]);
+    let [n1, n2, n4] = [1, 2, 4].map(NodeId::node);
+    up.fault("crash = \"n1\"", "", "").expect("n1 crashes");
+    let replace = Change::Replace { old: n1, new: n4 };
+    for change in [replace, Change::Join(n4), Change::Leave(n2)] {
+        let refused = cluster::change(up.out(), change).expect_err("n1 is down");
+        for part in [
+            "n1 manages the members",
+            "cluster heal",
+            "membership.kind=swim",
+        ] {
+            assert!(refused.to_string().contains(part), "{refused}");
+        }
+    }
+    cluster::heal(up.out()).expect("n1 starts");
+    wait("n1 may be replaced", || {
+        cluster::change(up.out(), replace).ok()
+    });
+
+    let up = Up::start(&["cluster.spares=1", "membership.kind=swim"]);
+    up.fault("crash = \"n1\"", "", "").expect("n1 crashes");
+    wait("n2 takes over", || cluster::change(up.out(), replace).ok());
+}
+
 /// Three nodes that all hold every key, on a network without delays.
 struct Up {
     process: Child,

@@ -193,15 +193,35 @@ impl<'a> Hand<'a> {
     ) -> Result<wire::ClusterChangeReply, Status> {
         let change = request.change.parse::<Change>();
         let change = change.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let registrar = self.rolls().into_iter().find_map(|(_, roll)| {
-            let registrar = roll.registrar.parse().ok()?;
-            Some(registrar)
-        });
+        let rolls = self.rolls();
+        let named = rolls
+            .values()
+            .filter_map(|roll| roll.registrar.parse().ok());
+        // While a failure is being detected, nodes disagree about the registrar.
+        let registrar = named.min_by_key(|id: &NodeId| !rolls.contains_key(id));
         let registrar = registrar.ok_or_else(|| Status::unavailable("no node answers"))?;
+        if !rolls.contains_key(&registrar) {
+            return Err(Status::failed_precondition(self.without(registrar)));
+        }
         let began = self.changes.ask(registrar, Some(change));
         let roll = began.map_err(Status::failed_precondition)?;
         self.changes.want(Step::new(self.now(), None, change));
         Ok(wire::ClusterChangeReply { roll: Some(roll) })
+    }
+
+    /// Says that the registrar does not answer, and what to do about it.
+    fn without(&self, registrar: NodeId) -> String {
+        let heal = format!("bring {registrar} back with `{} cluster heal`", program());
+        let advice = match self.run.plan.membership.kind.as_str() {
+            "fixed" => format!(
+                "no other member takes over, because membership.kind is \"fixed\"; {heal} and try again, or start the cluster with a \
+                 failure detector: --set membership.kind=swim"
+            ),
+            _ => format!(
+                "the next member takes over once it has detected the failure; try again then, or {heal}"
+            ),
+        };
+        format!("{registrar} manages the members, but it is down or does not answer; {advice}")
     }
 
     /// The members according to each node that answers.

@@ -115,7 +115,7 @@ impl Desk {
 
 /// Asks a node directly, past the proxy.
 async fn ask(doors: &Doors, node: NodeId, change: Option<Change>) -> Result<RollReply, String> {
-    let address = doors.of(node).ok_or("the node is down")?;
+    let address = doors.of(node).ok_or_else(|| format!("{node} is down"))?;
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(|error| error.to_string())?
         .connect_timeout(ANSWERED_WITHIN)
