@@ -14,6 +14,7 @@ mod shards;
 mod showdown;
 mod stored;
 mod sweep;
+mod unversioned;
 
 pub use ledger::{Begun, Ledger, Unwritable};
 pub use recorder::Recorder;

@@ -308,6 +308,8 @@ impl Folder {
         let path = || self.path.join(hlog::FILE).display().to_string();
         let sample = if record.backend == PREDICT {
             Sample::predicted(&histograms)
+        } else if record.manifest.format == 0 {
+            Sample::of_rows(self.summary()?, &histograms, record.plan.time_scale)
         } else {
             Sample::new(&self.figures()?, &histograms, record.plan.time_scale)
         };

@@ -2,7 +2,7 @@
 
 use super::steps::Steps;
 use crate::figure::{DURING, Figure, OverSeeds, T_STAR, Unit};
-use crate::figures::{Figures, WHOLE};
+use crate::figures::{Figures, SummaryRow, WHOLE};
 use crate::hlog::{self, HlogError};
 use crate::interval::wilson;
 use crate::rows::rows;
@@ -34,7 +34,13 @@ impl Sample {
     /// # Errors
     /// `hlog` is not a valid histogram log.
     pub fn new(figures: &Figures, hlog: &str, scale: f64) -> Result<Self, HlogError> {
-        let known = rows(figures).into_iter().filter_map(|row| {
+        Self::of_rows(rows(figures), hlog, scale)
+    }
+
+    /// Like [`Sample::new`], from the rows of a run's `summary.csv`.
+    #[doc(hidden)]
+    pub fn of_rows(rows: Vec<SummaryRow>, hlog: &str, scale: f64) -> Result<Self, HlogError> {
+        let known = rows.into_iter().filter_map(|row| {
             let figure = Figure::named(&row.metric);
             let factor = figure.map_or(1.0, |it| factor(it.unit, scale));
             let name = match row.phase.as_str() {
