@@ -3,7 +3,8 @@
 use crate::admission::AdmissionOptions;
 use crate::deletion;
 use crate::handover::HandoverOptions;
-use crate::limits::Limits;
+#[doc(hidden)]
+pub use crate::limits::Limits;
 use crate::negative;
 use crate::partitioner::{self, Partitioner, Roster};
 use crate::replication;

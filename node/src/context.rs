@@ -10,7 +10,9 @@ use crate::roll::{ROLL, Roll};
 use crate::shelf::hints::Overflow;
 use crate::shelf::{Shelf, Written};
 use crate::storage::{Damage, Full};
-use crate::versioning::{Tombstone, Versions, bytes_of, digest, operations};
+use crate::versioning::{Tombstone, Versions, operations};
+#[doc(hidden)]
+pub use crate::versioning::{bytes_of, digest};
 use crate::view::{Belief, View};
 use bytes::Bytes;
 use std::borrow::Cow;

@@ -19,6 +19,8 @@ mod holding;
 pub mod input;
 pub mod limits;
 pub mod membership;
+#[doc(hidden)]
+mod moved;
 mod negative;
 pub mod news;
 pub mod partitioner;
@@ -36,3 +38,8 @@ pub mod shelf;
 pub mod storage;
 pub mod versioning;
 pub mod view;
+
+#[doc(hidden)]
+pub use moved::{coordinator, disk, dot_set, forest, phi, rumour, sealed};
+#[doc(hidden)]
+pub use shelf::{hints, merkle};

@@ -10,7 +10,8 @@ use crate::durability::Durability;
 use crate::feed::Feed;
 use crate::handover::{Handover, Mover};
 use crate::holding;
-use crate::input::{Input, Output};
+#[doc(hidden)]
+pub use crate::input::{Input, Output};
 use crate::limits::Limits;
 use crate::membership::{self, Membership};
 use crate::negative;

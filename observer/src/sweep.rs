@@ -20,7 +20,9 @@ pub use sample::Sample;
 pub use verdict::{parity, verdict};
 
 use crate::equivalence::{self, Equivalence};
-use crate::figure::{Figure, Shown, Unit};
+use crate::figure::Figure;
+#[doc(hidden)]
+pub use crate::figure::{OverSeeds, Shown, Unit};
 use crate::jackknife::Replicates;
 use crate::oracle::{self, Checked, Oracle};
 use crate::overlay::{Overlay, PREDICT};

@@ -1,6 +1,8 @@
 //! Chooses the node for an operation by hand: any address, or a node of the running cluster, found in its `cluster.json`.
 
-use super::line::{Client, Line};
+use super::line::Client;
+#[doc(hidden)]
+pub use super::line::Line;
 use crate::record::{ClusterRecord, Folder};
 use crate::run::quoted;
 use crate::store::Store;

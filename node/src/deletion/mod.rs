@@ -12,7 +12,8 @@ use crate::context::Context;
 use crate::news::FinishedRead;
 use crate::partitioner::PreferenceList;
 use crate::seat::Seat;
-use crate::versioning::Tombstone;
+#[doc(hidden)]
+pub use crate::versioning::Tombstone;
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

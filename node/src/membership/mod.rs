@@ -5,13 +5,14 @@
 
 mod fixed;
 mod heartbeat;
-mod phi;
-mod rumour;
+pub(crate) mod phi;
+pub(crate) mod rumour;
 mod swim;
 
 use crate::chance;
 use crate::context::Context;
-use crate::seat::Seat;
+#[doc(hidden)]
+pub use crate::seat::Seat;
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::time::Duration;

@@ -17,7 +17,7 @@ use tidemark_proto::time::nanoseconds;
 /// Settings of the φ accrual failure detector.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct Phi {
+pub struct Phi {
     /// The φ at which a peer is believed to be down: 8 means one false suspicion in 10⁸ normal intervals. Too low: false
     /// suspicions; too high: slow detection.
     #[schemars(range(min = 0.1, max = 300))]
@@ -46,7 +46,7 @@ impl Default for Phi {
 impl Phi {
     /// By how many standard deviations a silence must exceed the mean interval for φ to reach the threshold.
     #[must_use]
-    pub(super) fn deviations(&self) -> f64 {
+    pub fn deviations(&self) -> f64 {
         let (mut low, mut high) = (-10.0, 40.0);
         for _ in 0..100 {
             let middle = f64::midpoint(low, high);
@@ -62,13 +62,13 @@ impl Phi {
 
 /// φ of a silence that exceeds the mean interval by `deviations` standard deviations.
 #[must_use]
-pub(super) fn phi(deviations: f64) -> f64 {
+pub fn phi(deviations: f64) -> f64 {
     -libm::log10(libm::erfc(deviations / std::f64::consts::SQRT_2) / 2.0)
 }
 
 /// The last intervals between a peer's signs of life.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Intervals {
+pub struct Intervals {
     window: VecDeque<u64>,
     sum: u128,
     squares: u128,
@@ -77,7 +77,7 @@ pub(super) struct Intervals {
 impl Intervals {
     /// The assumed intervals before the first heartbeat.
     #[must_use]
-    pub(super) fn new(options: &Phi) -> Self {
+    pub fn new(options: &Phi) -> Self {
         let (first, quarter) = (options.first_interval.0, options.first_interval.0 / 4);
         let mut intervals = Self::default();
         intervals.add(first - quarter, options);
@@ -86,7 +86,7 @@ impl Intervals {
     }
 
     /// Adds an interval; the oldest falls out of a full window.
-    pub(super) fn add(&mut self, interval: Duration, options: &Phi) {
+    pub fn add(&mut self, interval: Duration, options: &Phi) {
         let interval = nanoseconds(interval).min(LONGEST);
         self.window.push_back(interval);
         self.sum += u128::from(interval);
@@ -101,7 +101,7 @@ impl Intervals {
 
     /// How long the peer may be silent: the mean interval plus `deviations` standard deviations.
     #[must_use]
-    pub(super) fn patience(&self, deviations: f64, options: &Phi) -> Duration {
+    pub fn patience(&self, deviations: f64, options: &Phi) -> Duration {
         let count = self.window.len() as f64;
         let mean = self.sum as f64 / count;
         // Use integers, so that the difference of two large numbers is exact.

@@ -9,7 +9,7 @@ use tidemark_proto::id::NodeId;
 
 /// A SWIM message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Packet {
+pub struct Packet {
     /// The packet's role in the probe.
     pub kind: Kind,
     /// The node that started the probe.
@@ -26,7 +26,7 @@ pub(super) struct Packet {
 
 /// A packet's role in a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub enum Kind {
     /// Asks the target to answer the sender.
     Ping,
     /// Asks the receiver to ping the target on the origin's behalf.
@@ -42,7 +42,7 @@ pub(super) enum Kind {
 /// In §4.2, a member cannot refute that it is down and must rejoin under a new name. Here it starts a new incarnation instead, as in
 /// HashiCorp's memberlist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rumour {
+pub struct Rumour {
     /// The member.
     pub node: NodeId,
     /// The member's incarnation. Only the member itself starts a new one.
@@ -54,7 +54,7 @@ pub(super) struct Rumour {
 impl Packet {
     /// Encodes the packet: `18 + 11 n` bytes for `n` rumours.
     #[must_use]
-    pub(super) fn encode(&self) -> Bytes {
+    pub fn encode(&self) -> Bytes {
         let mut body: Vec<u8> = Vec::with_capacity(HEAD + ROW * self.rumours.len());
         body.put_u8(FORM);
         body.put_u8(match self.kind {
@@ -80,7 +80,7 @@ impl Packet {
 
     /// Decodes a packet. Returns `None` if the bytes are invalid.
     #[must_use]
-    pub(super) fn decode(mut body: Bytes) -> Option<Self> {
+    pub fn decode(mut body: Bytes) -> Option<Self> {
         if body.len() < HEAD || body.get_u8() != FORM {
             return None;
         }

@@ -8,7 +8,8 @@ mod sweep;
 pub use sweep::sweep_patience;
 
 use crate::context::Context;
-use crate::news::News;
+#[doc(hidden)]
+pub use crate::news::{FinishedRead, News};
 use crate::seat::Seat;
 use crate::shelf::Shelf;
 use crate::shelf::hints::HintLimits;

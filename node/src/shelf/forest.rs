@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidemark_proto::id::NodeId;
 
 /// The first N nodes of a key, sorted by id.
-pub(crate) type ReplicaSet = PreferenceList;
+pub type ReplicaSet = PreferenceList;
 
 /// The trees of one node.
-pub(crate) struct Forest {
+pub struct Forest {
     id: NodeId,
     /// N: how many nodes hold a key.
     replicas: usize,
@@ -42,7 +42,7 @@ enum Scanned {
 impl Forest {
     /// An empty forest that has not scanned any keys yet.
     #[must_use]
-    pub(crate) fn new(id: NodeId, replicas: usize, shape: Shape, leaf_hash: LeafHash) -> Self {
+    pub fn new(id: NodeId, replicas: usize, shape: Shape, leaf_hash: LeafHash) -> Self {
         Self {
             id,
             replicas,
@@ -58,13 +58,13 @@ impl Forest {
 
     /// The shape of its trees.
     #[must_use]
-    pub(crate) fn shape(&self) -> Shape {
+    pub fn shape(&self) -> Shape {
         self.shape
     }
 
     /// Whether the trees cover all stored keys.
     #[must_use]
-    pub(crate) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         matches!(self.scanned, Scanned::Everything)
     }
 
@@ -139,13 +139,13 @@ impl Forest {
     }
 
     /// The replica sets that this node shares with `node` and has a tree for.
-    pub(crate) fn shared_with(&self, node: NodeId) -> impl Iterator<Item = &ReplicaSet> {
+    pub fn shared_with(&self, node: NodeId) -> impl Iterator<Item = &ReplicaSet> {
         self.trees.keys().filter(move |set| set.contains(&node))
     }
 
     /// The hash of a node of a set's tree.
     #[must_use]
-    pub(crate) fn hash(&self, set: &ReplicaSet, level: u32, node: u32) -> u64 {
+    pub fn hash(&self, set: &ReplicaSet, level: u32, node: u32) -> u64 {
         let tree = self.trees.get(set).unwrap_or(&self.empty);
         tree.hash(level, node)
     }
@@ -163,6 +163,6 @@ impl Forest {
 
 /// A key's position in the order that [`Storage::keys`] uses.
 #[must_use]
-pub(crate) fn place_of(key: &Bytes) -> (u64, &Bytes) {
+pub fn place_of(key: &Bytes) -> (u64, &Bytes) {
     (place(key), key)
 }

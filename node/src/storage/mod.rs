@@ -5,7 +5,7 @@ mod disk;
 mod lsm;
 mod memory;
 mod model;
-mod sealed;
+pub(crate) mod sealed;
 
 pub use crate::placed::place;
 pub use disk::Disk;

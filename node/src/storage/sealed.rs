@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 /// Encodes a key's versions for storage. Returns `None` if there are no versions.
 #[must_use]
-pub(super) fn seal(key: &[u8], versions: Versions) -> Option<Bytes> {
+pub fn seal(key: &[u8], versions: Versions) -> Option<Bytes> {
     if versions.is_empty() {
         return None;
     }
@@ -30,7 +30,7 @@ pub(super) fn seal(key: &[u8], versions: Versions) -> Option<Bytes> {
 ///
 /// # Errors
 /// The bytes are damaged or belong to another key.
-pub(super) fn open(key: &[u8], sealed: &Bytes) -> Result<Versions, Damage> {
+pub fn open(key: &[u8], sealed: &Bytes) -> Result<Versions, Damage> {
     let header = sealed.get(..HEADER).ok_or(Damage)?;
     let body = sealed.slice(HEADER..);
     if header[0] != FORMAT || header[1..] != checksum(key, &body).to_be_bytes() {

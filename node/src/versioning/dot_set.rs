@@ -12,7 +12,7 @@ use tidemark_proto::id::Actor;
 
 /// The `counter`-th event of an actor; counters start at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Dot {
+pub struct Dot {
     /// The actor that issued the dot.
     pub actor: Actor,
     /// The event's number.
@@ -21,11 +21,11 @@ pub(super) struct Dot {
 
 impl Dot {
     /// The length of a dot as bytes: actor, then counter, big-endian.
-    pub(super) const LENGTH: usize = 12;
+    pub const LENGTH: usize = 12;
 
     /// The dot as bytes.
     #[must_use]
-    pub(super) fn to_bytes(self) -> [u8; Self::LENGTH] {
+    pub fn to_bytes(self) -> [u8; Self::LENGTH] {
         let mut bytes = [0; Self::LENGTH];
         bytes[..8].copy_from_slice(&self.actor.bits().to_be_bytes());
         bytes[8..].copy_from_slice(&self.counter.to_be_bytes());
@@ -34,7 +34,7 @@ impl Dot {
 
     /// Decodes the dot at the start of a slice; `None` if the slice is too short.
     #[must_use]
-    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Some(Self {
             actor: Actor::from_bits(u64::from_be_bytes(*bytes.first_chunk()?)),
             counter: u32::from_be_bytes(*bytes.get(8..)?.first_chunk()?),
@@ -52,7 +52,7 @@ struct Run {
 
 /// Whether the bytes are a well-formed set.
 #[must_use]
-pub(super) fn is_valid(set: &[u8]) -> bool {
+pub fn is_valid(set: &[u8]) -> bool {
     let mut previous: Option<Run> = None;
     set.len().is_multiple_of(RECORD)
         && runs(set).all(|run| {
@@ -67,7 +67,7 @@ pub(super) fn is_valid(set: &[u8]) -> bool {
 
 /// Whether a set holds a dot.
 #[must_use]
-pub(super) fn contains(set: &[u8], dot: Dot) -> bool {
+pub fn contains(set: &[u8], dot: Dot) -> bool {
     runs(set).any(|run| {
         run.actor == dot.actor.bits() && run.first <= dot.counter && dot.counter <= run.last
     })
@@ -75,7 +75,7 @@ pub(super) fn contains(set: &[u8], dot: Dot) -> bool {
 
 /// Whether every dot of `part` is in `whole`.
 #[must_use]
-pub(super) fn covers(whole: &[u8], part: &[u8]) -> bool {
+pub fn covers(whole: &[u8], part: &[u8]) -> bool {
     let mut candidates = runs(whole).peekable();
     whole == part
         || runs(part).all(|run| {
@@ -91,7 +91,7 @@ pub(super) fn covers(whole: &[u8], part: &[u8]) -> bool {
 
 /// The union of two sets.
 #[must_use]
-pub(super) fn join(a: &[u8], b: &[u8]) -> Vec<u8> {
+pub fn join(a: &[u8], b: &[u8]) -> Vec<u8> {
     let mut joined = Vec::with_capacity(a.len().max(b.len()) + RECORD);
     let (mut left, mut right) = (runs(a).peekable(), runs(b).peekable());
     let mut open: Option<Run> = None;
@@ -124,7 +124,7 @@ pub(super) fn join(a: &[u8], b: &[u8]) -> Vec<u8> {
 
 /// The set with one more dot.
 #[must_use]
-pub(super) fn with(set: &[u8], dot: Dot) -> Vec<u8> {
+pub fn with(set: &[u8], dot: Dot) -> Vec<u8> {
     let mut one = Vec::with_capacity(RECORD);
     push(
         &mut one,
@@ -139,7 +139,7 @@ pub(super) fn with(set: &[u8], dot: Dot) -> Vec<u8> {
 
 /// The set without the dots of some actors.
 #[must_use]
-pub(super) fn without(set: &[u8], actors: &[Actor]) -> Vec<u8> {
+pub fn without(set: &[u8], actors: &[Actor]) -> Vec<u8> {
     let mut left = Vec::with_capacity(set.len());
     for run in runs(set).filter(|run| !actors.contains(&Actor::from_bits(run.actor))) {
         push(&mut left, run);
@@ -149,7 +149,7 @@ pub(super) fn without(set: &[u8], actors: &[Actor]) -> Vec<u8> {
 
 /// The greatest counter of an actor in a set; 0 if it has none.
 #[must_use]
-pub(super) fn last(set: &[u8], actor: Actor) -> u32 {
+pub fn last(set: &[u8], actor: Actor) -> u32 {
     runs(set)
         .filter(|run| run.actor == actor.bits())
         .map(|run| run.last)
@@ -159,7 +159,7 @@ pub(super) fn last(set: &[u8], actor: Actor) -> u32 {
 
 /// Each actor of a set with its greatest counter, sorted by actor.
 #[must_use]
-pub(super) fn describe(set: &[u8]) -> Vec<(Actor, u64)> {
+pub fn describe(set: &[u8]) -> Vec<(Actor, u64)> {
     let mut pairs: Vec<(Actor, u64)> = Vec::with_capacity(set.len() / RECORD);
     for run in runs(set) {
         let actor = Actor::from_bits(run.actor);

@@ -4,7 +4,7 @@
 
 mod context_check;
 mod dated_set;
-mod dot_set;
+pub(crate) mod dot_set;
 mod dotted;
 mod last_write;
 mod object;

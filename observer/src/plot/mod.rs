@@ -73,7 +73,8 @@ pub fn render_sweep(figures: &SweepFigures) -> Vec<Plot> {
     plots
 }
 
-pub(crate) fn render_overlay(overlay: &Overlay) -> Vec<Plot> {
+#[doc(hidden)]
+pub fn render_overlay(overlay: &Overlay) -> Vec<Plot> {
     drawn(OVERLAY_KINDS, overlay)
 }
 
