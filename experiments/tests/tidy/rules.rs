@@ -384,6 +384,7 @@ const TOP: &[&str] = &[
     "netfuzz",
     "experiments",
     "results",
+    "docs",
     "notebooks",
     "deploy",
     "README.md",

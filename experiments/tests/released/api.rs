@@ -1,0 +1,17 @@
+//! Programs that use the crates of a release still compile. The compiler is the test: it fails on a path, method, field or variant
+//! that is gone, and on a new field or variant that would break a literal or a `match`.
+
+#![allow(
+    unused,
+    deprecated,
+    clippy::all,
+    reason = "the lists only name what must exist"
+)]
+
+mod of_4c88252 {
+    include!("generated/4c88252.rs");
+}
+
+mod of_56c0e26 {
+    include!("generated/56c0e26.rs");
+}

@@ -1,0 +1,157 @@
+//! Runs, sweeps, shards and searches of earlier releases.
+
+use crate::Place;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+
+/// If this fails, the history of an old run cannot be read, or gives other figures than it did.
+#[test]
+fn a_run_is_observed_again_with_the_same_figures() {
+    for (fixture, plan, operations, stale) in [
+        ("56c0e26/sim", "sim/small", 96, (2, 57)),
+        ("56c0e26/real", "real/small", 96, (0, 24)),
+        ("4c88252/run", "run/quickstart", 539, (6, 288)),
+    ] {
+        let place = Place::with(fixture);
+        let run = place.only(plan);
+        let summary = || values(&place, &format!("{run}/summary.csv"), &["phase"]);
+        let before = summary();
+        if fixture.starts_with("56c0e26") {
+            place.said(&format!("plot {run} --out stored.svg"));
+        }
+        let figures: Value =
+            serde_json::from_str(&place.said(&format!("observe {run} --json"))).unwrap();
+        assert_eq!(figures["run"]["operations"], operations, "{fixture}");
+        let found = &figures["whole"]["stale"];
+        assert_eq!(
+            (&found["count"], &found["of"]),
+            (&stale.0.into(), &stale.1.into()),
+            "{fixture}"
+        );
+        let after = summary();
+        for (name, value) in &before {
+            let metric = name.last().unwrap();
+            if COUNTED.iter().any(|start| metric.starts_with(start)) {
+                assert_eq!(after.get(name), Some(value), "{fixture}: {name:?}");
+            }
+        }
+        place.said(&format!("plot {run} --out plot.svg"));
+        let operation = &place.rows(&format!("{run}/ops.csv"))[0]["operation"];
+        assert!(
+            place
+                .said(&format!("why {run} {operation}"))
+                .contains(operation)
+        );
+        place.said(&format!("run {run} --backend sim --out again"));
+    }
+}
+
+/// If this fails, a sweep without histories has lost figures that cannot be computed again.
+#[test]
+fn a_sweep_is_observed_plotted_and_compared_with_the_figures_that_it_has() {
+    for (fixture, plan) in [
+        ("56c0e26/sweep", "sweep/small"),
+        ("4c88252/sweep", "sweep/strict"),
+    ] {
+        let (place, copy) = (Place::with(fixture), Place::with(fixture));
+        let sweep = place.only(plan);
+        let cells = || values(&place, &format!("{sweep}/cells.csv"), &["cell", "seed"]);
+        let before = cells();
+        place.said(&format!("plot {sweep} --metric stale --out plot.svg"));
+        let plot = fs::read_to_string(place.path("plot.svg")).unwrap();
+        assert!(plot.contains("stale reads"), "{fixture}");
+        let other = copy.path(&sweep);
+        let compared = place.said(&format!("compare {sweep} {}", other.display()));
+        assert!(compared.contains("stale reads"), "{compared}");
+        place.said(&format!("compare {sweep}/runs/r-1-7 {sweep}/runs/r-2-7"));
+
+        place.said(&format!("observe {sweep}"));
+        let after = cells();
+        assert!(before.len() > 100, "{fixture}");
+        for (mut name, value) in before {
+            if name[2] == "fresh_at_zero_from_arrivals" {
+                name[2] = "fresh_at_0ms".to_owned();
+            }
+            assert_eq!(after.get(&name), Some(&value), "{fixture}: {name:?}");
+        }
+    }
+}
+
+/// If this fails, a figure that an old sweep never measured is shown with a value.
+#[test]
+fn a_newer_figure_has_no_value_in_an_older_sweep() {
+    let place = Place::with("4c88252/sweep");
+    let sweep = place.only("sweep/strict");
+    place.said(&format!("observe {sweep}"));
+    let cells = values(&place, &format!("{sweep}/cells.csv"), &["cell", "seed"]);
+    let value = |metric: &str| {
+        cells
+            .get(&["r = 1", "7", metric].map(str::to_owned)[..])
+            .copied()
+    };
+    assert_eq!(value("latency_get_ok_p99_ms"), Some(5.169_151));
+    assert_eq!(value("lost_writes"), Some(0.0));
+    assert_eq!(value("lost_with_storage"), None);
+}
+
+/// If this fails, shards that were complete before an upgrade have to run again.
+#[test]
+fn shards_merge_into_the_figures_of_the_whole_sweep() {
+    let (place, whole) = (Place::with("56c0e26/shards"), Place::with("56c0e26/sweep"));
+    place.said(&format!(
+        "merge {} --out merged",
+        place.only("shards/small")
+    ));
+    let merged = values(&place, "merged/latest/cells.csv", &["seed", "cell"]);
+    let expected = values(&whole, "sweep/latest/cells.csv", &["seed", "cell"]);
+    for (name, value) in expected.iter().filter(|(name, _)| name[0] == "7") {
+        assert_eq!(merged.get(name), Some(value), "{name:?}");
+    }
+}
+
+/// If this fails, a search forgets what it had tried before an upgrade.
+#[test]
+fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
+    let place = Place::with("56c0e26/fuzz");
+    let json =
+        |file| -> Value { serde_json::from_slice(&fs::read(place.path(file)).unwrap()).unwrap() };
+    let stored = json("fuzz/fuzz/random/corpus.json");
+    let corpus: tidemark::fuzz::Corpus = serde_json::from_value(stored.clone()).unwrap();
+    assert_eq!((corpus.seeds(), corpus.plans), (1..7, 6));
+    let written = serde_json::to_value(&corpus).unwrap();
+    for (name, value) in stored.as_object().unwrap() {
+        assert_eq!(&written[name], value, "{name}");
+    }
+    place.said("fuzz --seeds 1 --jobs 1 --out fuzz");
+
+    let merged = place.said(&format!(
+        "merge {} --out merged",
+        place.only("fuzz-shards/fuzz/random")
+    ));
+    assert!(merged.contains("tried 4 plans"), "{merged}");
+}
+
+/// The values in a table of figures, by these columns and the metric. Figures without a value are left out.
+fn values(place: &Place, file: &str, columns: &[&str]) -> BTreeMap<Vec<String>, f64> {
+    let rows = place.rows(file).into_iter();
+    let known = rows.filter_map(|row| {
+        let name = columns.iter().chain(&["metric"]);
+        Some((
+            name.map(|column| row[*column].clone()).collect(),
+            row["value"].parse().ok()?,
+        ))
+    });
+    known.collect()
+}
+
+/// How the names of the figures begin that are counted straight from the history. A better analysis may change others.
+const COUNTED: [&str; 7] = [
+    "goodput",
+    "availability",
+    "latency_",
+    "leg_",
+    "messages",
+    "bytes_",
+    "lost_writes",
+];
