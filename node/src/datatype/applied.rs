@@ -9,7 +9,7 @@ use crate::versioning::Versions;
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_proto::id::Actor;
-use tidemark_proto::time::{Timestamp, nanoseconds};
+use tidemark_proto::time::Timestamp;
 
 /// The effect of an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -173,7 +173,7 @@ impl Key {
         }
     }
 
-    fn expire(&self, expires: Option<Timestamp>) -> Applied {
+    fn expire(&self, expires: Option<Duration>) -> Applied {
         let write = self.live.last().map_or(Write::Keep, |(stored, _)| {
             let mut stored = stored.clone();
             stored.expires = expires;
@@ -261,11 +261,11 @@ impl Key {
         })
     }
 
-    fn expires(&self) -> Option<Timestamp> {
+    fn expires(&self) -> Option<Duration> {
         self.live.last().and_then(|(stored, _)| stored.expires)
     }
 
-    fn after(&self, time: Duration) -> Timestamp {
-        Timestamp(self.by.wall.0.saturating_add(nanoseconds(time)))
+    fn after(&self, time: Duration) -> Duration {
+        Duration::from_nanos(self.by.wall.0).saturating_add(time)
     }
 }

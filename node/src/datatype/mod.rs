@@ -19,6 +19,7 @@ pub use mismatch::Mismatch;
 use crate::versioning::Versions;
 use bytes::Bytes;
 use std::borrow::Cow;
+use std::time::Duration;
 use stored::Stored;
 use tidemark_proto::id::{Actor, OperationId};
 use tidemark_proto::time::Timestamp;
@@ -30,7 +31,7 @@ pub struct DataType {
     pub name: &'static str,
     /// One sentence that says how it merges.
     pub about: &'static str,
-    /// Identifies the type in stored values. 0 stands for plain values.
+    /// Identifies the type in stored values. Below 128; 0 stands for plain values.
     tag: u8,
     /// Joins two encoded states. Commutative, associative, idempotent.
     merge: fn(&Bytes, &Bytes) -> Bytes,
@@ -56,10 +57,33 @@ pub enum Value {
 pub struct Held {
     /// The value.
     pub value: Value,
-    /// When it expires, if ever.
+    /// When it expires, if ever. A time after the year 2554 appears as the largest timestamp.
     pub expires: Option<Timestamp>,
     /// The name of its data type, or [`PLAIN`].
     pub kind: &'static str,
+}
+
+/// What a key holds, with an expiry that may be too far away for a [`Timestamp`].
+#[doc(hidden)]
+#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Dated {
+    /// What the key holds.
+    pub held: Held,
+    /// When it expires, since 1970.
+    pub expires: Option<Duration>,
+}
+
+impl Dated {
+    /// When it expires, in milliseconds since 1970.
+    pub fn expires_unix_ms(&self) -> Option<u64> {
+        self.expires.map(stored::milliseconds)
+    }
+
+    /// The time from `wall` until it expires; `None` if it never does.
+    pub fn remaining(&self, wall: Timestamp) -> Option<Duration> {
+        Some(self.expires?.saturating_sub(Duration::from_nanos(wall.0)))
+    }
 }
 
 /// The actor that makes an update, and its wall clock. An actor must see its own earlier updates of a key.
@@ -74,6 +98,13 @@ struct Author {
 pub fn read<'a>(values: impl IntoIterator<Item = &'a Bytes>, wall: Timestamp) -> Vec<Held> {
     let merged = stored::merged(values, wall);
     merged.iter().filter_map(Stored::held).collect()
+}
+
+/// Like [`read`], but with exact expiries.
+#[doc(hidden)]
+pub fn read_dated<'a>(values: impl IntoIterator<Item = &'a Bytes>, wall: Timestamp) -> Vec<Dated> {
+    let merged = stored::merged(values, wall);
+    merged.iter().filter_map(Stored::dated).collect()
 }
 
 /// The versions that a read returns at the time `wall`: all but expired values and empty collections.
@@ -140,6 +171,15 @@ impl From<Held> for wire::Held {
             }
         }
         message
+    }
+}
+
+impl From<Dated> for wire::Held {
+    fn from(dated: Dated) -> Self {
+        Self {
+            expires_unix_ms: dated.expires_unix_ms(),
+            ..dated.held.into()
+        }
     }
 }
 

@@ -1,16 +1,20 @@
 //! The encoding of a value with a type or an expiry: a marker, the type's tag, the expiry, and then the type's own state.
+//!
+//! The expiry counts nanoseconds since 1970, which last until the year 2554. A later one counts milliseconds, and sets a bit of the tag.
 
-use super::{DataType, ENTRIES, Held, PLAIN, Value};
+use super::{DataType, Dated, ENTRIES, Held, PLAIN, Value};
 use bytes::{BufMut as _, Bytes};
 use prost::Message;
-use tidemark_proto::time::Timestamp;
+use std::time::Duration;
+use tidemark_proto::time::{Timestamp, nanoseconds};
 
 /// A decoded header, with the state that follows it.
 #[derive(Clone)]
 pub(super) struct Stored {
     /// `None` for a plain value.
     pub(super) datatype: Option<&'static DataType>,
-    pub(super) expires: Option<Timestamp>,
+    /// Since 1970.
+    pub(super) expires: Option<Duration>,
     pub(super) body: Bytes,
 }
 
@@ -20,7 +24,7 @@ impl Stored {
         Self::with_header(value).unwrap_or_else(|| Self::plain(value.clone(), None))
     }
 
-    pub(super) fn plain(body: Bytes, expires: Option<Timestamp>) -> Self {
+    pub(super) fn plain(body: Bytes, expires: Option<Duration>) -> Self {
         Self {
             datatype: None,
             expires,
@@ -32,9 +36,14 @@ impl Stored {
         if self.datatype.is_none() && self.expires.is_none() && !self.body.starts_with(MAGIC) {
             return self.body;
         }
+        let (unit, expires) = match self.expires {
+            None => (0, NEVER),
+            Some(time) if time < FAR => (0, nanoseconds(time)),
+            Some(time) => (IN_MILLISECONDS, milliseconds(time)),
+        };
         let mut bytes = MAGIC.to_vec();
-        bytes.put_u8(self.datatype.map_or(0, |datatype| datatype.tag));
-        bytes.put_u64(self.expires.map_or(NEVER, |time| time.0));
+        bytes.put_u8(unit | self.datatype.map_or(0, |datatype| datatype.tag));
+        bytes.put_u64(expires);
         bytes.extend_from_slice(&self.body);
         bytes.into()
     }
@@ -44,7 +53,8 @@ impl Stored {
     }
 
     pub(super) fn is_expired(&self, wall: Timestamp) -> bool {
-        self.expires.is_some_and(|time| time <= wall)
+        self.expires
+            .is_some_and(|time| time <= Duration::from_nanos(wall.0))
     }
 
     /// What a client sees; `None` for an empty collection.
@@ -55,21 +65,31 @@ impl Stored {
         };
         Some(Held {
             value,
-            expires: self.expires,
+            expires: self.expires.map(|time| Timestamp(nanoseconds(time))),
             kind: self.kind(),
         })
+    }
+
+    pub(super) fn dated(&self) -> Option<Dated> {
+        let (held, expires) = (self.held()?, self.expires);
+        Some(Dated { held, expires })
     }
 
     fn with_header(value: &Bytes) -> Option<Self> {
         let (tag, rest) = value.strip_prefix(MAGIC)?.split_first()?;
         let (expires, body) = rest.split_first_chunk()?;
         let expires = u64::from_be_bytes(*expires);
+        let expires = match tag & IN_MILLISECONDS {
+            0 => (expires != NEVER).then(|| Duration::from_nanos(expires)),
+            _ if expires < milliseconds(FAR) => return None,
+            _ => Some(Duration::from_millis(expires)),
+        };
         Some(Self {
-            datatype: match tag {
+            datatype: match tag & !IN_MILLISECONDS {
                 0 => None,
-                tag => Some(ENTRIES.iter().find(|datatype| datatype.tag == *tag)?),
+                tag => Some(ENTRIES.iter().find(|datatype| datatype.tag == tag)?),
             },
-            expires: (expires != NEVER).then_some(Timestamp(expires)),
+            expires,
             body: value.slice_ref(body),
         })
     }
@@ -104,6 +124,13 @@ pub(super) fn encoded(state: &impl Message) -> Bytes {
     state.encode_to_vec().into()
 }
 
+pub(super) fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
 /// The first bytes of every encoded value. No UTF-8 text begins with them.
 pub(super) const MAGIC: &[u8] = b"\xfftidemark";
 const NEVER: u64 = u64::MAX;
+/// The first expiry that does not fit as nanoseconds.
+const FAR: Duration = Duration::from_nanos(NEVER);
+const IN_MILLISECONDS: u8 = 0x80;

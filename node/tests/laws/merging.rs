@@ -424,3 +424,45 @@ fn a_counter_that_was_overwritten_does_not_add_to_its_successor() {
         Some(Value::String("101".into()))
     );
 }
+
+/// If this fails, a key with a far expiry lives for ever, or reports another time than it was given.
+#[test]
+fn an_expiry_is_kept_however_far_away_it_is() {
+    let (by, wall) = (actor(0), Timestamp(1_551_615));
+    let last_ms = u64::MAX / 1_000_000;
+    for time_ms in [1, last_ms - 2, last_ms - 1, last_ms, i64::MAX as u64] {
+        let time = Duration::from_millis(time_ms);
+        let mut held = Versions::new();
+        for update in [
+            Update::Increment(1),
+            Update::Expire(time),
+            Update::Increment(1),
+        ] {
+            let Write::Value(value) = apply(&update, &held, by, wall).unwrap().write else {
+                panic!("{update:?} wrote nothing");
+            };
+            let version = StoredVersion {
+                value: Some(value),
+                ..StoredVersion::default()
+            };
+            held = [version].into_iter().collect();
+        }
+        let read = datatype::read_dated(&held[0].value, wall).remove(0);
+        assert_eq!(read.held.value, Value::String("2".into()));
+        assert_eq!(wire::Held::from(read).expires_unix_ms, Some(time_ms + 1));
+    }
+}
+
+/// If this fails, values that are already on a disk get another expiry.
+#[test]
+fn a_stored_expiry_in_nanoseconds_keeps_its_meaning() {
+    for time_ns in [1, 1 << 63, u64::MAX - 1, u64::MAX] {
+        let value = [&b"\xfftidemark\0"[..], &time_ns.to_be_bytes(), b"v"].concat();
+        let held = datatype::read([&value.into()], Timestamp(0)).remove(0);
+        assert_eq!(held.value, Value::String("v".into()));
+        assert_eq!(
+            held.expires,
+            (time_ns < u64::MAX).then_some(Timestamp(time_ns))
+        );
+    }
+}
