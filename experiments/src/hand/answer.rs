@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
-use tidemark_node::datatype::read;
+use tidemark_node::datatype::read_dated;
 use tidemark_node::request::{Answer, AnsweredVersion, Code, Refusal, Reply, Update};
 use tidemark_proto::event::{Kind, Outcome};
 use tidemark_proto::id::{Actor, NodeId, OperationId};
@@ -185,7 +185,7 @@ impl Asked {
         let mut lines = vec![format!("{}: {}", self.key, head.join("; "))];
 
         let cells = |version: &AnsweredVersion| {
-            let held = read([&version.value], Timestamp(0)).pop();
+            let held = read_dated([&version.value], Timestamp(0)).pop();
             (
                 held.map_or_else(|| "empty".to_owned(), |held| held_text(&held, length)),
                 clock_text(&version.clock),

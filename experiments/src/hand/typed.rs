@@ -3,8 +3,7 @@
 use super::answer::{Length, encode, shown};
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
-use std::time::Duration;
-use tidemark_node::datatype::{self, Held, Value};
+use tidemark_node::datatype::{self, Dated, Value};
 use tidemark_node::request::{Answer, ListUpdate, MapUpdate, Outcome, SetUpdate, Update};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::time::Timestamp;
@@ -43,17 +42,18 @@ pub(super) fn outcome_text(outcome: &Outcome, update: Option<&Update>, length: L
 }
 
 /// The decoded and merged values of an answer; empty if all its versions are plain.
-pub(super) fn decoded(answer: &Answer) -> Vec<Held> {
+pub(super) fn decoded(answer: &Answer) -> Vec<Dated> {
     let values = answer.versions.iter().map(|version| &version.value);
     if !values.clone().any(|value| datatype::is_encoded(value)) {
         return Vec::new();
     }
     // The coordinator has already dropped expired values.
-    datatype::read(values, Timestamp(0))
+    datatype::read_dated(values, Timestamp(0))
 }
 
 /// A value on one line, like `set {a, b}, expires in 9.5s`.
-pub(super) fn held_text(held: &Held, length: Length) -> String {
+pub(super) fn held_text(dated: &Dated, length: Length) -> String {
+    let held = &dated.held;
     let value = match &held.value {
         Value::String(text) => shown(text, length),
         Value::Set(members) => format!("{{{}}}", listed(members, length)),
@@ -66,8 +66,8 @@ pub(super) fn held_text(held: &Held, length: Length) -> String {
             format!("{{{}}}", fields.join(", "))
         }
     };
-    let expiry = held.expires.map_or_else(String::new, |time| {
-        let left = Duration::from_nanos(time.0.saturating_sub(Clock::start().now().wall.0));
+    let left = dated.remaining(Clock::start().now().wall);
+    let expiry = left.map_or_else(String::new, |left| {
         format!(", expires in {:.1}s", left.as_secs_f64())
     });
     match held.kind {
@@ -77,7 +77,8 @@ pub(super) fn held_text(held: &Held, length: Length) -> String {
 }
 
 /// A value as in gRPC's JSON, with bytes in base64.
-pub(super) fn held_json(held: &Held) -> Json {
+pub(super) fn held_json(dated: &Dated) -> Json {
+    let held = &dated.held;
     let mut json = json!({ "kind": held.kind });
     match &held.value {
         Value::String(text) => json["value"] = encode(text).into(),
@@ -90,8 +91,8 @@ pub(super) fn held_json(held: &Held) -> Json {
             json["fields"] = fields.iter().map(field).collect();
         }
     }
-    if let Some(time) = held.expires {
-        json["expires_unix_ms"] = (time.0 / 1_000_000).into();
+    if let Some(time_ms) = dated.expires_unix_ms() {
+        json["expires_unix_ms"] = time_ms.into();
     }
     json
 }

@@ -52,6 +52,68 @@ fn random_commands_get_the_same_answers_as_from_redis() {
     }
 }
 
+/// If this fails, a far expiry is lost, or one that overflows is accepted.
+#[test]
+fn far_expiries_get_the_same_answers_as_from_redis() {
+    let Some(redis) = Redis::start() else { return };
+    let node = Node::start(&[]);
+    let mut clients = [&node.redis, &redis.address].map(|address| Client::connect(address));
+    let seconds = [
+        "SET k w EX #",
+        "SET k w GET EX #",
+        "SETEX k # w",
+        "EXPIRE k #",
+        "EXPIRE none #",
+    ];
+    let milliseconds = ["SET k w PX #", "PSETEX k # w", "PEXPIRE k #"];
+    let forms = seconds.map(|form| (form, 1_000)).into_iter();
+    for (form, unit_ms) in forms.chain(milliseconds.map(|form| (form, 1))) {
+        let most = i64::MAX / unit_ms;
+        let fitting = [20_000_000_000_000, 9_223_000_000_000_000_000].map(|time| time / unit_ms);
+        for time in fitting
+            .into_iter()
+            .chain([most - 1_000_000, most, i64::MAX, -most, i64::MIN])
+        {
+            let command = form.replace('#', &time.to_string());
+            let [ours, theirs] = clients.each_mut().map(|client| {
+                let replies = ["SET k v", &command, "APPEND k x"].map(|line| client.ask(line));
+                // In hours, because time passes between the commands.
+                let left = [("TTL k", 3_600), ("PTTL k", 3_600_000)].map(|(line, hour)| {
+                    let left: i64 = client.ask(line)[1..].parse().unwrap();
+                    if left < 0 { left } else { left / hour }
+                });
+                (replies, left, client.ask("PERSIST k"))
+            });
+            assert_eq!(ours, theirs, "{command}");
+        }
+    }
+}
+
+/// If this fails, a client is told that its transaction failed, although its writes took effect.
+#[test]
+fn nothing_in_a_refused_transaction_is_applied() {
+    let node = Node::start(&[]);
+    let mut client = Client::connect(&node.redis);
+    for (end, reply) in [("EXEC", "-EXECABORT "), ("discard", "+OK")] {
+        assert_eq!(client.ask("SET k before"), "+OK");
+        for command in [
+            "MULTI",
+            "SET k during",
+            "MULTI",
+            "DISCARD it",
+            "DEL k",
+            "FLUSHALL",
+        ] {
+            assert!(client.ask(command).starts_with("-ERR "), "{command}");
+        }
+        assert_eq!(Client::connect(&node.redis).ask("GET k"), "'before'");
+        assert!(client.ask(end).starts_with(reply), "{end}");
+        assert_eq!(client.ask("GET k"), "'before'");
+        let stray = format!("-ERR {} without MULTI", end.to_uppercase());
+        assert_eq!(client.ask(end), stray);
+    }
+}
+
 /// If this fails, a front end works only at a node that holds the key, or only with one kind of replication.
 #[test]
 fn every_node_of_a_cluster_gives_the_same_answers_as_redis() {

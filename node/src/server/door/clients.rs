@@ -92,7 +92,7 @@ fn decode_values(got: &mut wire::GetReply) {
     let values = got.versions.iter().map(|version| &version.value);
     if values.clone().any(|value| datatype::is_encoded(value)) {
         // The coordinator has already dropped expired values.
-        let held = datatype::read(values, Timestamp(0));
+        let held = datatype::read_dated(values, Timestamp(0));
         got.held = held.into_iter().map(Into::into).collect();
     }
 }

@@ -227,7 +227,9 @@ fn sent(key: &[u8], value: Option<Bytes>, operation: OperationId) -> FeedChange 
     let encoded = value.iter().filter(|value| datatype::is_encoded(value));
     FeedChange {
         key: String::from_utf8_lossy(key).into_owned(),
-        held: datatype::read(encoded, Timestamp(0)).pop().map(Into::into),
+        held: datatype::read_dated(encoded, Timestamp(0))
+            .pop()
+            .map(Into::into),
         value,
         operation: operation.bits(),
         position: String::new(),

@@ -2,8 +2,8 @@
 
 use super::frame::{Error, Frame};
 use super::parser::Words;
-use crate::datatype::{self, Held, Mismatch, Value};
-use crate::request::{Call, Code, Outcome, Refusal, Reply, Request, Update};
+use crate::datatype::{self, Dated, Mismatch, Value};
+use crate::request::{Call, Code, Expiry, Outcome, Refusal, Reply, Request, Update};
 use crate::server::SiblingPolicy;
 use crate::server::door::front::{Front, refusal, request};
 use crate::server::door::key;
@@ -40,6 +40,24 @@ pub(super) enum Action {
     Reply(Frame),
 }
 
+impl Action {
+    /// The time to live that it gives a key, if any.
+    pub(super) fn lifetime(&self) -> Option<Duration> {
+        let Self::One(step) = self else { return None };
+        let Call::Update { update, .. } = &step.request.call else {
+            return None;
+        };
+        match update {
+            Update::Expire(time) => Some(*time),
+            Update::Put(assign) | Update::Swap(assign) => match assign.expiry {
+                Expiry::After(time) => Some(time),
+                Expiry::Never | Expiry::Keep => None,
+            },
+            _ => None,
+        }
+    }
+}
+
 /// A request to the store.
 pub(super) struct Step {
     pub(super) request: Request,
@@ -59,7 +77,7 @@ pub(super) enum Shape {
 /// What a read found.
 pub(super) struct Found {
     /// More than one if the key has siblings.
-    held: Vec<Held>,
+    held: Vec<Dated>,
     wall: Timestamp,
     policy: SiblingPolicy,
 }
@@ -114,7 +132,7 @@ impl Shape {
         let frame = match (self, reply) {
             (Self::Read(show), Reply::Got(answer)) => {
                 let (values, wall) = (answer.versions.iter(), front.wall());
-                let held = datatype::read(values.map(|version| &version.value), wall);
+                let held = datatype::read_dated(values.map(|version| &version.value), wall);
                 show(Found { held, wall, policy })
             }
             (Self::Update(show), Reply::Updated(updated)) => Ok(show(updated.outcome)),
@@ -164,16 +182,15 @@ impl Found {
 
     /// The time until the key expires; `None` if it never does.
     pub(super) fn remaining(&self) -> Option<Duration> {
-        let expires = self.held.first()?.expires?;
-        Some(Duration::from_nanos(expires.0.saturating_sub(self.wall.0)))
+        self.held.first()?.remaining(self.wall)
     }
 
     pub(super) fn kind(&self) -> &'static str {
-        self.held.first().map_or("none", |held| kind(&held.value))
+        self.held.first().map_or("none", |it| kind(&it.held.value))
     }
 
     pub(super) fn siblings(self) -> impl Iterator<Item = Value> {
-        self.held.into_iter().map(|held| held.value)
+        self.held.into_iter().map(|it| it.held.value)
     }
 
     pub(super) fn string(self) -> Result<Option<Bytes>, Error> {

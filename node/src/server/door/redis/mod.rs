@@ -111,7 +111,9 @@ impl Conversation {
         while !self.session.has_quit {
             let action = match self.parser.next() {
                 Ok(None) => break,
-                Ok(Some(words)) => parse(words),
+                Ok(Some(words)) => {
+                    (self.session.intercept(words)).unwrap_or_else(|| parse(words, &self.front))
+                }
                 Err(error) => {
                     self.session.has_quit = true;
                     Err(error)
@@ -186,7 +188,7 @@ fn commands() -> impl Iterator<Item = &'static Command> {
     families.into_iter().flatten()
 }
 
-fn parse(words: Words<'_>) -> Result<Action, Error> {
+fn parse(words: Words<'_>, front: &Front) -> Result<Action, Error> {
     let Some(command) = commands().find(|command| words.is(0, command.name)) else {
         let arguments = (1..words.len()).take(3);
         let arguments: String = arguments
@@ -201,7 +203,11 @@ fn parse(words: Words<'_>) -> Result<Action, Error> {
     if words.len() < least || command.arity > 0 && words.len() > least {
         return Err(Error::arity(command.name));
     }
-    (command.parse)(words)
+    let action = (command.parse)(words)?;
+    if let Some(time) = action.lifetime() {
+        strings::check_end(words, time, front.wall())?;
+    }
+    Ok(action)
 }
 
 /// The usual size of a connection's buffers, in bytes.

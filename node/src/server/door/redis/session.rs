@@ -36,8 +36,11 @@ pub(super) const COMMANDS: &[Command] = &[
         Ok(Action::Session(Order::Info(words.rest(1))))
     }),
     command("quit", -1, |_| Ok(Action::Session(Order::Quit))),
-    command("multi", 1, |_| Err(NO_TRANSACTIONS)),
-    command("exec", 1, |_| Err(NO_TRANSACTIONS)),
+    command("multi", 1, |_| Ok(Action::Session(Order::Multi))),
+    command("exec", 1, |_| Err(Error::of("ERR EXEC without MULTI"))),
+    command("discard", 1, |_| {
+        Err(Error::of("ERR DISCARD without MULTI"))
+    }),
     // As in Redis, a web page must not be able to send commands in the body of an HTTP request.
     command("post", -1, |_| Ok(Action::Session(Order::Quit))),
     command("host:", -1, |_| Ok(Action::Session(Order::Quit))),
@@ -54,6 +57,8 @@ pub(super) enum Order {
     Settings(Vec<Bytes>),
     /// Describes the node, in the named sections.
     Info(Vec<Bytes>),
+    /// Begins a transaction, which is refused.
+    Multi,
     Quit,
 }
 
@@ -61,6 +66,8 @@ pub(super) enum Order {
 pub(super) struct Session {
     pub(super) version: Version,
     pub(super) has_quit: bool,
+    /// Whether a refused transaction has yet to end.
+    is_in_transaction: bool,
     name: Bytes,
     number: u64,
     totals: Arc<Totals>,
@@ -93,6 +100,7 @@ impl Session {
         Self {
             version: Version::Two,
             has_quit: false,
+            is_in_transaction: false,
             name: Bytes::new(),
             number: 1 + totals.accepted.fetch_add(1, Relaxed),
             totals,
@@ -102,6 +110,24 @@ impl Session {
     /// Counts a command.
     pub(super) fn count(&self) {
         self.totals.commands.fetch_add(1, Relaxed);
+    }
+
+    /// Answers a command of a refused transaction; `None` if the command may run. Clients send a whole transaction before they read
+    /// the reply to MULTI, and then report that it failed, so no part of it may take effect.
+    pub(super) fn intercept(&mut self, words: Words<'_>) -> Option<Result<Action, Error>> {
+        let is = |name| words.is(0, name);
+        if !self.is_in_transaction || ["quit", "post", "host:"].into_iter().any(is) {
+            return None;
+        }
+        let reply = if is("exec") {
+            Err(ABORTED)
+        } else if is("discard") && words.len() == 1 {
+            Ok(Action::Reply(Frame::OK))
+        } else {
+            return Some(Err(NOT_RUN));
+        };
+        self.is_in_transaction = false;
+        Some(reply)
     }
 
     pub(super) fn obey(&mut self, order: Order, front: &Front) -> Frame {
@@ -129,6 +155,10 @@ impl Session {
             Order::Number => number,
             Order::Settings(patterns) => settings(&patterns, front),
             Order::Info(sections) => Frame::Text(self.info(&sections, front)),
+            Order::Multi => {
+                self.is_in_transaction = true;
+                Frame::Error(NO_TRANSACTIONS)
+            }
             Order::Quit => {
                 self.has_quit = true;
                 Frame::OK
@@ -292,5 +322,9 @@ fn unknown(words: Words<'_>, choices: &str) -> Error {
 const LIKE: &str = "7.0.0";
 const NAME_BYTES: usize = 1 << 10;
 const NO_TRANSACTIONS: Error = Error::of(
-    "ERR transactions are not supported, so each command runs on its own; use a pipeline without a transaction",
+    "ERR transactions are not supported, so no command runs until EXEC or DISCARD; use a pipeline without a transaction",
 );
+const NOT_RUN: Error = Error::of(
+    "ERR the command did not run, because MULTI was refused; end the transaction with DISCARD",
+);
+const ABORTED: Error = Error::of("EXECABORT Transaction discarded because of previous errors.");

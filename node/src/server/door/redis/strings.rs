@@ -6,6 +6,7 @@ use super::parser::Words;
 use crate::request::{Assign, Condition, Expiry, Update};
 use bytes::Bytes;
 use std::time::Duration;
+use tidemark_proto::time::Timestamp;
 
 pub(super) const COMMANDS: &[Command] = &[
     command("get", 2, |words| {
@@ -126,6 +127,14 @@ pub(super) fn lifetime(words: Words<'_>, place: usize, unit_ms: i64) -> Result<D
     let time_ms = words.integer(place)?.checked_mul(unit_ms);
     let time_ms = time_ms.ok_or_else(|| invalid_time(words))?;
     Ok(Duration::from_millis(u64::try_from(time_ms).unwrap_or(0)))
+}
+
+/// Like Redis, refuses an expiry whose milliseconds since 1970 overflow a signed 64-bit integer.
+pub(super) fn check_end(words: Words<'_>, time: Duration, wall: Timestamp) -> Result<(), Error> {
+    let end = Duration::from_nanos(wall.0).saturating_add(time);
+    i64::try_from(end.as_millis())
+        .map(drop)
+        .map_err(|_| invalid_time(words))
 }
 
 fn invalid_time(words: Words<'_>) -> Error {
