@@ -11,6 +11,7 @@ use anyhow::Context as _;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_netfuzz::proxy::tool::socket_address;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -38,7 +39,7 @@ pub(super) struct Arguments {
 #[derive(clap::Args)]
 pub(super) struct Agent {
     /// Address to listen on. Connections need TLS and the token in TIDEMARK_TOKEN.
-    #[arg(long, value_name = "ADDRESS")]
+    #[arg(long, value_name = "ADDRESS", value_parser = socket_address)]
     listen: SocketAddr,
     /// Read the token from standard input, and end when that closes.
     #[arg(long)]

@@ -7,11 +7,12 @@ use crate::token::Token;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_netfuzz::proxy::tool::socket_address;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     /// IP address and port to listen on. Beyond loopback, it needs --cert and --key.
-    #[arg(long, value_name = "ADDRESS", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT)))]
+    #[arg(long, value_name = "ADDRESS", value_parser = socket_address, default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT)))]
     listen: SocketAddr,
     /// Serve over TLS with this certificate (PEM), and only to browsers that have the token. The token changes on every start unless
     /// TIDEMARK_TOKEN is set.

@@ -60,7 +60,7 @@ impl Hosts {
             .with_context(|| format!("cannot read the list of hosts {}", name()))
             .class(Class::File)?;
         let listed = toml::from_str::<Listed>(&text)
-            .with_context(name)
+            .with_context(|| format!("{}: expected a list of hosts in TOML", name()))
             .class(Class::Plan)?
             .host;
         let places = places(&listed, plan)

@@ -23,13 +23,23 @@ pub enum AddressError {
     Open(SocketAddr),
 }
 
+/// Parses an IP address or `localhost`, with a port. No resolver is asked, so `localhost` always means 127.0.0.1.
+#[doc(hidden)]
+pub fn socket_address(text: &str) -> Result<SocketAddr, AddressError> {
+    let address = match text.split_once(':') {
+        Some((host, port)) if host.eq_ignore_ascii_case("localhost") => {
+            format!("127.0.0.1:{port}").parse()
+        }
+        Some(_) | None => text.parse(),
+    };
+    address.map_err(|_| AddressError::Unreadable(text.to_owned()))
+}
+
 impl FromStr for Loopback {
     type Err = AddressError;
 
     fn from_str(text: &str) -> Result<Self, AddressError> {
-        let address: SocketAddr = text
-            .parse()
-            .map_err(|_| AddressError::Unreadable(text.to_owned()))?;
+        let address = socket_address(text)?;
         match address.ip().is_loopback() {
             true => Ok(Self(address)),
             false => Err(AddressError::Open(address)),

@@ -125,7 +125,7 @@ fn table(keys: &str) -> Result<Options, Failure> {
     table.map_err(|error| {
         let reason = error.message();
         Failure::Rules(format!(
-            "{keys:?} is not written like loss = 0.1, every = 2: {reason}"
+            "{keys:?} is not TOML like loss = 0.1, every = 2: {reason}"
         ))
     })
 }

@@ -12,7 +12,7 @@ mod setup;
 #[cfg(test)]
 mod tests;
 
-pub use address::{AddressError, Loopback};
+pub use address::{AddressError, Loopback, socket_address};
 pub use ctl::Ctl;
 pub use run::Run;
 

@@ -4,6 +4,7 @@ use super::address::{Loopback, Target};
 use crate::proxy::Limits;
 use crate::spec::RuleSpec;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::{fs, io};
@@ -108,7 +109,11 @@ impl File {
     pub(super) fn setup(&self) -> Result<Setup, String> {
         let options: Options = toml::from_str(&self.text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
-            self.line(start) + error.message()
+            let reason = match serde_json::from_str(&self.text) {
+                Ok(Value::Array(_) | Value::Object(_)) => JSON,
+                Ok(_) | Err(_) => error.message(),
+            };
+            format!("{}expected TOML: {reason}", self.line(start))
         })?;
         parse(&options).map_err(|error| self.located(&error))
     }
@@ -150,3 +155,6 @@ fn first_client() -> NodeId {
 fn any_port() -> Loopback {
     Loopback(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))
 }
+
+const JSON: &str =
+    "this file is JSON; write each link as a [[link]] table with kind, listen and upstream";

@@ -343,6 +343,31 @@ async fn a_request_that_is_too_long_is_refused() {
     assert_eq!(&status, b"HTTP/1.1 400");
 }
 
+#[test]
+fn a_file_in_another_format_is_told_that_toml_is_expected() {
+    for (file, expected) in [
+        (r#"[{"name": "redis"}]"#, "expected TOML: this file is JSON"),
+        ("{\n\"link\": []\n}", "expected TOML: this file is JSON"),
+        ("link:\n  - kind: tcp", "expected TOML: "),
+    ] {
+        let error = named(file).setup().unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn localhost_is_the_only_name_to_listen_on() {
+    let listen = |address: &str| {
+        let file =
+            format!("[[link]]\nkind = 'tcp'\nupstream = 'localhost:1'\nlisten = '{address}'");
+        named(&file).setup().map(|it| it.link[0].listen.to_string())
+    };
+    assert_eq!(listen("localhost:7112").unwrap(), "127.0.0.1:7112");
+    for address in ["localhost", "localhost:x", "localhost.example:7112"] {
+        assert!(listen(address).is_err(), "{address}");
+    }
+}
+
 #[tokio::test]
 async fn an_error_in_a_file_names_its_line() {
     let link = "[[link]]\nkind = \"tcp\"\nupstream = \"127.0.0.1:1\"\n";
@@ -364,7 +389,7 @@ async fn an_error_in_a_file_names_its_line() {
             "rules.toml:4: link[0].rule[0]",
         ),
         ("\n[[fault]]\nloss = 1", "rules.toml:5: "),
-        ("[[rule]]\nloss = ", "rules.toml:5: "),
+        ("[[rule]]\nloss = ", "rules.toml:5: expected TOML: "),
         (
             "[[link]]\nkind = \"tcp\"\nupstream = \"x\"",
             "rules.toml:6: link[1].upstream",
