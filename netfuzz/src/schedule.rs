@@ -31,6 +31,22 @@ pub struct Network {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LaneId(u32);
 
+/// What a link carries.
+#[derive(Clone, Copy)]
+pub(crate) enum Carried {
+    /// A message, with the number of the request that it makes or answers, or 0.
+    Message { request: u64 },
+    /// Bytes of a TCP connection. Each retransmission has its own `k`, and so its own random draws, but `first` and `every` select by
+    /// the number of the message, which stays the same.
+    #[cfg_attr(
+        not(feature = "proxy"),
+        expect(dead_code, reason = "only the proxy carries TCP")
+    )]
+    Tcp { message: u64 },
+}
+
+type Apply = fn(&(dyn Rule + 'static), &Packet, &mut Draw, &mut Line, &mut Fate) -> bool;
+
 impl Network {
     /// Creates a network with these rules: first those of `network`, then those of `fault`.
     pub fn new(seed: u64, spec: &Spec) -> Result<Self, SpecError> {
@@ -176,6 +192,22 @@ impl Network {
     /// [counts bytes](Self::counts_bytes) needs the size. A request between nodes and its reply share the number `request`, which is 0 for
     /// other messages.
     pub fn fate(&mut self, at: Duration, lane: LaneId, k: u64, size: usize, request: u64) -> Fate {
+        self.decide(at, lane, k, size, Carried::Message { request })
+    }
+
+    /// Like [`fate`](Self::fate), for anything that a link can carry.
+    pub(crate) fn decide(
+        &mut self,
+        at: Duration,
+        lane: LaneId,
+        k: u64,
+        size: usize,
+        carried: Carried,
+    ) -> Fate {
+        let (selected, request, apply): (_, _, Apply) = match carried {
+            Carried::Message { request } => (k, request, Rule::apply),
+            Carried::Tcp { message } => (message, 0, Rule::apply_to_tcp),
+        };
         let lane = &self.lanes[lane.0 as usize];
         let mut fate = Fate::delivered();
         let packet = Packet {
@@ -201,15 +233,15 @@ impl Network {
                 Covers::RoundTrips | Covers::Messages => k,
             };
             let mut draw = Draw::new(*seed, number);
-            if !selector.takes(k, &mut draw) {
+            if !selector.takes(selected, &mut draw) {
                 continue;
             }
             let touched = if at >= period.from && rule.counts_bytes() {
                 let line = (*place, packet.sender(), packet.receiver());
                 let line = self.lines.entry(line).or_default();
-                rule.apply(&packet, &mut draw, line, &mut fate)
+                apply(&**rule, &packet, &mut draw, line, &mut fate)
             } else if at >= period.from {
-                rule.apply(&packet, &mut draw, &mut Line::default(), &mut fate)
+                apply(&**rule, &packet, &mut draw, &mut Line::default(), &mut fate)
             } else {
                 rule.foresee(&packet, *period, &mut fate)
             };
@@ -218,6 +250,24 @@ impl Network {
             }
         }
         fate
+    }
+
+    /// Returns the lowest rate in bytes per second to which a rule limits this lane, and how long earlier messages still keep that line
+    /// busy. `None` if no rule limits it.
+    #[cfg(feature = "proxy")]
+    pub(crate) fn pace(&self, at: Duration, lane: LaneId) -> Option<(f64, Duration)> {
+        let lane = &self.lanes[lane.0 as usize];
+        let (sender, receiver) = travel(lane.from, lane.to, lane.direction);
+        let paces = lane.rules.iter().filter_map(|(place, _)| {
+            let Placed { rule, period, .. } = &self.rules[*place];
+            let rate = rule.rate().filter(|_| period.contains(at))?;
+            let line = self.lines.get(&(*place, sender, receiver));
+            Some((
+                rate,
+                line.map_or(Duration::ZERO, |line| line.free_at.saturating_sub(at)),
+            ))
+        });
+        paces.min_by(|one, other| one.0.total_cmp(&other.0))
     }
 
     /// Returns `true` if a partition stops everything on this lane.

@@ -4,7 +4,7 @@ use super::body::{Held, Outbox};
 use super::message::Message;
 use super::{Journal, Limits};
 use crate::fate::Fate;
-use crate::schedule::{LaneId, Network};
+use crate::schedule::{Carried, LaneId, Network};
 use crate::spec::Spec;
 use crate::timer::{self, Timer};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -97,28 +97,28 @@ impl Judge {
         k: u64,
         message: &Message,
     ) -> (Fate, Ticket) {
-        let request = |method: &str| message.request(method);
-        self.decide(lane, k, message.frame.size(), message.arrival, request)
+        let carried = |method: Option<&str>| Carried::Message {
+            request: method.map_or(0, |method| message.request(method)),
+        };
+        self.decide(lane, k, message.frame.size(), message.arrival, carried)
     }
 
-    /// Does the same for `size` bytes. `request` returns the number of the request that they make or answer, or 0.
+    /// Does the same for `size` bytes. `carried` says what they are, and is given the lane's method if a rule needs the number of their
+    /// request.
     pub(super) fn decide(
         self: &Arc<Self>,
         lane: &mut Lane,
         k: u64,
         size: usize,
         arrival: Duration,
-        request: impl FnOnce(&str) -> u64,
+        carried: impl FnOnce(Option<&str>) -> Carried,
     ) -> (Fate, Ticket) {
         let mut state = self.state();
         let id = state.place(lane);
         let State { network, epoch, .. } = &mut *state;
         let at = arrival.saturating_sub(*epoch);
-        let request = match network.has_round_trips(id) {
-            true => request(&lane.method),
-            false => 0,
-        };
-        let fate = network.fate(at, id, k, size, request);
+        let carried = carried(network.has_round_trips(id).then_some(&lane.method));
+        let fate = network.decide(at, id, k, size, carried);
         let kept = self.journal.keep == Detail::All
             || self.journal.keep >= Detail::Faults && network.is_faulty(fate.touched_by);
         let passage = kept.then(|| Box::new(network.passage(at, id, k, size, &fate, None)));
@@ -142,6 +142,13 @@ impl Judge {
         let id = state.place(lane);
         let at = at.saturating_sub(state.epoch);
         state.network.is_cut(at, id)
+    }
+
+    /// The [pace](Network::pace) of a lane at a time on CLOCK_MONOTONIC.
+    pub(super) fn pace(&self, lane: &mut Lane, at: Duration) -> Option<(f64, Duration)> {
+        let mut state = self.state();
+        let id = state.place(lane);
+        state.network.pace(at.saturating_sub(state.epoch), id)
     }
 
     /// Waits until `delay` after `since`, a time on CLOCK_MONOTONIC.

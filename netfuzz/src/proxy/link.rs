@@ -90,6 +90,7 @@ impl Link {
             name: name.into(),
             requests: AtomicU64::new(0),
             responses: AtomicU64::new(0),
+            messages: Default::default(),
             streams: Default::default(),
         });
         methods.insert(name.to_owned(), counted.clone());
@@ -173,6 +174,8 @@ pub(super) struct Counted {
     name: Arc<str>,
     requests: AtomicU64,
     responses: AtomicU64,
+    /// On a TCP link: the messages in each direction, without retransmissions.
+    messages: [AtomicU64; 2],
     /// Whether a call has had several requests, and whether one has had several responses.
     streams: [AtomicBool; 2],
 }
@@ -201,6 +204,11 @@ impl Counted {
             Direction::Response => &self.responses,
         };
         count.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Like [`next`](Self::next), but for a count that leaves out the retransmissions of a TCP link.
+    pub(super) fn next_message(&self, direction: Direction) -> u64 {
+        self.messages[direction as usize].fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 

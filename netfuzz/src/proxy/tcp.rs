@@ -6,15 +6,19 @@
 //!
 //! If a partition cuts only one direction, it also stops the acknowledgements of the other, which falls silent once its window is full.
 //!
+//! A throttle loses nothing here. The proxy reads no faster than the rate allows, so the sender waits, as it does for TCP's flow control.
+//!
 //! Reference: RFC 6298 §5, for the time between retransmissions; RFC 6928, for the window.
 
 use super::judge::Ticket;
 use super::link::Link;
 use crate::fate::Fate;
+use crate::schedule::Carried;
 use crate::timer;
 use std::io;
+use std::num::NonZero;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tidemark_proto::connection::PIECE_BYTES;
 use tidemark_proto::event::Direction;
@@ -26,6 +30,7 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, mpsc};
 /// Bytes that were read, and what happens to them first.
 struct Held {
     bytes: Vec<u8>,
+    carried: Carried,
     arrival: Duration,
     fate: Fate,
     ticket: Ticket,
@@ -41,9 +46,10 @@ pub(super) async fn forward(link: Arc<Link>, mut near: TcpStream) -> io::Result<
     far.set_nodelay(true)?;
     let (near_in, near_out) = near.split();
     let (far_in, far_out) = far.split();
+    let reserved = AtomicU64::new(0);
     let passed = tokio::try_join!(
-        pass(&link, [REQUEST, RESPONSE], near_in, far_out),
-        pass(&link, [RESPONSE, REQUEST], far_in, near_out),
+        pass(&link, [REQUEST, RESPONSE], near_in, far_out, &reserved),
+        pass(&link, [RESPONSE, REQUEST], far_in, near_out, &reserved),
     );
     if let Err(error) = &passed
         && error.kind() == io::ErrorKind::ConnectionReset
@@ -61,11 +67,13 @@ async fn pass(
     directions: [Direction; 2],
     from: ReadHalf<'_>,
     to: WriteHalf<'_>,
+    reserved: &AtomicU64,
 ) -> io::Result<()> {
     let (hold, held) = mpsc::unbounded_channel();
     let out = Out {
         to: Mutex::new(to),
         held: AtomicUsize::new(0),
+        reserved,
     };
     tokio::try_join!(
         take(link, directions, from, hold, &out),
@@ -79,6 +87,9 @@ struct Out<'a> {
     to: Mutex<WriteHalf<'a>>,
     /// How many messages are held back.
     held: AtomicUsize,
+    /// The number of the connection's next response, or 0. A request that does not arrive reserves one, so that `first = 2` affects the
+    /// first two requests and their responses, not also the responses to two more.
+    reserved: &'a AtomicU64,
 }
 
 /// Reads bytes, and decides their fate at once, so that the delays of bytes that follow each other overlap. Bytes that need not wait
@@ -96,14 +107,33 @@ async fn take(
     // What was sent without being acknowledged: how many messages, and the time of the last.
     let mut unacknowledged = (0, Duration::ZERO);
     let mut buffer = vec![0; AT_ONCE];
+    let mut unsent = 0..0;
     loop {
-        let length = from.read(&mut buffer).await?;
-        if length == 0 {
+        if unsent.is_empty() {
+            unsent = 0..from.read(&mut buffer).await?;
+        }
+        if unsent.is_empty() {
             return Ok(());
         }
         let arrival = timer::now();
-        let k = counted.next(direction);
-        let (fate, mut ticket) = (link.judge).decide(&mut lane, k, length, arrival, |_| 0);
+        let rate = link.judge.pace(&mut lane, arrival).map(|(rate, _)| rate);
+        let length = unsent
+            .len()
+            .min(rate.map_or(AT_ONCE, |rate| step(rate).max(SEGMENT)));
+        let bytes = &buffer[unsent.start..][..length];
+        unsent.start += length;
+        let message = match direction {
+            REQUEST => None,
+            RESPONSE => NonZero::new(out.reserved.swap(0, Ordering::Relaxed)),
+        };
+        let message = message.map_or_else(|| counted.next_message(direction), NonZero::get);
+        let (k, carried) = (counted.next(direction), Carried::Tcp { message });
+        let (fate, mut ticket) = (link.judge).decide(&mut lane, k, length, arrival, |_| carried);
+        let is_missing = direction == REQUEST && (fate.copies.is_empty() || fate.ends_call());
+        if is_missing && out.reserved.load(Ordering::Relaxed) == 0 {
+            out.reserved
+                .store(counted.next_message(RESPONSE), Ordering::Relaxed);
+        }
         if fate.ends_call() {
             return Err(io::ErrorKind::ConnectionReset.into());
         }
@@ -123,7 +153,7 @@ async fn take(
         };
         let is_immediate = (fate.copies.first()).is_some_and(|copy| copy.delay.is_zero());
         if is_immediate && silent.is_none() && out.held.load(Ordering::Relaxed) == 0 {
-            out.to.lock().await.write_all(&buffer[..length]).await?;
+            out.to.lock().await.write_all(bytes).await?;
             ticket.delivered(timer::now());
             continue;
         }
@@ -133,7 +163,8 @@ async fn take(
         let room = room.map_err(io::Error::other)?;
         out.held.fetch_add(1, Ordering::Relaxed);
         let held = Held {
-            bytes: buffer[..length].to_vec(),
+            bytes: bytes.to_vec(),
+            carried,
             arrival,
             fate,
             ticket,
@@ -142,6 +173,9 @@ async fn take(
         };
         if hold.send(held).is_err() {
             return Ok(());
+        }
+        if let Some((_, busy)) = rate.and_then(|_| link.judge.pace(&mut lane, arrival)) {
+            link.judge.delay(arrival, busy.saturating_sub(AHEAD)).await;
         }
     }
 }
@@ -161,6 +195,7 @@ async fn release(
     while let Some(next) = held.recv().await {
         let Held {
             bytes,
+            carried,
             arrival,
             mut fate,
             mut ticket,
@@ -186,24 +221,46 @@ async fn release(
             sent += pause;
             pause = RETRANSMISSION.max(2 * pause);
             let k = counted.next(direction);
-            (fate, ticket) = (link.judge).decide(&mut lane, k, bytes.len(), sent, |_| 0);
+            (fate, ticket) = (link.judge).decide(&mut lane, k, bytes.len(), sent, |_| carried);
             resumed = sent;
             if fate.ends_call() {
                 return Err(io::ErrorKind::ConnectionReset.into());
             }
         }
-        link.judge.delay(sent, fate.delay()).await;
-        out.to.lock().await.write_all(&bytes).await?;
+        // Under a throttle, the bytes trickle out, and the last one is due at the end of the delay.
+        let rate = link.judge.pace(&mut lane, sent).map(|(rate, _)| rate);
+        let mut left = bytes.len();
+        for part in bytes.chunks(rate.map_or(AT_ONCE, step)) {
+            left -= part.len();
+            let early = rate.map_or(Duration::ZERO, |rate| {
+                Duration::from_nanos((1e9 * left as f64 / rate) as u64)
+            });
+            link.judge
+                .delay(sent, fate.delay().saturating_sub(early))
+                .await;
+            out.to.lock().await.write_all(part).await?;
+        }
         out.held.fetch_sub(1, Ordering::Relaxed);
         ticket.delivered(timer::now());
     }
     out.to.lock().await.shutdown().await
 }
 
+/// The bytes that a throttle lets through at once.
+fn step(rate: f64) -> usize {
+    ((rate * STEP.as_secs_f64()) as usize).clamp(1, AT_ONCE)
+}
+
 const REQUEST: Direction = Direction::Request;
 const RESPONSE: Direction = Direction::Response;
 /// The most bytes that count as one message.
 const AT_ONCE: usize = 1 << 16;
+/// The payload of an Ethernet packet. A throttle splits nothing shorter, so a small request stays one message for other rules.
+const SEGMENT: usize = 1_460;
+/// The time between the writes of a throttled connection.
+const STEP: Duration = Duration::from_millis(10);
+/// How far a throttled connection is read ahead. Less: the line is idle if the proxy wakes late; more: a throttle outlasts its removal.
+const AHEAD: Duration = Duration::from_millis(50);
 /// How many messages TCP sends before the first is acknowledged. Linux begins with 10, and CUBIC raises that only for busy connections.
 const WINDOW: u32 = 10;
 /// The time until TCP sends a packet again on a fast link; it doubles each time.

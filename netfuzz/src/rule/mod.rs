@@ -44,6 +44,24 @@ pub trait Rule: Send + Sync {
         false
     }
 
+    /// The bytes per second to which the rule limits a line; `None` if it sets no limit.
+    #[doc(hidden)]
+    fn rate(&self) -> Option<f64> {
+        None
+    }
+
+    /// Like [`apply`](Self::apply), for bytes of a TCP connection, whose sender can be made to wait.
+    #[doc(hidden)]
+    fn apply_to_tcp(
+        &self,
+        packet: &Packet,
+        draw: &mut Draw,
+        line: &mut Line,
+        fate: &mut Fate,
+    ) -> bool {
+        self.apply(packet, draw, line, fate)
+    }
+
     /// Returns what one draw is for.
     fn covers(&self) -> Covers {
         Covers::Messages

@@ -1,4 +1,5 @@
 //! Limits how many bytes a link carries per second. Messages queue up, and those that find the queue full are lost.
+//! On a TCP link, the sender waits instead.
 
 use super::{Build, Built, Line, Rule, Setting};
 use crate::draw::Draw;
@@ -15,6 +16,7 @@ struct Throttle {
     /// Bytes per second in each direction, above 0. Short form: `throttle = 125_000`, which is a megabit per second.
     rate: f64,
     /// The queue's capacity in bytes. Too few: bursts are lost; too many: messages arrive late, like in an oversized router queue.
+    /// It has no effect on a TCP link, where the sender waits instead.
     #[serde(default = "queue")]
     queue: u64,
 }
@@ -41,15 +43,30 @@ impl Rule for Throttle {
         true
     }
 
-    fn apply(&self, packet: &Packet, _draw: &mut Draw, line: &mut Line, fate: &mut Fate) -> bool {
+    fn rate(&self) -> Option<f64> {
+        Some(self.rate)
+    }
+
+    fn apply(&self, packet: &Packet, draw: &mut Draw, line: &mut Line, fate: &mut Fate) -> bool {
+        let is_full = line.free_at.saturating_sub(packet.at) > self.time(self.queue);
+        if is_full && !fate.copies.is_empty() {
+            fate.copies.clear();
+            return true;
+        }
+        self.apply_to_tcp(packet, draw, line, fate)
+    }
+
+    fn apply_to_tcp(
+        &self,
+        packet: &Packet,
+        _draw: &mut Draw,
+        line: &mut Line,
+        fate: &mut Fate,
+    ) -> bool {
         if fate.copies.is_empty() {
             return false;
         }
         let waiting = line.free_at.saturating_sub(packet.at);
-        if waiting > self.time(self.queue) {
-            fate.copies.clear();
-            return true;
-        }
         let longest = Duration::from_nanos(u64::MAX);
         let delay = waiting
             .saturating_add(self.time(packet.size as u64))

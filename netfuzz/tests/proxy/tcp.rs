@@ -205,3 +205,85 @@ async fn a_partition_in_one_direction_soon_silences_the_other() {
     drop(stream);
     assert_eq!(received.await.unwrap() as u64, sent);
 }
+
+/// If this fails, a throttled connection waits for retransmissions, and is slower than its rate.
+#[tokio::test]
+async fn a_throttle_makes_the_sender_wait_and_loses_nothing() {
+    const BYTES: usize = 1_000_000;
+    let mut proxy = Proxy::start().await;
+    let rule = json!({ "direction": "request", "throttle": { "rate": 4_000_000, "queue": 1 } });
+    proxy.load(json!([rule]), json!([])).await;
+    let (mut from, mut to) = mirrored(&mut proxy).await.into_split();
+    tokio::spawn(async move { to.write_all(&vec![7; BYTES]).await.unwrap() });
+    let mut back = Vec::new();
+    from.read_to_end(&mut back).await.unwrap();
+    assert_eq!(back.len(), BYTES);
+    let mut passages = proxy.passages(1).await;
+    passages.retain(|passage| passage.direction == Direction::Request);
+    for passage in &passages {
+        assert_eq!(passage.verdict, Verdict::Delivered);
+        // The proxy reads 50 ms ahead, in messages of 10 ms.
+        assert!(passage.intended.as_millis() <= 60, "{passage:?}");
+    }
+    let last = passages.last().unwrap();
+    let planned = last.at + last.intended - passages[0].at;
+    assert!(planned.as_millis() >= 249, "{planned:?}");
+}
+
+/// If this fails, a slow link delivers its bytes in lumps.
+#[tokio::test]
+async fn a_throttled_message_trickles() {
+    let mut proxy = Proxy::start().await;
+    let rule = json!({ "direction": "response", "throttle": 5 });
+    proxy.load(json!([rule]), json!([])).await;
+    let mut stream = mirrored(&mut proxy).await;
+    stream.write_all(&[7; 1_000]).await.unwrap();
+    // The last byte is due after 200 s.
+    let length = stream.read(&mut [0; 1_000]).await.unwrap();
+    assert!((1..1_000).contains(&length), "{length} bytes came at once");
+}
+
+/// If this fails, `first` and `every` count retransmissions, or count a request and its response as two, and fail other requests.
+#[tokio::test]
+async fn first_and_every_select_requests_however_often_they_are_sent() {
+    for (rule, lost) in [
+        (json!({ "loss": 1, "first": 2 }), [1, 2]),
+        (
+            json!({ "loss": 1, "first": 2, "direction": "request" }),
+            [1, 2],
+        ),
+        (
+            json!({ "loss": 1, "first": 2, "direction": "response" }),
+            [1, 2],
+        ),
+        (json!({ "loss": 1, "every": 2 }), [2, 4]),
+    ] {
+        let mut proxy = Proxy::start().await;
+        proxy.load(json!([rule]), json!([])).await;
+        let (upstream, address) = listener().await;
+        tokio::spawn(mirror(upstream));
+        let link = open(&mut proxy, "c1", address, Vec::new()).await;
+        let mut streams = Vec::new();
+        for request in 1..=5 {
+            let mut stream = TcpStream::connect(&link).await.unwrap();
+            // The size tells the requests apart.
+            stream.write_all(&vec![7; request]).await.unwrap();
+            // A request fails if it is lost again when it is retransmitted.
+            let (mut losses, mut is_answered) = (0, false);
+            while losses < 2 && !is_answered {
+                let passages = proxy.passages(1).await.into_iter();
+                for passage in passages.filter(|it| it.size as usize == request) {
+                    let is_lost = passage.verdict == Verdict::Lost;
+                    losses += u32::from(is_lost);
+                    is_answered |= !is_lost && passage.direction == Direction::Response;
+                }
+            }
+            assert_eq!(
+                is_answered,
+                !lost.contains(&request),
+                "request {request} with {rule}"
+            );
+            streams.push(stream);
+        }
+    }
+}
