@@ -77,6 +77,12 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         ))
         .class(Class::Usage);
     }
+    if let Some(option) = options.iter().find(|option| option.contains('\n')) {
+        return Err(anyhow!(
+            "--option is {option:?}, but must not contain a line break"
+        ))
+        .class(Class::Usage);
+    }
     let engine: &dyn Engine = match arguments.to {
         Scheduler::Slurm => &Slurm {
             options,
@@ -102,6 +108,9 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     job.shards.allows(job.count).class(Class::Usage)?;
     if arguments.print {
         print(&engine.text(&job)?)?;
+        if let (Scheduler::Slurm, Some(hint)) = (arguments.to, Slurm::hint(&job)) {
+            eprintln!("{hint}");
+        }
         return Ok(ExitCode::SUCCESS);
     }
     match job.see_through(engine, &*stopped_by_ctrlc()?)? {

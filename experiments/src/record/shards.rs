@@ -141,6 +141,17 @@ impl Shards {
         fs::create_dir_all(&path).with_context(|| path.display().to_string())
     }
 
+    /// The scheduler's id for the job that runs the shards, if one is recorded.
+    pub(crate) fn job(&self) -> Option<String> {
+        let id = self.folder.read(JOB).ok()?;
+        Some(id.trim().to_owned()).filter(|id| !id.is_empty())
+    }
+
+    /// Records that id, or that there is none.
+    pub(crate) fn set_job(&self, id: Option<&str>) -> anyhow::Result<()> {
+        self.folder.write(JOB, id.unwrap_or_default())
+    }
+
     /// The folder's own copy of this program, so that a rebuild does not change shards that are waiting.
     pub(crate) fn program(&self) -> anyhow::Result<PathBuf> {
         let path = std::path::absolute(self.path().join("tidemark"))?;
@@ -322,5 +333,6 @@ pub(super) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
 }
 
 const MANIFEST: &str = "manifest.json";
+const JOB: &str = "job-id";
 const DONE: &str = "done";
 const RUNS: &str = "runs";

@@ -1,6 +1,6 @@
 //! Shards give what one machine gives, however they are split, killed or scheduled.
 
-use crate::{Running, ends, python, source, tidemark, until};
+use crate::{Running, ends, first_line, python, source, tidemark, until};
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -197,6 +197,77 @@ fn a_job_array_has_only_the_missing_shards() {
         ),
         0,
     );
+}
+
+/// If this fails, a job that is still queued counts as failed, and repeating the command queues it twice.
+#[test]
+fn a_job_is_followed_by_its_id_also_in_a_hidden_partition() {
+    // The job is pending for as many queries as `left` has lines. Then Slurm has forgotten it.
+    let squeue = r#"
+        case " $* " in *" --jobs=41 "*) ;; *) exit ;; esac
+        [ -s left ] || { echo 'slurm_load_jobs error: Invalid job id specified' >&2; exit 1; }
+        case " $* " in *" --all "*) [ -z "$SQUEUE_STATES" ] || exit 0 ;; *) exit ;; esac
+        [ -n "$STUCK" ] || sed -i 1d left; echo PD"#;
+    let sbatch = "cat >script; echo \"$@\" >>submitted; echo 'Welcome'; echo '41;lab'";
+    let folder = with_programs([("sbatch", sbatch), ("squeue", squeue)]);
+    let submit = || {
+        let mut submit = slurm(folder.path(), "--shards 2 fuzz --seeds 10");
+        submit.env("SQUEUE_STATES", "R");
+        submit
+    };
+    fs::write(folder.path().join("left"), "\n".repeat(3)).unwrap();
+    let first = submit().env("STUCK", "1").stderr(Stdio::piped()).spawn();
+    let mut first = Running(first.unwrap());
+    let said = first_line(first.0.stderr.take().unwrap());
+    assert!(said.ends_with("submitted 2 shards"), "{said}");
+    drop(first);
+    let said = ends(&mut submit(), 5);
+    assert!(
+        said.contains("cancel it first: scancel --clusters=lab 41"),
+        "{said}"
+    );
+    assert!(said.contains("0 shards running, 1 waiting"), "{said}");
+    assert!(
+        said.contains("these shards did not finish: 1, 2;"),
+        "{said}"
+    );
+    let submitted = fs::read_to_string(folder.path().join("submitted")).unwrap();
+    assert_eq!(submitted, "--parsable\n");
+}
+
+/// If this fails, Slurm refuses a large array, and nothing says why.
+#[test]
+fn an_array_beyond_the_default_limit_gets_a_hint() {
+    let sbatch = "echo 'Invalid job array specification' >&2; exit 1";
+    let folder = with_programs([("sbatch", sbatch), ("squeue", "")]);
+    for (words, has_hint) in [
+        ("--shards 1000", false),
+        ("--shards 1001", true),
+        ("--shards 1001 --print", true),
+    ] {
+        let output = slurm(folder.path(), &format!("{words} fuzz --seeds 2000")).output();
+        let said = String::from_utf8(output.unwrap().stderr).unwrap();
+        assert_eq!(said.contains("MaxArraySize"), has_hint, "{words}: {said}");
+    }
+}
+
+/// A folder with these shell scripts.
+fn with_programs(programs: [(&str, &str); 2]) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    for (name, script) in programs {
+        let path = folder.path().join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    folder
+}
+
+/// Submits to the stand-ins for Slurm in a folder.
+fn slurm(folder: &Path, words: &str) -> Command {
+    let mut submit = tidemark(folder, &format!("submit --to slurm {words}"));
+    let path = std::env::var("PATH").unwrap();
+    submit.env("PATH", format!("{}:{path}", folder.display()));
+    submit
 }
 
 fn with_plan() -> TempDir {
