@@ -91,7 +91,7 @@ impl Watcher {
             // A run that began long ago takes many rounds to catch up with.
             let behind = files.read(folder.path());
             let mut seen = self.seen();
-            seen.now = behind.unwrap_or_else(|| seen.now.max(files.now(folder.path())));
+            seen.now = behind.unwrap_or_else(|| seen.now.max(files.now));
             seen.until = seen.now.saturating_sub(LAG);
             for event in files.tail.take(seen.until) {
                 ahead.push(event);
@@ -171,14 +171,21 @@ struct Files {
     offsets: [u64; FILES.len()],
     /// Whether the last piece of each was a full one.
     has_more: [bool; FILES.len()],
+    /// The run's time at the end of the last round.
+    now: Duration,
 }
 
 impl Files {
-    /// Reads a piece of each file that is not ahead. If more is waiting, returns the time up to which all have been read.
+    /// Reads a piece of each file that is not ahead. Returns `None` if all have been read up to `now`, and otherwise the time up to which
+    /// they have been.
+    ///
+    /// One write that is judged before the read that gave it its context can hide stale reads of its key for the rest of the run.
     fn read(&mut self, folder: &Path) -> Option<Duration> {
         let (mut piece, behind) = (vec![0; PIECE], self.behind());
+        let mut grown = Vec::new();
         for (place, name) in FILES.iter().enumerate() {
-            if behind.is_some_and(|behind| self.tail.reached(place) > behind) {
+            let before = self.tail.reached(place);
+            if behind.is_some_and(|behind| before > behind) {
                 continue;
             }
             // The files appear a moment after the folder.
@@ -188,8 +195,12 @@ impl Files {
             self.tail.push(place, &piece[..length]);
             self.offsets[place] += length as u64;
             self.has_more[place] = length == PIECE;
+            grown.extend((length > 0).then_some(before));
         }
-        self.behind()
+        self.now = self.now.max(self.clock(folder));
+        // Files that were skipped, or read just before an overdue row arrived, may lack earlier rows. The next round brings those.
+        let overdue = grown.into_iter().filter(|before| *before + LAG < self.now);
+        overdue.chain(behind).chain(self.behind()).min()
     }
 
     fn behind(&self) -> Option<Duration> {
@@ -198,13 +209,15 @@ impl Files {
     }
 
     /// The run's time: that of a file's latest event, plus the time since the file was written.
-    fn now(&self, folder: &Path) -> Duration {
+    fn clock(&self, folder: &Path) -> Duration {
         let written = FILES.iter().enumerate().filter_map(|(place, name)| {
             let about = folder.join(name).metadata().ok()?;
             let since = about.modified().ok()?.elapsed().unwrap_or_default();
-            Some(self.tail.reached(place) + since)
+            let reached = self.tail.reached(place);
+            // A file without a later event may be older than the run's epoch, so it counts only while there is no other.
+            Some((!reached.is_zero(), reached + since))
         });
-        written.max().unwrap_or_default()
+        written.max().unwrap_or_default().1
     }
 }
 
@@ -216,3 +229,79 @@ const EVERY: Duration = Duration::from_millis(250);
 const BIN: Duration = Duration::from_secs(1);
 const PIECE: usize = 1 << 18;
 const MOST_RUNS: usize = 8;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::SystemTime;
+    use tempfile::TempDir;
+    use tidemark_observer::history::Tables;
+    use tidemark_proto::id::OperationId;
+    use tidemark_proto::upkeep::Upkeep;
+
+    /// If this fails, a live view that is opened late judges events out of order, and misses stale reads.
+    #[test]
+    fn a_file_that_grows_while_another_is_caught_up_with_is_not_overtaken() {
+        let folder = TempDir::new().unwrap();
+        let create = |name| File::create(folder.path().join(name)).unwrap();
+        let mut tables = Tables::new(FILES.map(create)).unwrap();
+        let mut write = |times_ms: std::ops::Range<u64>| {
+            for event in times_ms.map(event) {
+                tables.write(&event).unwrap();
+            }
+            tables.flush().unwrap();
+        };
+        let (mut files, mut taken) = (Files::default(), Vec::new());
+        let mut round = || {
+            let behind = files.read(folder.path());
+            let until = behind.unwrap_or(files.now).saturating_sub(LAG);
+            taken.extend(files.tail.take(until).iter().map(Event::at));
+            behind.is_some()
+        };
+        write(0..13_000);
+        assert!(round(), "one round was enough to catch up");
+        write(13_000..15_500);
+        while round() {}
+        assert!(!round());
+        assert!(taken.is_sorted());
+        assert!(taken.len() > 14_500, "{} events", taken.len());
+    }
+
+    /// If this fails, the view runs ahead by the time that the nodes took to start, and does not wait for events that are on their way.
+    #[test]
+    fn the_clock_does_not_count_from_before_the_epoch() {
+        let folder = TempDir::new().unwrap();
+        let create = |name| File::create(folder.path().join(name)).unwrap();
+        let mut tables = Tables::new(FILES.map(create)).unwrap();
+        tables.write(&event(1)).unwrap();
+        tables.flush().unwrap();
+        let empty = tables.writers().next().unwrap();
+        empty.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        let mut files = Files::default();
+        files.read(folder.path());
+        assert!(files.now < Duration::from_secs(1_000_000));
+    }
+
+    /// Most go to one file, which needs several pieces, and a few to another.
+    fn event(at_ms: u64) -> Event {
+        let (at, node) = (Duration::from_millis(at_ms), NodeId::node(1));
+        match at_ms % 100 {
+            0 => Event::Upkeep(Box::new(Upkeep {
+                at,
+                node,
+                chore: Chore::Elected,
+                peer: None,
+                operation: OperationId::NONE,
+                key: bytes::Bytes::new(),
+                count: 0,
+                bytes: 0,
+            })),
+            _ => Event::Refused {
+                at,
+                node,
+                operation: OperationId::NONE,
+                reason: "a reason that makes the row long".into(),
+            },
+        }
+    }
+}
