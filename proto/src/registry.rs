@@ -110,7 +110,7 @@ impl Promise {
             }
             Self::SurvivesCrash => "what was synced survives a crash of the process",
             Self::DetectsCrashes => {
-                "once messages get through, every node knows which others are up and which are down"
+                "once messages get through, every node knows which others are up and which are down, though random gossip may err for a moment"
             }
             Self::Linearizable => {
                 "every key is linearizable if writes wait and reads go to the leader, unless a host loses its storage"

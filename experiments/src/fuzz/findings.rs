@@ -93,7 +93,8 @@ fn patiently(plan: &Plan, plant: Plant) -> Result<Findings, String> {
         };
         for (name, record) in &mut findings.promises {
             if may_mend(name, record) {
-                record.broken = later.promises.remove(name).and_then(|record| record.broken);
+                let later = later.promises.remove(name).unwrap_or_default();
+                (record.broken, record.skipped) = (later.broken, later.skipped);
             }
         }
     }
@@ -190,6 +191,11 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
     if comes_to_rest(plan) && (plan.log().is_none() || !loses_writes(trial)) {
         findings.insert(CHANGES, changes(&trial.events));
     }
+    for (_, record) in findings.iter_mut().filter(|(name, _)| takes_time(name)) {
+        if record.broken.is_some() && logs::loses_leaders(trial) {
+            (record.broken, record.skipped) = (None, Some(UNSTABLE));
+        }
+    }
     findings
 }
 
@@ -250,6 +256,7 @@ const NEED_MEMORY: [Promise; 4] = [
 
 const FORGOTTEN: &str = "a retry arrived after the store had forgotten the original write; raise the limits in `versioning.retries`";
 
+const UNSTABLE: &str = "lost heartbeats keep deposing leaders, and a log needs a stable one to catch up; raise `election`";
 const HASTY: &str =
     "a round trip takes longer than a sweep waits for its answers; raise the sweep's `timeout`";
 

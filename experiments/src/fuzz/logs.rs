@@ -6,6 +6,7 @@ use super::dice::{Dice, span};
 use super::faults::Scene;
 use super::findings::Record;
 use super::forms::FAULT;
+use super::settled::quiet;
 use super::trial::Trial;
 use crate::plan::machine::Harm;
 use crate::plan::{Fault, Plan};
@@ -18,6 +19,14 @@ use tidemark_observer::checker::{Budget, Model, Verdict, check};
 use tidemark_observer::recording::Run;
 use tidemark_proto::event::{Event, Kind, Outcome};
 use tidemark_proto::upkeep::{Chore, Upkeep};
+
+/// Whether a lossy network still causes elections when the cluster should have settled. Raft makes progress only under a leader that
+/// lasts (§5.6), and each new one starts a snapshot from the beginning.
+pub(super) fn loses_leaders(trial: &Trial<'_>) -> bool {
+    let is_late = |event: &Event| matches!(event, Event::Upkeep(it) if it.chore == Chore::Elected && it.at > quiet(trial.plan));
+    let is_lossy = trial.plan.network.iter().any(|rule| rule.kind == "loss");
+    is_lossy && trial.events.iter().any(is_late)
+}
 
 /// Turns a drawn plan into one with a log strategy. `beat` is the round-trip time.
 pub(super) fn convert(dice: &mut Dice, plan: &mut Value, scene: &Scene, beat: Duration) {

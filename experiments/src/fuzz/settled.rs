@@ -136,12 +136,19 @@ pub(super) fn hints(trial: &Trial<'_>) -> Record {
     record
 }
 
-/// Checks that every member believes every other to be up. The φ detector may err for a short time: it expects heartbeats to be more
-/// regular than gossip makes them.
+/// Checks that every member believes every other to be up. Two detectors may err for a short time. φ expects heartbeats to be more
+/// regular than gossip makes them. And gossip to some random peers can leave a node without news for longer than any timeout.
 pub(super) fn beliefs(trial: &Trial<'_>) -> Record {
     let detector = trial.plan.membership.options.get("detector");
     let is_phi = detector.is_some_and(|detector| detector.get("phi").is_some());
-    let latest = if is_phi {
+    let fanout = trial
+        .plan
+        .membership
+        .options
+        .get("fanout")
+        .and_then(|it| it.as_u64());
+    let is_random = fanout.is_some_and(|fanout| fanout + 1 < trial.plan.members().len() as u64);
+    let latest = if is_phi || is_random {
         quiet(trial.plan)
     } else {
         Duration::MAX
@@ -295,7 +302,7 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
 }
 
 /// The middle of the quiet phase. By then, nodes have had time to settle.
-fn quiet(plan: &Plan) -> Duration {
+pub(super) fn quiet(plan: &Plan) -> Duration {
     plan.duration.0 + plan.settle.0 / 2
 }
 

@@ -91,6 +91,14 @@ fn convergence_is_not_judged_if_no_sweep_can_end() {
     assert_eq!(patient.code, Some(0), "{}", patient.text);
 }
 
+/// If this fails, Raft is blamed for a network on which no leader lasts.
+#[test]
+fn convergence_is_not_judged_without_a_stable_leader() {
+    let run = Run::of("answers/leaders-never-last", &[]);
+    assert_eq!(run.code, Some(10), "{}", run.text);
+    assert!(run.text.contains("lost heartbeats"), "{}", run.text);
+}
+
 struct Run {
     out: TempDir,
     code: Option<i32>,
