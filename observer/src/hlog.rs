@@ -1,8 +1,11 @@
 //! Writes and reads the distributions of a run in HdrHistogram's log format, so that several runs can be merged.
+//!
+//! In memory, a write that never became visible has the time `NEVER`. Other tools would take that for a real time, so the log
+//! counts such writes in a comment instead. Logs that hold `NEVER` itself are read in the same way.
 
 use crate::figure::T_STAR;
 use crate::predict::Prediction;
-use crate::spread::{Distribution, MS};
+use crate::spread::{Distribution, MS, NEVER};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hdrhistogram::Histogram;
@@ -31,12 +34,28 @@ pub(crate) fn write(
     builder
         .add_comment("values in nanoseconds; start and length of the interval in seconds")
         .with_max_value_divisor(1e6);
+    let t_star = distributions.iter().find(|(name, _)| name == T_STAR);
+    let (mut finite, mut never) = (Distribution::default(), 0);
+    if let Some((_, times)) = t_star {
+        for step in times.histogram().iter_recorded() {
+            match step.value_iterated_to() {
+                NEVER.. => never += step.count_at_value(),
+                time => finite.add_many(time, step.count_at_value()),
+            }
+        }
+        builder.add_comment(&format!("{NEVER_VISIBLE}{never}"));
+    }
     let mut log = builder
         .begin_log_with(&mut text, &mut serializer)
         .expect(IN_MEMORY);
     for (name, distribution) in distributions {
         let tag = Tag::new(name).expect("names of metrics have no blanks");
-        log.write_histogram(distribution.histogram(), from, length, Some(tag))
+        let times = if name == T_STAR {
+            &finite
+        } else {
+            distribution
+        };
+        log.write_histogram(times.histogram(), from, length, Some(tag))
             .expect(IN_MEMORY);
     }
     String::from_utf8(text).expect("it is base64 and figures")
@@ -59,7 +78,7 @@ pub fn predicted(prediction: &Prediction) -> String {
 }
 
 pub(crate) fn read(text: &str) -> Result<BTreeMap<String, Histogram<u64>>, HlogError> {
-    let mut histograms = BTreeMap::new();
+    let mut histograms = BTreeMap::<String, Histogram<u64>>::new();
     for (line, entry) in (1..).zip(IntervalLogIterator::new(text.as_bytes())) {
         let Ok(LogEntry::Interval(entry)) = entry else {
             entry.map_err(|_| HlogError { line })?;
@@ -76,11 +95,26 @@ pub(crate) fn read(text: &str) -> Result<BTreeMap<String, Histogram<u64>>, HlogE
             .map_or_else(String::new, |tag| tag.as_str().to_owned());
         histograms.insert(name, histogram);
     }
+    for (line, text) in (1..).zip(text.lines()) {
+        let comment = text.strip_prefix('#');
+        let Some(never) = comment.and_then(|text| text.strip_prefix(NEVER_VISIBLE)) else {
+            continue;
+        };
+        let never: u64 = never.parse().map_err(|_| HlogError { line })?;
+        let times = histograms.get_mut(T_STAR).ok_or(HlogError { line })?;
+        if never > 0 {
+            times.auto(true);
+            let added = times.record_n(NEVER, never);
+            added.map_err(|_| HlogError { line })?;
+        }
+    }
     Ok(histograms)
 }
 
 /// The name of the log in a run's folder.
 pub const FILE: &str = "histograms.hlog";
+/// Begins the comment with the number of writes that `t_star` leaves out, because they never became visible.
+const NEVER_VISIBLE: &str = "t_star_never=";
 const IN_MEMORY: &str = "writing to memory cannot fail";
 
 #[cfg(test)]
@@ -105,6 +139,28 @@ mod tests {
         let read = read(&text).unwrap();
         assert_eq!(&read["a"], times.histogram());
         assert_eq!(read["none"].len(), 0);
+    }
+
+    /// If this fails, other tools report a t-visibility of hours, or sweeps count writes that never arrived as visible.
+    #[test]
+    fn writes_that_never_became_visible_are_counted_outside_the_histogram() {
+        let mut times = Distribution::default();
+        times.add_many(1_000, 7);
+        times.add_many(NEVER, 3);
+        let log = |name: &str| {
+            let distributions = [(name.to_owned(), times.clone())];
+            write(Duration::ZERO, Duration::ZERO, &distributions)
+        };
+        let text = log(T_STAR);
+        assert!(text.contains("\n#t_star_never=3\n"), "{text}");
+        let seen_by_others = &read(&text.replace(NEVER_VISIBLE, "")).unwrap()[T_STAR];
+        assert_eq!((seen_by_others.len(), seen_by_others.max()), (7, 1_000));
+        let with_sentinel = log("other").replace("Tag=other", "Tag=t_star");
+        for text in [&text, &with_sentinel] {
+            let found = &read(text).unwrap()[T_STAR];
+            assert_eq!((found.len(), found.count_at(NEVER)), (10, 3), "{text}");
+        }
+        assert!(read(&text.replace("never=3", "never=some")).is_err());
     }
 
     #[test]
