@@ -173,6 +173,11 @@ fn a_limit_decides_the_exit_code_and_json_has_every_figure() {
     let drawn = tidemark(folder.path(), &["plot", &one, "--out", "figure.pdf"]);
     assert!(drawn.status.success(), "{}", said(&drawn));
     assert!(fs::read(figure).unwrap().starts_with(b"%PDF-"));
+    let words = ["plot", &one, "--metric", "clock-distance", "--out", "c.svg"];
+    let drawn = tidemark(folder.path(), &words);
+    assert!(drawn.status.success(), "{}", said(&drawn));
+    let page = fs::read_to_string(format!("{one}/report.html")).unwrap();
+    assert!(page.contains("Clock distance over time"));
     let wrong = tidemark(
         folder.path(),
         &["plot", &one, "--metric", "stale", "--out", "figure.pdf"],

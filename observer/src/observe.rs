@@ -339,6 +339,7 @@ impl Observation {
         let log = hlog::write(whole.from, whole.until - whole.from, &distributions);
         files.push((hlog::FILE.to_owned(), log));
         files.push((stale_reads::FILE.to_owned(), self.stale_reads.report(&run)));
+        files.extend(self.plain.files(&run));
         Observed { figures, files }
     }
 }

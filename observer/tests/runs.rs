@@ -465,6 +465,29 @@ fn the_files_give_the_same_figures() {
     );
 }
 
+/// If this fails, the plot of clock distance shows a lag at the wrong time, or of the wrong size.
+#[test]
+fn clock_distance_is_added_up_by_the_time_at_which_reads_started() {
+    let files = observed(
+        "started 0
+         c1.1 put x 0..10 by n1 clock n1:1
+         c2.1 get x 20..21 -> c1.1 clock n1:1
+         c1.2 put x 200..210 by n1 clock n1:2
+         c2.2 get x 240..260 -> c1.1 clock n1:1
+         c3.1 put x 400..410 by n2 clock n1:2 n2:3
+         c2.3 get x 510..511 -> c1.1 clock n1:1
+         c2.4 get x 520..521 -> c1.2 clock n1:2
+         healed 1000",
+    )
+    .files;
+    let table = files.iter().find(|(name, _)| name == "clock-distance.csv");
+    // The reads lack 0 and 1 events, and then 1 + 3 and 3.
+    assert_eq!(
+        table.expect("the reads have clocks").1,
+        "from_ns,reads,sum,max\n0,2,1,1\n500000000,2,7,4\n"
+    );
+}
+
 #[test]
 fn t_star_is_what_the_answering_replicas_allow() {
     // The write reaches n1 at once, n2 30 ms and n3 50 ms after its completion. The read reaches n2 after 4 ms and n3 after 9 ms.

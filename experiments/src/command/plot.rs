@@ -7,7 +7,7 @@ use crate::run::print;
 use anyhow::{Context as _, anyhow};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tidemark_observer::plot::{Plot, render, render_sweep};
+use tidemark_observer::plot::{Plot, render_sweep};
 use tidemark_observer::sweep::SweepFigures;
 
 #[derive(clap::Args)]
@@ -15,7 +15,8 @@ pub(super) struct Arguments {
     /// The folder of a run or of a sweep.
     result: PathBuf,
     /// What to plot. For a sweep: metrics from `tidemark list`, like `--metric stale,siblings_at_end_mean`; by default the ones
-    /// that its plan reports. For a run: one of its report's plots: staleness, availability, freshness, latency or siblings.
+    /// that its plan reports. For a run: one of its report's plots: staleness, availability, freshness, latency, siblings
+    /// or clock-distance.
     #[arg(long, value_name = "METRIC", value_delimiter = ',')]
     metric: Vec<String>,
     /// The title of a sweep's plot; by default the plan's name.
@@ -59,7 +60,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         }
         None => {
             let (folder, _) = Folder::open(result).class(Class::File)?;
-            chosen(render(&folder.figures().class(Class::File)?), metric)
+            chosen(folder.plots(&folder.figures().class(Class::File)?), metric)
         }
     };
     write(&plot.class(Class::Usage)?, out)?;

@@ -9,7 +9,9 @@ use super::{Definition, Metric, Run, Section, Seen, Wants};
 use crate::figure::{Figure, Unit};
 use crate::figures::Value;
 use crate::judge::Verdict;
+use crate::phases::Place;
 use crate::spread::{Distribution, ONE};
+use crate::tally::BLOCK;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -49,6 +51,15 @@ struct ClockDistance {
     l1: Distribution,
     l_infinity: Distribution,
     version_lag: Distribution,
+    /// The L1 distances by the time block in which the read started.
+    blocks: BTreeMap<u32, Block>,
+}
+
+#[derive(Default)]
+struct Block {
+    reads: u64,
+    sum: u64,
+    max: u64,
 }
 
 #[derive(Default)]
@@ -78,7 +89,7 @@ impl Metric for ClockDistance {
                     .or_default()
                     .complete(operation, seen.memory);
             }
-            (Kind::Get, Some(Verdict::Judged(_))) => self.measure(operation),
+            (Kind::Get, Some(Verdict::Judged(_))) => self.measure(operation, seen.place),
             _ => {}
         }
     }
@@ -88,10 +99,22 @@ impl Metric for ClockDistance {
         all.map(|distances| Value::Spread(distances.spread(ONE)))
             .to_vec()
     }
+
+    fn file(&self, run: &Run<'_>) -> Option<(String, String)> {
+        let rows = self
+            .blocks
+            .iter()
+            .map(|(block, Block { reads, sum, max })| {
+                let from = (run.course.started() + BLOCK * *block).as_nanos();
+                format!("{from},{reads},{sum},{max}\n")
+            });
+        let rows: String = rows.collect();
+        (!rows.is_empty()).then(|| (FILE.to_owned(), format!("from_ns,reads,sum,max\n{rows}")))
+    }
 }
 
 impl ClockDistance {
-    fn measure(&mut self, read: &Operation) {
+    fn measure(&mut self, read: &Operation, place: Option<Place>) {
         let Some(key) = self.keys.get(&read.key) else {
             return;
         };
@@ -119,6 +142,12 @@ impl ClockDistance {
         self.l1.add(sum);
         self.l_infinity.add(largest);
         self.version_lag.add(lag);
+        if let Some(place) = place {
+            let block = self.blocks.entry(place.block).or_default();
+            block.reads += 1;
+            block.sum = block.sum.saturating_add(sum);
+            block.max = block.max.max(sum);
+        }
     }
 }
 
@@ -152,3 +181,6 @@ impl Key {
         }
     }
 }
+
+/// The name of the table of clock distances over time in a run's folder.
+pub(crate) const FILE: &str = "clock-distance.csv";

@@ -8,7 +8,7 @@ pub(crate) mod atomicity;
 pub(crate) mod availability;
 pub(crate) mod causes;
 mod clock_bytes;
-mod clock_distance;
+pub(crate) mod clock_distance;
 pub(crate) mod convergence;
 mod cost;
 pub(crate) mod detection;
@@ -69,6 +69,11 @@ pub(crate) trait Metric {
     /// How many times an operation was not followed because [`MOST_KEPT`] others were.
     fn left_out(&self) -> u64 {
         0
+    }
+
+    /// The name and content of a file with details that the figures leave out.
+    fn file(&self, _: &Run<'_>) -> Option<(String, String)> {
+        None
     }
 }
 
@@ -154,6 +159,11 @@ impl Plain {
     pub(crate) fn left_out(&self) -> u64 {
         let folds = self.0.iter().filter_map(|(_, fold)| fold.as_ref());
         folds.map(|fold| fold.left_out()).sum()
+    }
+
+    pub(crate) fn files(&self, run: &Run<'_>) -> Vec<(String, String)> {
+        let folds = self.0.iter().filter_map(|(_, fold)| fold.as_ref());
+        folds.filter_map(|fold| fold.file(run)).collect()
     }
 
     pub(crate) fn report(&self, run: &Run<'_>) -> Vec<NamedValue> {

@@ -4,6 +4,7 @@
 mod availability;
 mod axis;
 mod cells;
+mod clock_distance;
 mod font;
 mod freshness;
 mod grid;
@@ -63,6 +64,24 @@ impl Plot {
 #[must_use]
 pub fn render(figures: &Figures) -> Vec<Plot> {
     drawn(KINDS, figures)
+}
+
+/// The file of a run that [`render_clock_distance`] draws.
+#[doc(hidden)]
+pub const CLOCK_DISTANCE_FILE: &str = crate::metric::clock_distance::FILE;
+
+/// Draws clock distance over time from the content of [`CLOCK_DISTANCE_FILE`]. `None` if no read lagged behind.
+#[doc(hidden)]
+#[must_use]
+pub fn render_clock_distance(figures: &Figures, table: &str) -> Option<Plot> {
+    let kind = Kind {
+        name: "clock-distance",
+        applies: clock_distance::applies,
+        size: |_| SIZE,
+        narrow: Some(|_| NARROW),
+        draw: clock_distance::draw,
+    };
+    drawn(&[kind], &clock_distance::Series::read(figures, table)).pop()
 }
 
 /// Draws all plots of a sweep that have something to show.

@@ -84,7 +84,7 @@ fn clustering(bins: &[&TimeBin]) -> f64 {
 }
 
 /// Shades the spans of the faults and names them, in several rows if the names would overlap.
-fn shade(sheet: &mut Sheet, frame: &Frame, figures: &Figures) {
+pub(super) fn shade(sheet: &mut Sheet, frame: &Frame, figures: &Figures) {
     let mut taken: Vec<f64> = Vec::new();
     for fault in &figures.faults {
         let [from, until] = [fault.from_s, fault.until_s].map(|at| frame.x(at));

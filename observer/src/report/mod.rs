@@ -77,6 +77,20 @@ pub fn page(
     manifest: &Manifest,
 ) -> String {
     let plots = plot::render(figures);
+    let shown = (scenes, timeline, plots.as_slice());
+    page_with_plots(figures, question, shown, promises, manifest)
+}
+
+/// Like [`page`], with plots that are drawn already. They may include those that need more than the figures.
+#[doc(hidden)]
+#[must_use]
+pub fn page_with_plots(
+    figures: &Figures,
+    question: &str,
+    (scenes, timeline, plots): (&[Scene], &Timeline, &[Plot]),
+    promises: &Promises,
+    manifest: &Manifest,
+) -> String {
     let run = &figures.run;
     // These chapters compare the times of several nodes.
     let timed = |chapter: Markup| {
@@ -97,18 +111,18 @@ pub fn page(
         ("Goals", oracles::goals(&figures.oracles)),
         ("Theory", oracles::oracles(&figures.oracles)),
         ("Explore", explore::section(figures, timeline)),
-        ("Stale reads", section::staleness(figures, &plots)),
+        ("Stale reads", section::staleness(figures, plots)),
         (
             "Causes of stale reads",
             causes::section(figures, scenes, manifest),
         ),
-        ("Availability", section::service(figures, &plots)),
+        ("Availability", section::service(figures, plots)),
         (
             "Visibility of writes",
-            timed(section::freshness(figures, &plots)),
+            timed(section::freshness(figures, plots)),
         ),
-        ("Latency", section::latency(figures, &plots)),
-        ("Siblings and clocks", section::versions(figures, &plots)),
+        ("Latency", section::latency(figures, plots)),
+        ("Siblings and clocks", section::versions(figures, plots)),
         ("Anomalies", plain::table(figures, Section::Oddities)),
         ("Session guarantees", reads::guarantees(figures)),
         ("Write stability", reads::lifecycle(figures)),
@@ -149,7 +163,7 @@ pub fn page(
 }
 
 /// The chapters that are not empty, after a list of links to them.
-fn contents(chapters: impl IntoIterator<Item = (&'static str, Markup)>) -> Markup {
+fn contents<'a>(chapters: impl IntoIterator<Item = (&'a str, Markup)>) -> Markup {
     let chapters = chapters.into_iter();
     let chapters: Vec<_> = chapters.filter(|(_, body)| !body.0.is_empty()).collect();
     let anchor = |title: &str| {

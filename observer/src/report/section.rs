@@ -157,6 +157,7 @@ pub(super) fn versions(figures: &Figures, plots: &[Plot]) -> Markup {
             p { "No siblings: each of " (count(reads(false))) " reads returned a single version." }
         }
         (figure(plots, "siblings", "How many versions reads returned."))
+        (figure(plots, "clock-distance", "The mean clock distance of reads over time. Faults are shaded."))
         (plain::table(figures, Section::Versions))
     }
 }
