@@ -8,6 +8,7 @@ mod limit;
 pub use limit::{Limit, Limited};
 
 use crate::plan::Figure;
+use crate::plan::setting::is_setting;
 use crate::record::{Folder, SweepFolder, SweepRecord};
 use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
@@ -80,8 +81,12 @@ impl Comparison {
             if !cell.is_empty() {
                 title = format!("{title} · {cell}");
             }
-            facts(title, &all, &labels, &about, &samples)
-                .map(|facts| SweepFigures::new(facts, &samples))
+            let facts = facts(title, &all, &labels, &about, &samples)?;
+            let mut figures = SweepFigures::new(facts, &samples);
+            if plans.is_empty() || !plans.keys().all(|path| is_setting(path)) {
+                figures.prices.clear();
+            }
+            Ok(figures)
         });
         Ok(Self {
             cells: cells.collect::<anyhow::Result<_>>()?,

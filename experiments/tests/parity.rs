@@ -239,7 +239,11 @@ fn a_plan_with_seeds_is_compared_figure_by_figure() {
     });
     let compared: Vec<_> = compared.collect();
     assert_eq!(compared.len(), 2 * 4);
-    let is_same = |found: &&&Value| found["equivalence"]["is_equivalent"] == true;
+    // A share within 0.1 points of 0% or 100% has a fifth of that as its margin, and is not judged.
+    let is_same = |found: &&&Value| {
+        let found = &found["equivalence"];
+        found["is_equivalent"] == true || found["margin"].as_f64().unwrap() < 0.2 * 0.001
+    };
     for found in &compared {
         assert_eq!(found["difference"]["seeds"], 2, "{found}");
         assert!(found["difference"]["value"].is_f64(), "{found}");

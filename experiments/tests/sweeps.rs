@@ -445,6 +445,21 @@ fn a_goal_without_a_cell_is_one_for_every_cell() {
     assert_eq!(again.report, ["fresh_at_50ms"]);
 }
 
+/// If this fails, a report prices the load as if it were a setting, or no longer prices a setting.
+#[test]
+fn only_settings_have_a_price() {
+    let plan = "
+        [vary]
+        \"replication.r\" = [1, 3]
+        \"workload.keys\" = [2, 20]
+    ";
+    let sets = ["duration=3s", "fault=[]"];
+    let carried = Carried::done(&read(plan, &sets).unwrap(), 2, History::Removed);
+    let prices = carried.analyse().prices;
+    let axes: Vec<_> = prices.iter().map(|price| price.axis.as_str()).collect();
+    assert_eq!(axes, ["replication.r"]);
+}
+
 /// If this fails, a cell of the matrix no longer does what the plan's comments say. The margins are wide, so few seeds are enough.
 #[test]
 fn the_base_matrix_differs_as_theory_says() {

@@ -38,9 +38,14 @@ pub fn equivalence(difference: &Replicates, margin: f64) -> Option<Equivalence> 
         difference: all,
         low: all - half,
         high: all + half,
-        is_equivalent: all - half > -margin && all + half < margin,
+        is_equivalent: is_within((all - half, all + half), margin),
         is_different: all.abs() > student(freedom) * error,
     })
+}
+
+/// Two shares that are both 0 have a margin of 0, and are equivalent.
+pub(crate) fn is_within((low, high): (f64, f64), margin: f64) -> bool {
+    (low > -margin && high < margin) || (low == 0.0 && high == 0.0)
 }
 
 #[cfg(test)]

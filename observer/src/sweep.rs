@@ -5,7 +5,10 @@
 //! seed itself cancel out.
 
 mod apart;
+mod finding;
+mod headline;
 mod over_seeds;
+mod parity;
 mod pool;
 mod price;
 mod relabel;
@@ -13,11 +16,17 @@ pub mod rows;
 mod sample;
 mod steps;
 mod verdict;
+mod views;
 pub mod words;
 
+pub use parity::parity;
 pub use price::Price;
 pub use sample::Sample;
-pub use verdict::{parity, verdict};
+pub use verdict::verdict;
+
+pub(crate) use finding::Across;
+pub(crate) use headline::headline;
+pub(crate) use verdict::{Statement, statements, summaries};
 
 use crate::equivalence::{self, Equivalence};
 use crate::figure::Figure;
@@ -140,7 +149,8 @@ pub struct Difference {
     pub among: Option<String>,
     /// The case's figure minus that of the first case.
     pub difference: Estimate,
-    /// Whether two shares are equivalent within [`MARGIN`]; `None` for figures that are not shares.
+    /// Whether two shares are equivalent within [`MARGIN`], or a smaller margin if they are rare; `None` for figures that are not
+    /// shares. Cells that are taken together are equivalent only if each of them is.
     #[serde(default)]
     pub equivalence: Option<Equivalence>,
     /// The case's figure divided by that of the first case; `None` if either is 0.
@@ -322,6 +332,12 @@ impl Estimate {
     }
 }
 
+impl Difference {
+    pub(crate) fn is_equivalent(&self) -> bool {
+        self.equivalence.is_some_and(|found| found.is_equivalent)
+    }
+}
+
 fn differences(facts: &SweepFacts, samples: &Samples) -> Vec<Difference> {
     let (metrics, mut differences) = (facts.metrics(), Vec::new());
     for (place, axis) in facts.axes.iter().enumerate() {
@@ -350,6 +366,7 @@ fn differences(facts: &SweepFacts, samples: &Samples) -> Vec<Difference> {
             } else {
                 None
             };
+            let begin = differences.len();
             for (among, pairs) in
                 std::iter::once::<(_, Vec<_>)>(together).chain(apart.into_iter().flatten())
             {
@@ -374,6 +391,12 @@ fn differences(facts: &SweepFacts, samples: &Samples) -> Vec<Difference> {
                         ratio,
                     }
                 }));
+            }
+            let (pooled, each) = differences[begin..].split_at_mut(metrics.len());
+            for (place, found) in each.iter().enumerate() {
+                if let Some(pooled) = &mut pooled[place % metrics.len()].equivalence {
+                    pooled.is_equivalent &= found.is_equivalent();
+                }
             }
         }
     }
@@ -422,15 +445,24 @@ fn compared(
         .map(|ratio| told(Some(&ratio)).guarded(&sides, &pool, f64::ln).exp());
     let is_share = metric.unit == Unit::Share;
     let difference = difference.as_ref();
-    let equivalence = difference.filter(|_| is_share);
-    let equivalence =
-        equivalence.and_then(|difference| equivalence::equivalence(difference, MARGIN));
+    let shares = difference.zip(pair).filter(|_| is_share);
+    let equivalence = shares.and_then(|(difference, (one, other))| {
+        equivalence::equivalence(difference, margin(one.all, other.all))
+    });
     let difference = told(difference).guarded(&sides, &pool, |value| value);
     (difference, equivalence, ratio)
 }
 
-/// The largest difference at which two shares are still equivalent.
+/// The largest difference at which two shares are equivalent. It shrinks near 0% and 100%, where 3 points can be a large factor.
+fn margin(one: f64, other: f64) -> f64 {
+    let mean = f64::midpoint(one, other);
+    (RELATIVE_MARGIN * mean.min(1.0 - mean)).clamp(0.0, MARGIN)
+}
+
+/// The largest difference at which two shares are still equivalent. Below 15%, the margin is a fifth of their mean instead, and
+/// above 85% a fifth of what their mean lacks of 100%.
 pub const MARGIN: f64 = 0.03;
+const RELATIVE_MARGIN: f64 = 0.2;
 /// In a sweep about load, the best cell has more than this many times the goodput of the worst.
 const LOADS_APART: f64 = 2.0;
 
@@ -489,6 +521,16 @@ pub(crate) mod made {
             cell(clustered, 1.0),
             cell(clustered, 0.9),
         ]
+    }
+
+    /// Each of the four cells has this share of stale reads with every seed.
+    pub(crate) fn stale(shares: [f64; 4]) -> SweepFigures {
+        SweepFigures::new(facts(), &shares.map(steady).to_vec())
+    }
+
+    pub(crate) fn steady(stale: f64) -> BTreeMap<u64, Sample> {
+        let run = |seed| (seed, Sample::made(&[("stale", stale)], &[]));
+        (1..=3).map(run).collect()
     }
 
     pub(crate) fn figures() -> SweepFigures {
@@ -568,6 +610,28 @@ mod tests {
         assert_eq!((lost.difference.value, &lost.ratio), (Some(0.0), &None));
         // Each of the two axes has one comparison over all cells, and one for each case of the other axis.
         assert_eq!(figures.differences.len(), 2 * 3 * Figure::all().count());
+    }
+
+    /// If this fails, rare events are called equivalent although one case has many times as many.
+    #[test]
+    fn the_margin_is_a_fifth_of_a_rare_share() {
+        for (shares, expected, is_equivalent) in [
+            ([0.001, 0.015], 0.0016, false),
+            ([0.0095, 0.0105], 0.002, true),
+            ([0.49, 0.51], 0.03, true),
+            ([0.999, 0.985], 0.0016, false),
+            ([0.0, 0.0], 0.0, true),
+        ] {
+            let figures = made::stale([shares[0], shares[0], shares[1], shares[1]]);
+            let found = difference(&figures, "clustered", Some("no fault"), "stale");
+            let cells = shares.map(made::steady);
+            let stale = Figure::named("stale").unwrap();
+            let (_, apart, _) = apart::compared(&stale, &[&cells[1]], &[&cells[0]]);
+            for found in [found.equivalence.unwrap(), apart.unwrap()] {
+                assert!((found.margin - expected).abs() < 1e-9, "{found:?}");
+                assert_eq!(found.is_equivalent, is_equivalent, "{shares:?}");
+            }
+        }
     }
 
     #[test]

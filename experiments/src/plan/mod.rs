@@ -16,6 +16,7 @@ pub mod members;
 mod oracle;
 pub mod path;
 pub mod schema;
+pub(crate) mod setting;
 mod shape;
 mod short;
 pub mod source;

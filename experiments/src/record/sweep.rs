@@ -2,6 +2,7 @@
 
 use super::shards::{copy, remove};
 use super::{Folder, History, RunRecord, Shards, fresh, manifest, utc_now};
+use crate::plan::setting::varies_settings;
 use crate::plan::{Cell, Plan, Sweep};
 use crate::prediction::{broken, plan_prediction};
 use anyhow::Context as _;
@@ -242,6 +243,10 @@ impl SweepFolder {
         let Self(folder) = self;
         let mut figures = SweepFigures::new(record.sweep.clone(), samples);
         figures.overlays = self.overlays(&record.sweep)?;
+        let plan = &record.manifest.plan_toml;
+        figures
+            .prices
+            .retain(|price| varies_settings(plan, &price.axis));
         folder.write_csv("cells.csv", rows::runs(&record.sweep, samples))?;
         folder.write_csv("summary.csv", rows::cells(&figures))?;
         folder.write_csv("differences.csv", rows::differences(&figures))?;

@@ -57,7 +57,7 @@ pub(super) fn equivalent(figures: &SweepFigures) -> anyhow::Result<()> {
         None | Some((Verdict::Holds, _)) => Ok(()),
         Some((verdict, said)) => {
             // The summary lists the shares already.
-            let said = said.split(": ").next().unwrap_or_default();
+            let said = said.split([':', ';']).next().unwrap_or_default();
             let class = match verdict {
                 Verdict::Fails => Class::Missed,
                 Verdict::Holds | Verdict::Unknown => Class::Untold,

@@ -294,10 +294,19 @@ impl<'a> Panel<'a> {
         let ticks = steps
             .into_iter()
             .filter(|step| (from..=until).contains(step));
+        let mut ticks: Vec<_> = ticks.map(|step| (step.log10(), number(step))).collect();
+        let letters: usize = ticks.iter().map(|(_, label)| label.len()).sum();
+        let is_power = |(at, _): &(f64, String)| (at - at.round()).abs() < 0.1;
+        let (from, mut until) = (from.log10(), until.log10());
+        if letters > MOST_LETTERS && ticks.iter().filter(|tick| is_power(tick)).count() > 1 {
+            ticks.retain(is_power);
+            // The last label is long, and would reach beyond the sheet.
+            until += 0.04 * (until - from);
+        }
         let axis = Axis {
-            from: from.log10(),
-            until: until.log10(),
-            ticks: ticks.map(|step| (step.log10(), number(step))).collect(),
+            from,
+            until,
+            ticks,
             label: "",
         };
         (axis, Scale::Logarithmic)
@@ -309,6 +318,8 @@ const DEFAULT: [&str; 2] = ["stale", "latency_get_ok_p99_ms"];
 const BETWEEN: f64 = 66.0;
 /// Figures that differ by this factor get a logarithmic axis.
 const ORDERS: f64 = 8.0;
+/// If the labels of a logarithmic axis have more letters, they overlap, so only powers of ten get one.
+const MOST_LETTERS: usize = 22;
 const MOST_ROWS: usize = 64;
 const MARGIN: f64 = 16.0;
 const GUTTER: f64 = 16.0;

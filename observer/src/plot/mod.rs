@@ -88,6 +88,15 @@ pub fn render_clock_distance(figures: &Figures, table: &str) -> Option<Plot> {
 #[must_use]
 pub fn render_sweep(figures: &SweepFigures) -> Vec<Plot> {
     let mut plots = drawn(SWEEP_KINDS, figures);
+    let views = [
+        ("overview", figures.overview()),
+        ("third-axis", figures.by_third_axis()),
+    ];
+    for (name, view) in views {
+        let plot = view.and_then(|view| drawn(&SWEEP_KINDS[..1], &view).pop());
+        let name = name.to_owned();
+        plots.extend(plot.map(|plot| Plot { name, ..plot }));
+    }
     plots.extend(render_predicted(figures));
     plots
 }

@@ -437,7 +437,7 @@ fn guarantees(guarantees: &[GuaranteeFigures]) -> impl Iterator<Item = String> {
 }
 
 /// Adds a capital letter and a full stop.
-pub(super) fn sentence(text: &str) -> String {
+pub(crate) fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
     first.chain(letters).chain(['.']).collect()

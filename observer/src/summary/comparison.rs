@@ -2,7 +2,7 @@
 
 use super::matrix::body;
 use super::{COLUMNS, Style, clipped, ended, heading};
-use crate::sweep::SweepFigures;
+use crate::sweep::{SweepFigures, verdict};
 use std::collections::BTreeMap;
 
 /// Returns the differences between plans: a line for each key, with its value in every plan.
@@ -26,7 +26,7 @@ pub fn plans(differences: &BTreeMap<String, Vec<Option<String>>>) -> String {
 #[must_use]
 pub fn comparison(figures: &SweepFigures, style: Style) -> String {
     let mut lines = vec![String::new(), heading(&figures.facts.plan, style)];
-    lines.extend(body(figures, style));
+    lines.extend(body(figures, &verdict(figures), style));
     ended(&lines)
 }
 

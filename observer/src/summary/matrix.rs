@@ -1,12 +1,12 @@
-//! The summary of a sweep for the terminal: a row for each cell, a sentence for each case.
+//! The summary of a sweep for the terminal: the headline, a row for each cell, and with a single axis a sentence for each case.
 
-use super::{COLUMNS, DIM, Style, ended, head, wrapped};
+use super::{COLUMNS, DIM, Style, ended, heading, wrapped};
 use crate::figure::Figure;
 use crate::report::table::{Table, table};
 use crate::report::words::count;
 use crate::report::{Manifest, overlay_text};
 use crate::sweep::words::{cell, facts, spread, value};
-use crate::sweep::{SweepFigures, verdict};
+use crate::sweep::{SweepFigures, headline, verdict};
 
 /// Returns the summary, with a line break after each line.
 #[must_use]
@@ -16,8 +16,24 @@ pub fn matrix(figures: &SweepFigures, manifest: &Manifest, style: Style) -> Stri
         figures.facts.plan,
         facts(figures, &manifest.started_utc)
     );
-    let mut lines = head(&title, &figures.facts.question, style);
-    lines.extend(body(figures, style));
+    let mut lines = vec![heading(&title, style)];
+    if !figures.facts.question.is_empty() {
+        lines.extend(wrapped(&figures.facts.question, 2));
+    }
+    lines.push(String::new());
+    let headline = headline(figures);
+    lines.extend(headline.iter().flat_map(|it| wrapped(it, SENTENCE_LINES)));
+    if !headline.is_empty() {
+        lines.push(String::new());
+    }
+    let mut details = verdict(figures);
+    details.retain(|sentence| !headline.contains(sentence));
+    if figures.facts.axes.len() > 1 && !figures.facts.by_backend && !details.is_empty() {
+        details = vec![
+            "The report compares each case with the first of its axis, cell by cell.".to_owned(),
+        ];
+    }
+    lines.extend(body(figures, &details, style));
     lines.extend(overlay_text(figures).lines().map(str::to_owned));
     lines.extend([
         String::new(),
@@ -28,7 +44,7 @@ pub fn matrix(figures: &SweepFigures, manifest: &Manifest, style: Style) -> Stri
 }
 
 /// The table, the sentences, and an explanation of both.
-pub(super) fn body(figures: &SweepFigures, style: Style) -> Vec<String> {
+pub(super) fn body(figures: &SweepFigures, sentences: &[String], style: Style) -> Vec<String> {
     let mut shown = figures.facts.asked();
     if shown.is_empty() {
         shown.extend(suitable(figures).into_iter().filter_map(Figure::named));
@@ -38,7 +54,6 @@ pub(super) fn body(figures: &SweepFigures, style: Style) -> Vec<String> {
         .flat_map(|table| table.lines(COLUMNS, style))
         .collect();
     lines.push(String::new());
-    let sentences = verdict(figures);
     let sentences = sentences.iter();
     lines.extend(sentences.flat_map(|sentence| wrapped(sentence, SENTENCE_LINES)));
     if lines.last().is_some_and(|line| !line.is_empty()) {
@@ -165,7 +180,7 @@ mod tests {
             "\nWhat differs?\n",
             "\nclustered · no fault ",
             "10.0% [0.06, 19.9]",
-            "“clustered” instead of “spread”: 2.5 times as many stale reads [1.92, 3.26]",
+            "\n\nStale reads ranged from 4% (2 cells) to 10.0% (2 cells).\n",
             "\nreport ",
         ] {
             assert!(text.contains(part), "{part:?} is not in\n{text}");
@@ -198,6 +213,7 @@ mod tests {
         ];
         assert_eq!(heads, expected, "{text}");
         assert!(!text.contains("latency"), "{text}");
-        assert!(text.contains("; without a value: fresh at 50ms."), "{text}");
+        let said = verdict(&figures).join("\n");
+        assert!(said.contains("; without a value: fresh at 50ms."), "{said}");
     }
 }

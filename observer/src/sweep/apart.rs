@@ -13,8 +13,8 @@
 use super::over_seeds::{Group, groups};
 use super::pool::Pool;
 use super::relabel::Sides;
-use super::{Estimate, MARGIN, Sample, shared};
-use crate::equivalence::Equivalence;
+use super::{Estimate, Sample, margin, shared};
+use crate::equivalence::{Equivalence, is_within};
 use crate::figure::{Figure, Unit};
 use crate::jackknife::Replicates;
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,19 +63,23 @@ pub(super) fn compared(
     let ratio = estimate(f64::ln);
     let ratio = Some(ratio).filter(|ratio| ratio.value.is_some_and(f64::is_finite));
     let ratio = ratio.map(Estimate::exp);
-    let equivalence = equivalence(&difference).filter(|_| figure.unit == Unit::Share);
+    let margin = || margin(pool.value(&labels.seeds[0]), pool.value(&labels.seeds[1]));
+    let is_share = figure.unit == Unit::Share;
+    let equivalence = is_share
+        .then(|| equivalence(&difference, margin()))
+        .flatten();
     (difference, equivalence, ratio)
 }
 
 /// Requires the 95% interval to lie within the margin, which is stricter than the 90% interval used for seed pairs.
-fn equivalence(difference: &Estimate) -> Option<Equivalence> {
+fn equivalence(difference: &Estimate, margin: f64) -> Option<Equivalence> {
     let (low, high) = difference.low.zip(difference.high)?;
     Some(Equivalence {
-        margin: MARGIN,
+        margin,
         difference: difference.value?,
         low,
         high,
-        is_equivalent: low > -MARGIN && high < MARGIN,
+        is_equivalent: is_within((low, high), margin),
         is_different: low > 0.0 || high < 0.0,
     })
 }

@@ -2,8 +2,10 @@
 //! compared with the first case of its axis.
 //!
 //! The price is Δ(messages per operation) / −Δ(stale reads in points), over the seeds and cells that both cases have. It is
-//! negative if the fresher case is also the cheaper one, and undefined if both are equally stale. Its interval is
-//! [`jackknife`](crate::jackknife)d over seeds.
+//! negative if the fresher case is also the cheaper one, and undefined if chance explains the difference in stale reads. Its
+//! interval is [`jackknife`](crate::jackknife)d over seeds.
+//!
+//! Only a setting has a price. Back-ends have none; which other axes are settings, only the plan can tell.
 
 use super::over_seeds::{groups, replicates, told};
 use super::{Estimate, Samples, SweepFacts};
@@ -27,7 +29,11 @@ pub struct Price {
 
 pub(super) fn prices(facts: &SweepFacts, samples: &Samples) -> Vec<Price> {
     let mut prices = Vec::new();
-    for (place, axis) in facts.axes.iter().enumerate() {
+    let own = facts
+        .axes
+        .len()
+        .saturating_sub(usize::from(facts.by_backend));
+    for (place, axis) in facts.axes.iter().enumerate().take(own) {
         for (case, name) in axis.cases.iter().enumerate().skip(1) {
             let of_case = |(number, cell): (usize, &super::Cell)| {
                 let mut cases = cell.cases.clone();
@@ -50,7 +56,8 @@ pub(super) fn prices(facts: &SweepFacts, samples: &Samples) -> Vec<Price> {
                 };
                 let (gained, paid) = (difference(stale)?, difference(figure)?);
                 let price = paid.with(&gained, |paid, gained| paid / (-100.0 * gained));
-                (gained.all != 0.0).then(|| told(figure, Some(&price), &group))
+                let (low, high) = gained.interval().unwrap_or((gained.all, gained.all));
+                (low > 0.0 || high < 0.0).then(|| told(figure, Some(&price), &group))
             };
             let both = price("messages_per_operation").zip(price("bytes_per_operation"));
             prices.extend(both.map(|(messages, bytes)| Price {
@@ -111,5 +118,7 @@ mod tests {
     fn there_is_none_where_both_are_equally_stale() {
         let same = [[0.05, 4.0, 400.0], [0.07, 4.0, 400.0]];
         assert_eq!(sweep([same, same]), Vec::new());
+        let by_chance = [[0.06, 8.0, 400.0], [0.05, 8.0, 400.0]];
+        assert_eq!(sweep([same, by_chance]), Vec::new());
     }
 }

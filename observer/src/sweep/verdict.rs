@@ -1,20 +1,40 @@
 //! The verdict on a sweep: one sentence for each case, which compares it with the first case of its axis.
 //!
-//! A figure is *different* if the 95% interval of the difference over seed pairs excludes 0. A share is *equivalent* if both
-//! one-sided tests say so. Otherwise *no difference was detected*, or there were too few runs for an interval.
+//! A sentence gives one number for all cells of the other axes only if these cells agree. Otherwise it gives their range.
 
-use super::words::{difference, few, phrase};
-use super::{Axis, Difference, MARGIN, SweepFigures};
+use super::finding::{Across, Finding};
+use super::words::{WITHIN, few, label, phrase};
+use super::{Axis, Difference, SweepFigures, parity};
 use crate::figure::Figure;
-use crate::oracle::Verdict;
 use crate::overlay::PREDICT;
 use crate::report::prediction_errors;
-use crate::report::words::{count, counted, number};
+use crate::report::words::{count, counted};
 use tidemark_proto::arrange::Arrange as _;
+
+/// How a case differs from the first of its axis.
+pub(crate) struct Statement<'a> {
+    pub(crate) axis: &'a str,
+    /// Names the two cases.
+    pub(crate) subject: String,
+    pub(crate) clauses: Vec<String>,
+}
 
 /// Says how each case differs from the first of its axis. If the back-end varies, only back-ends are compared.
 #[must_use]
 pub fn verdict(figures: &SweepFigures) -> Vec<String> {
+    let cases = statements(figures).into_iter();
+    let cases = cases.map(|it| format!("{}: {}.", it.subject, it.clauses.join("; ")));
+    summaries(figures).into_iter().chain(cases).collect()
+}
+
+/// The sentences about all cells together: whether back-ends are equivalent, and how far the prediction is from them.
+pub(crate) fn summaries(figures: &SweepFigures) -> Vec<String> {
+    let parity = parity(figures).map(|(_, sentence)| format!("{sentence}."));
+    let errors = prediction_errors(&figures.overlays);
+    parity.into_iter().chain(errors).collect()
+}
+
+pub(crate) fn statements(figures: &SweepFigures) -> Vec<Statement<'_>> {
     let axes = figures.facts.axes.as_slice();
     let others = axes.len().saturating_sub(1);
     let axes = if figures.facts.by_backend {
@@ -22,179 +42,86 @@ pub fn verdict(figures: &SweepFigures) -> Vec<String> {
     } else {
         axes
     };
-    let errors = prediction_errors(&figures.overlays);
+    let has_errors = !prediction_errors(&figures.overlays).is_empty();
     // Ratios of times near 0 say nothing, so a prediction is judged by its errors instead.
-    let is_told = |axis: &&Axis| !errors.is_empty() && axis.cases[0] == PREDICT;
+    let is_told = |axis: &&Axis| has_errors && axis.cases[0] == PREDICT;
     let axes = axes.iter().filter(|axis| !is_told(axis));
     let cases = axes.flat_map(|axis| axis.cases.iter().skip(1).map(move |case| (axis, case)));
-    let cases = cases.filter_map(|(axis, case)| {
-        let is_of = |found: &&Difference| {
-            found.axis == axis.name && found.case == *case && found.among.is_none()
-        };
-        let found: Vec<_> = figures.differences.iter().filter(is_of).collect();
-        // No two cells differ in this case alone, so there is nothing to compare.
-        if found.is_empty() {
-            return None;
-        }
-        let answer = answer(figures, &found);
-        Some(format!("“{case}” instead of “{}”{answer}.", axis.cases[0]))
-    });
-    let parity = parity(figures).map(|(_, sentence)| format!("{sentence}."));
-    let errors = errors.iter().cloned();
-    parity.into_iter().chain(errors).chain(cases).collect()
+    let statements = cases.filter_map(|(axis, case)| statement(figures, axis, case));
+    statements.collect()
 }
 
-/// Says whether the back-ends are equivalent in every cell. `None` if there is nothing to compare, or only one seed.
-#[must_use]
-pub fn parity(figures: &SweepFigures) -> Option<(Verdict, String)> {
-    let all: Vec<_> = figures.between_backends().collect();
-    if all.is_empty() || figures.facts.seeds.len() < 2 {
-        return None;
-    }
-    let (number_of, points) = (count(all.len() as u64), number(100.0 * MARGIN));
-    let backends = &figures.facts.backend;
-    let place = |found: &&Difference| {
-        let cell = found.among.as_deref().unwrap_or(&figures.facts.plan);
-        format!("{cell}: {}", about(found))
+/// `None` if no two cells differ in this case alone.
+fn statement<'a>(figures: &SweepFigures, axis: &'a Axis, case: &str) -> Option<Statement<'a>> {
+    let is_of = |found: &&Difference| {
+        found.axis == axis.name && found.case == case && found.among.is_none()
     };
-    let has_value = |found: &&Difference| found.difference.value.is_some();
-    let (compared, missing): (Vec<_>, Vec<_>) = all.into_iter().partition(has_value);
-    let missing: Vec<_> = missing.iter().map(place).collect();
-    let agree = count(compared.len() as u64);
-    let is_shown = |found: &Difference| found.equivalence.is_some_and(|it| it.is_equivalent);
-    let open: Vec<_> = compared
-        .into_iter()
-        .filter(|found| !is_shown(found))
-        .collect();
-    let (verdict, said) = match (open.as_slice(), missing.as_slice()) {
-        ([], []) => (
-            Verdict::Holds,
-            format!(
-                "{backends} are equivalent: all {number_of} percentages agree within {points} points"
-            ),
-        ),
-        ([], missing) => (
-            Verdict::Unknown,
-            format!(
-                "{agree} of {number_of} percentages agree within {points} points between {backends}; \
-                 not compared, because a back-end has no value: {}",
-                missing.join("; ")
-            ),
-        ),
-        (open, missing) => {
-            let is_refuted = |found: &&Difference| {
-                let found = found.equivalence;
-                found.is_some_and(|it| it.low > it.margin || it.high < -it.margin)
-            };
-            let verdict = match open.iter().any(is_refuted) {
-                true => Verdict::Fails,
-                false => Verdict::Unknown,
-            };
-            let named = open
-                .iter()
-                .map(|found| format!("{} {}", place(found), difference(&found.difference)));
-            let missing = missing.iter().map(|one| format!("{one} (not compared)"));
-            let named: Vec<_> = named.chain(missing).collect();
-            let said = format!(
-                "{} of {number_of} percentages could not be shown equivalent between {backends}: {}",
-                count(named.len() as u64),
-                named.join("; ")
-            );
-            (verdict, said)
-        }
-    };
-    Some((verdict, said))
-}
-
-/// What the runs show about a difference between two cases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Finding {
-    /// The difference is larger than chance explains.
-    Different,
-    /// The figure is the same with every seed.
-    Same,
-    /// The difference is smaller than [`MARGIN`].
-    Equivalent,
-    /// No difference was detected; more seeds could tell.
-    Undecided,
-    /// There are too few runs for an interval.
-    Alone,
-    /// One of the cases has no value: nothing was measured, or a quantile was never reached.
-    Unmeasured,
-}
-
-impl Finding {
-    fn of(found: &Difference) -> Self {
-        let Difference {
-            difference,
-            equivalence,
-            ..
-        } = found;
-        match (difference.low, difference.high) {
-            _ if difference.value.is_none() => Self::Unmeasured,
-            (Some(low), Some(high)) if low > 0.0 || high < 0.0 => Self::Different,
-            (Some(low), Some(high)) if low == 0.0 && high == 0.0 => Self::Same,
-            (None, _) | (_, None) => Self::Alone,
-            _ if equivalence.is_some_and(|found| found.is_equivalent) => Self::Equivalent,
-            _ => Self::Undecided,
-        }
-    }
-}
-
-/// The sentence after the names of the two cases. `found` has one difference for each figure.
-fn answer(figures: &SweepFigures, found: &[&Difference]) -> String {
-    let seeds = found.iter().map(|found| found.difference.seeds).max();
-    let seeds = seeds.unwrap_or_default();
-    if seeds == 0 {
-        return ": not compared, since their completed runs have no seed in common".to_owned();
-    }
-    let found = chosen(figures, found);
-    let listed = |finding: Finding, say: &dyn Fn(&&Difference) -> String| {
-        let found = found.iter().filter(|found| Finding::of(found) == finding);
-        found.map(say).collect::<Vec<_>>().join(", ")
-    };
-    let name = |found: &&Difference| about(found) + &few(&found.difference);
-    let phrase = |found: &&Difference| phrase(found);
-    let runs = match seeds {
-        1 => "1 run each".to_owned(),
-        seeds => format!("{} runs each", count(seeds)),
-    };
-    let parts = [
-        (String::new(), listed(Finding::Different, &phrase)),
-        (
-            format!("equivalent within {} points: ", number(100.0 * MARGIN)),
-            listed(Finding::Equivalent, &name),
-        ),
-        (
-            "the same with every seed: ".to_owned(),
-            listed(Finding::Same, &name),
-        ),
-        (
-            format!("no difference detected with {runs}: "),
-            listed(Finding::Undecided, &name),
-        ),
-        (
-            "too few runs to rule out chance: ".to_owned(),
-            listed(Finding::Alone, &phrase),
-        ),
-        (
-            "without a value: ".to_owned(),
-            listed(Finding::Unmeasured, &name),
-        ),
-    ];
-    let parts = parts.into_iter().filter(|(_, list)| !list.is_empty());
-    let parts: Vec<_> = parts.map(|(begin, list)| begin + &list).collect();
+    let found: Vec<_> = figures.differences.iter().filter(is_of).collect();
+    let seeds = found.iter().map(|found| found.difference.seeds).max()?;
     // The table has every run of a cell, so its rows may differ although these seeds do not.
     let most = figures.runs.iter().max().copied().unwrap_or_default();
-    let over = match seeds < most && !figures.facts.compares_results() {
+    let over = match (1..most).contains(&seeds) && !figures.facts.compares_results() {
         true => format!(", over the {} that both have", counted(seeds, "seeds")),
         false => String::new(),
     };
-    format!("{over}: {}", parts.join("; "))
+    let clauses = match seeds {
+        0 => vec!["not compared, since their completed runs have no seed in common".to_owned()],
+        seeds => clauses(figures, &chosen(figures, &found), seeds),
+    };
+    Some(Statement {
+        axis: &axis.name,
+        subject: format!("“{case}” instead of “{}”{over}", axis.cases[0]),
+        clauses,
+    })
 }
 
-fn about(found: &Difference) -> String {
-    Figure::named(&found.difference.metric).map_or_else(String::new, |metric| metric.about())
+/// `found` has the pooled difference of each figure.
+fn clauses(figures: &SweepFigures, found: &[&Difference], seeds: u64) -> Vec<String> {
+    let all = found.iter().map(|pooled| Across::new(figures, pooled));
+    let (split, agreed): (Vec<_>, Vec<_>) = all.partition(Across::disagrees);
+    let name = |it: &Across<'_>| about(it.pooled) + &few(&it.pooled.difference);
+    let size = |it: &Across<'_>| phrase(it.pooled) + &it.spread();
+    let listed = |finding: Finding, begin: &str, say: &dyn Fn(&Across<'_>) -> String| {
+        let found = agreed.iter().filter(|it| it.finding() == finding);
+        let found: Vec<_> = found.map(say).collect();
+        (!found.is_empty()).then(|| begin.to_owned() + &found.join(", "))
+    };
+    let different = listed(
+        Finding::Different,
+        "",
+        &|it| match it.pooled.is_equivalent() {
+            true => size(it) + " (small enough to be equivalent)",
+            false => size(it),
+        },
+    );
+    let split = split.iter();
+    let split = split.map(|it| format!("cells disagree on {}: {}", about(it.pooled), it.range()));
+    let undecided = format!("no difference detected with {}: ", each(seeds));
+    let others = [
+        listed(
+            Finding::Equivalent,
+            &format!("equivalent {WITHIN}: "),
+            &name,
+        ),
+        listed(Finding::Same, "the same with every seed: ", &name),
+        listed(Finding::Undecided, &undecided, &|it| name(it) + &it.doubt()),
+        listed(Finding::Alone, "too few runs to rule out chance: ", &size),
+        listed(Finding::Unmeasured, "without a value: ", &name),
+    ];
+    let others = others.into_iter().flatten();
+    different.into_iter().chain(split).chain(others).collect()
+}
+
+/// The number of runs of each cell: "3 runs each".
+pub(super) fn each(runs: u64) -> String {
+    match runs {
+        1 => "1 run each".to_owned(),
+        runs => format!("{} runs each", count(runs)),
+    }
+}
+
+pub(super) fn about(found: &Difference) -> String {
+    Figure::named(&found.difference.metric).map_or_else(String::new, |metric| label(&metric))
 }
 
 /// The figures that the plan asks about. If there are none, the measured [`HEADLINES`], largest difference first.
@@ -219,10 +146,10 @@ fn chosen<'a>(figures: &SweepFigures, found: &[&'a Difference]) -> Vec<&'a Diffe
 }
 
 /// The figures to report if the plan does not ask about any.
-const HEADLINES: [&str; 7] = [
+pub(super) const HEADLINES: [&str; 7] = [
     "stale",
-    "t_staleness_p99_ms",
     "latency_get_ok_p99_ms",
+    "t_staleness_p99_ms",
     "availability",
     "time_to_detect_p50_ms",
     "false_positives_per_minute",
@@ -282,37 +209,25 @@ mod tests {
         assert_eq!(said, "without a value: stale reads, reads with siblings.");
     }
 
+    /// If this fails, a pooled figure hides cells in which the case has another effect, or none.
     #[test]
-    fn back_ends_are_equivalent_only_if_every_cell_is() {
-        for (metrics, expected, begins) in [
+    fn cells_that_disagree_are_named() {
+        for (stale, expected) in [
             (
-                vec!["lost_writes"],
-                Verdict::Holds,
-                "sim and real are equivalent: all 2 percentages agree within 3 points",
+                [0.01, 0.1, 0.12, 0.2],
+                "from 2 × with every seed (<crashes>) to 12 × with every seed (no fault).",
             ),
+            // Pooled, the two effects cancel out.
             (
-                vec!["lost_writes", "siblings"],
-                Verdict::Unknown,
-                "2 of 4 percentages agree within 3 points between sim and real; \
-                 not compared, because a back-end has no value: spread: reads with siblings; clustered: ",
-            ),
-            (
-                vec!["availability"],
-                Verdict::Fails,
-                "2 of 2 percentages could not be shown equivalent between sim and real: spread: \
-                 availability −10 points",
+                [0.2, 0.4, 0.4, 0.2],
+                "from 0.5 × with every seed (<crashes>) to 2 × with every seed (no fault).",
             ),
         ] {
-            let facts = SweepFacts {
-                backend: "sim and real".to_owned(),
-                by_backend: true,
-                report: metrics.into_iter().map(str::to_owned).collect(),
-                ..made::facts()
-            };
-            let figures = SweepFigures::new(facts, &made::samples());
-            let (verdict, said) = parity(&figures).expect("it has three seeds");
-            assert_eq!(verdict, expected);
-            assert!(said.replace(SPACE, " ").starts_with(begins), "{said}");
+            let figures = made::stale(stale);
+            let said = verdict(&figures)[0].replace(SPACE, " ");
+            let begin = "“clustered” instead of “spread”: cells disagree on stale reads: ";
+            assert_eq!(said, format!("{begin}{expected}"));
+            assert!(!figures.differences.iter().any(Difference::is_equivalent));
         }
     }
 
@@ -355,12 +270,22 @@ mod tests {
             // By hand: the difference is 0.1 ± 4.3027 · 0.1 / √3, so [−0.15, 0.35].
             (
                 [&[0.1, 0.1, 0.1], &[0.1, 0.2, 0.3]],
+                "no difference detected with 3 runs each: stale reads (2 × [0.56, 7.14]).",
+            ),
+            // The shares are 0.9 points apart, which is far more than a fifth of them.
+            (
+                [&[0.001; 3], &[0.01; 3]],
+                "10 times as many stale reads with every seed.",
+            ),
+            // 0.001 ± 2.92 · 0.001 / √3 lies within 0.03, but not within a fifth of 0.01.
+            (
+                [&[0.01; 3], &[0.01, 0.011, 0.012]],
                 "no difference detected with 3 runs each: stale reads.",
             ),
-            // 0.001 ± 2.92 · 0.001 / √3 lies within 0.03.
+            // 0.001 ± 2.92 · 0.001 / √3 lies within a fifth of 0.1.
             (
                 [&[0.1, 0.1, 0.1], &[0.1, 0.101, 0.102]],
-                "equivalent within 3 points: stale reads.",
+                "equivalent within 3 points (less near 0% or 100%): stale reads.",
             ),
             (
                 [&[0.1, 0.2], &[0.1, 0.2]],

@@ -1,7 +1,7 @@
 //! Formats the figures of a sweep for people, in the same way for reports and the terminal.
 
 use super::{Difference, Estimate, SweepFigures};
-use crate::figure::{Compared, Figure, OverSeeds, Unit};
+use crate::figure::{Compared, DURING, Figure, OverSeeds, Unit};
 use crate::oracle::{Checked, Oracle, Verdict};
 use crate::report::words::{SPACE, bare, count, milliseconds, none, number, seconds};
 
@@ -194,18 +194,22 @@ pub fn seeds(seeds: &[u64]) -> String {
 /// Formats a difference as a ratio or in the figure's unit, whichever suits the figure.
 #[must_use]
 pub fn said(found: &Difference) -> String {
-    match &found.ratio {
-        Some(found) if compared(&found.metric) != Compared::Difference => ratio(found),
-        Some(_) | None => difference(&found.difference),
-    }
+    shown_ratio(found).map_or_else(|| difference(&found.difference), ratio)
+}
+
+/// The ratio, if tables and sentences show it in place of the difference. They never show one that lacks the difference's interval.
+pub(super) fn shown_ratio(found: &Difference) -> Option<&Estimate> {
+    let ratio = found.ratio.as_ref()?;
+    let is_as_precise = ratio.low.is_some() || found.difference.low.is_none();
+    (is_as_precise && compared(&ratio.metric) != Compared::Difference).then_some(ratio)
 }
 
 /// Describes a difference with the figure's name, as part of a sentence: “98% fewer stale reads [97, 99]”.
 #[must_use]
 pub fn phrase(found: &Difference) -> String {
     let name = &found.difference.metric;
-    let about = Figure::named(name).map_or_else(|| name.clone(), |figure| figure.about());
-    let ratio = found.ratio.as_ref();
+    let about = Figure::named(name).map_or_else(|| name.clone(), |figure| label(&figure));
+    let ratio = shown_ratio(found);
     let Some((ratio, value)) = ratio.and_then(|ratio| Some((ratio, ratio.value?))) else {
         return format!("{about} {}", difference(&found.difference));
     };
@@ -233,6 +237,15 @@ pub fn phrase(found: &Difference) -> String {
         Compared::Level if is_less => format!("{about} {value}% lower{ends}"),
         Compared::Level if is_little => format!("{about} {value}% higher{ends}"),
         Compared::Level => format!("{about} {value} times as high{ends}"),
+    }
+}
+
+/// The label of a figure for sentences, in which commas separate figures: "clock distance (all actors)".
+pub(super) fn label(figure: &Figure<'_>) -> String {
+    let about = figure.about();
+    match about.split_once(", ") {
+        Some((name, detail)) if !figure.name.contains(DURING) => format!("{name} ({detail})"),
+        Some(_) | None => about,
     }
 }
 
@@ -302,10 +315,12 @@ fn unit(name: &str) -> Unit {
     Figure::named(name).map_or(Unit::Share, |metric| metric.unit)
 }
 
+/// The margin within which shares are equivalent.
+pub(crate) const WITHIN: &str = "within 3 points (less near 0% or 100%)";
 /// Relative tolerance for floating-point errors in sums.
 const ROUNDING: f64 = 1e-9;
 /// From this ratio on, say "2 times as many"; below, say "40% more".
-const SEVERAL: f64 = 1.5;
+pub(super) const SEVERAL: f64 = 1.5;
 
 #[cfg(test)]
 mod tests {
