@@ -460,6 +460,30 @@ fn only_settings_have_a_price() {
     assert_eq!(axes, ["replication.r"]);
 }
 
+/// If this fails, hints or anti-entropy no longer do what the plan's comments say, or its report does not show it.
+#[test]
+fn the_dynamo_shows_what_hints_and_anti_entropy_contribute() {
+    let sets = [
+        "vary.seed.count=1",
+        "vary.keys.clustered=false",
+        "vary.trouble.more latency=false",
+    ];
+    let dynamo = of_plan("dynamo", &sets.map(str::to_owned));
+    let figures = Carried::done(&dynamo, 2, History::Removed).analyse();
+    let stale = |trouble: &str, repair: &str| {
+        let label = format!("{trouble} · {repair}");
+        let cell = dynamo.cells.iter().position(|cell| cell.label == label);
+        let stale = figures.figure(cell.unwrap(), "stale");
+        stale.unwrap().value.unwrap()
+    };
+    let without = |repair, trouble| stale(trouble, repair) / stale(trouble, "full repair");
+    assert_eq!(without("no hints", "no fault"), 1.0);
+    assert_eq!(without("no hints", "dropped messages"), 1.0);
+    assert!(without("no hints", "crashes") > 2.0);
+    assert!(without("no anti-entropy", "dropped messages") > 1.2);
+    assert!(figures.has("clock_distance_l1_mean"));
+}
+
 /// If this fails, a cell of the matrix no longer does what the plan's comments say. The margins are wide, so few seeds are enough.
 #[test]
 fn the_base_matrix_differs_as_theory_says() {

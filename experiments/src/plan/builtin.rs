@@ -20,6 +20,7 @@ const BUILTIN: &[(&str, &str)] = plans![
     "strict",
     "visibility",
     "base-matrix",
+    "dynamo",
     "pbs",
     "detection",
     "durability",
