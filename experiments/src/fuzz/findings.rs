@@ -256,7 +256,7 @@ const NEED_MEMORY: [Promise; 4] = [
 
 const FORGOTTEN: &str = "a retry arrived after the store had forgotten the original write; raise the limits in `versioning.retries`";
 
-const UNSTABLE: &str = "lost heartbeats keep deposing leaders, and a log needs a stable one to catch up; raise `election`";
+const UNSTABLE: &str = "lost or late heartbeats keep deposing leaders, and a log needs a stable one to catch up; raise `election`";
 const HASTY: &str =
     "a round trip takes longer than a sweep waits for its answers; raise the sweep's `timeout`";
 

@@ -6,6 +6,7 @@ use super::dice::{Dice, span};
 use super::faults::Scene;
 use super::findings::Record;
 use super::forms::FAULT;
+use super::promised::round_trip;
 use super::settled::quiet;
 use super::trial::Trial;
 use crate::plan::machine::Harm;
@@ -20,12 +21,16 @@ use tidemark_observer::recording::Run;
 use tidemark_proto::event::{Event, Kind, Outcome};
 use tidemark_proto::upkeep::{Chore, Upkeep};
 
-/// Whether a lossy network still causes elections when the cluster should have settled. Raft makes progress only under a leader that
+/// Whether lost or late heartbeats still cause elections when the cluster should have settled. Raft makes progress only under a leader that
 /// lasts (§5.6), and each new one starts a snapshot from the beginning.
 pub(super) fn loses_leaders(trial: &Trial<'_>) -> bool {
     let is_late = |event: &Event| matches!(event, Event::Upkeep(it) if it.chore == Chore::Elected && it.at > quiet(trial.plan));
     let is_lossy = trial.plan.network.iter().any(|rule| rule.kind == "loss");
-    is_lossy && trial.events.iter().any(is_late)
+    // A lease ends unless the next heartbeat is answered in time. Nodes and disks add a little to the round trip.
+    let is_slow = trial.plan.log().is_some_and(|log| {
+        log.heartbeat.0.saturating_add(round_trip(trial.plan, 0.99)) >= log.election.0.mul_f64(0.9)
+    });
+    (is_lossy || is_slow) && trial.events.iter().any(is_late)
 }
 
 /// Turns a drawn plan into one with a log strategy. `beat` is the round-trip time.

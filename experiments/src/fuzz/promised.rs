@@ -138,17 +138,21 @@ pub(super) fn comes_to_rest(plan: &Plan) -> bool {
 pub(super) fn outlasts_sweeps(plan: &Plan) -> bool {
     let sweep = plan.repair.iter().find(|repair| repair.kind == "sweep");
     let timeout = sweep.and_then(|sweep| sweep.options.get("timeout")?.as_str()?.parse().ok());
+    timeout.is_some_and(|Span(timeout)| round_trip(plan, 0.9) >= sweep_patience(timeout))
+}
+
+/// The time there and back outside faults, if every leg takes this quantile of its latency.
+pub(super) fn round_trip(plan: &Plan, quantile: f64) -> Duration {
     let one_way = plan.network.iter().map(|rule| match rule.kind.as_str() {
         "latency" | "round-trip" => {
-            parse(&rule.options).map_or(Duration::ZERO, |it: Distribution| it.quantile(0.9))
+            parse(&rule.options).map_or(Duration::ZERO, |it: Distribution| it.quantile(quantile))
         }
         "regions" => FARTHEST,
         _ => Duration::ZERO,
     });
-    let round_trip = one_way
+    one_way
         .fold(Duration::ZERO, Duration::saturating_add)
-        .saturating_mul(2);
-    timeout.is_some_and(|Span(timeout)| round_trip >= sweep_patience(timeout))
+        .saturating_mul(2)
 }
 
 /// Whether the failure detector's timeout, if it has one, is longer than the time between two heartbeats.
