@@ -58,6 +58,13 @@ pub(crate) fn message(
         }
         Message::Handoff(hint) => {
             if context.accepts(&hint.versions, operation) {
+                // If only hints had the key during a membership change, no holder has recorded where it belongs now.
+                let roll = context.view.roll();
+                let has_moved = roll.number > 0 && roll.under_way.is_none();
+                if has_moved && context.shelf.storage.load(&hint.key) == Ok(Versions::new()) {
+                    let replicas = context.view.preference(&hint.key, context.replicas);
+                    context.place(&hint.key, &replicas);
+                }
                 // On failure, `hold` records the reason and the sender keeps the hint.
                 if (context.hold(&hint.key, &hint.versions, operation, Method::Handoff)).is_ok() {
                     let reply = wire::HandoffReply {

@@ -81,21 +81,21 @@ impl Coordinator {
         }
     }
 
-    /// Coordinates a request. Returns `false` if it is refused at once.
+    /// Coordinates a request, or refuses it.
     fn begin(
         &mut self,
         context: &mut Context<'_>,
         requester: Requester,
         request: Request,
         route: Route,
-    ) -> bool {
+    ) {
         let operation = request.operation;
-        let Err(refusal) = self.start(context, requester, request, route) else {
-            return true;
-        };
-        context.refuse(operation, refusal.message.clone());
-        requester.answer(context, operation, Reply::Refused(refusal));
-        false
+        let begun = admission::check(context, &request, self.flights.len())
+            .and_then(|()| self.start(context, requester, request, route));
+        if let Err(refusal) = begun {
+            context.refuse(operation, refusal.message.clone());
+            requester.answer(context, operation, Reply::Refused(refusal));
+        }
     }
 
     /// Forwards a client's request to its coordinator.
@@ -188,7 +188,6 @@ impl Coordinator {
         request: Request,
         route: Route,
     ) -> Result<(), Refusal> {
-        admission::check(context, &request, self.flights.len())?;
         let (n, quorums) = (route.replicas.len(), &self.quorums);
         let timeout = request.timeout.unwrap_or(quorums.timeout.0);
         let header = Header {
@@ -363,7 +362,16 @@ impl Replication for Coordinator {
             return self.answered(context, from, message);
         };
         match forward.call.map(Request::try_from) {
-            Some(Ok(request)) => self.forwarded(context, from, forward.request, request),
+            Some(Ok(mut request)) => {
+                let is_write = request.method().may_store();
+                if is_write && !self.duplicates.is_new((from, forward.request, operation)) {
+                    return;
+                }
+                self.name(context, &mut request);
+                let route = (self.routing)(context.view, &request.key, self.quorums.n);
+                let requester = Requester::Peer(from, forward.request);
+                self.begin(context, requester, request, route);
+            }
             Some(Err(refusal)) => context.refuse(operation, refusal.message),
             None => context.refuse(operation, "a forwarded request is empty"),
         }

@@ -9,7 +9,7 @@ use super::{Coordinator, Flight, NOBODY_WAITS};
 use crate::context::Context;
 use crate::request::{Refusal, Siblings};
 use crate::versioning::{Updated, Versions};
-use tidemark_proto::id::{OperationId, Role};
+use tidemark_proto::id::{Actor, OperationId, Role};
 
 impl Coordinator {
     /// Stamps a put or a delete, and starts it.
@@ -112,7 +112,7 @@ impl Coordinator {
             FailedWrite::Hint => write.keep_hints(context),
             FailedWrite::RollBack => {
                 self.named += 1;
-                let sequence = OF_ROLL_BACKS | self.named;
+                let sequence = of_roll_backs(context.life) | self.named;
                 let operation = OperationId::new(context.id, sequence);
                 write.roll_back(context, &mut self.counters, operation);
             }
@@ -120,5 +120,11 @@ impl Coordinator {
     }
 }
 
-/// This bit distinguishes the operation ids of rollbacks from those assigned to client requests.
-const OF_ROLL_BACKS: u64 = 1 << 31;
+/// The highest bit of a life's numbers. It distinguishes the operation ids of rollbacks from those assigned to client requests.
+fn of_roll_backs(life: u32) -> u64 {
+    if life < Actor::TIMED {
+        1 << 31
+    } else {
+        1 << 23
+    }
+}
