@@ -349,10 +349,16 @@ impl Judge {
             has_forgotten,
         };
         let index = writes.begin(invocation, &told);
+        let read_at = match behind {
+            Some(answer) => answer.read_at,
+            None => source.map(|_| invocation.invoked),
+        };
+        writes.date_context(index, read_at);
         let answer = Answer {
             place,
             is_write: true,
             has_forgotten,
+            read_at,
             versions: SmallVec::from_slice(&[index]),
         };
         self.remember(invocation.id, answer);
@@ -386,6 +392,10 @@ impl Judge {
         };
         let writes = &mut self.keys[place as usize].1;
         writes.resolve(index, &read, operation.outcome);
+        if operation.context_from == Some(operation.id) {
+            answer.read_at = Some(operation.returned);
+            writes.date_context(index, answer.read_at);
+        }
         let others = told.indices.into_iter();
         answer
             .versions
@@ -422,6 +432,7 @@ impl Judge {
         let answer = Answer {
             place,
             is_write: false,
+            read_at: Some(operation.returned),
             has_forgotten: versions.has_forgotten || versions.has_unmatched,
             versions: versions.indices,
         };

@@ -4,6 +4,7 @@ use super::Indices;
 use crate::lookup::Lookup;
 use std::collections::VecDeque;
 use std::collections::hash_map::Entry;
+use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId, Role};
 
 /// The versions in an operation's answer.
@@ -12,6 +13,8 @@ pub(super) struct Answer {
     pub(super) is_write: bool,
     /// Whether some versions in it were already forgotten.
     pub(super) has_forgotten: bool,
+    /// When the latest read behind it returned: this operation, or the one that its context comes from.
+    pub(super) read_at: Option<Duration>,
     /// A write's own version comes first.
     pub(super) versions: Indices,
 }

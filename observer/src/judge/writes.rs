@@ -75,6 +75,8 @@ pub(super) struct Write {
     is_late: bool,
     /// Whether its context came from a read that found nothing, and so may cover tombstones.
     found_nothing: bool,
+    /// When the read behind its context returned.
+    read_at: Option<Duration>,
     /// Whether its session had read a version of the key before.
     pub(super) follows_reads: bool,
     /// The versions read before that are not among its ancestors.
@@ -194,6 +196,7 @@ impl Writes {
             doubt,
             seen: None,
             foreseen: None,
+            read_at: None,
             is_late: false,
             found_nothing: !is_blind && told.versions.is_empty(),
             follows_reads: !found.is_empty(),

@@ -95,7 +95,7 @@ fn an_update_supersedes_what_it_read_and_may_supersede_more_without_an_answer() 
          c3.3 get x 80..81 -> c1.3              : age 20, single fresh, multi fresh
          c2.3 put x 90..100 from c2.3 -> c1.3
          c3.4 get x 110..111 -> c2.3            : age 10, single fresh, multi fresh
-         c3.5 get x 112..113 -> c1.3            : age 12, single fresh, multi t 12 k 1",
+         c3.5 get x 112..113 -> c1.3            : age 12, single t 12 k 1, multi t 12 k 1",
     );
 }
 
@@ -179,8 +179,8 @@ fn an_unknown_write_obliges_nobody() {
          c2.2 get x 40..41 -> c1.2              : age 30, single fresh, multi fresh
          c2.3 get x 25..29 -> c1.1              : age 15, single fresh, multi fresh, concurrent
          c2.4 put x 50..60 from c2.2
-         # It has no finish: nothing is newer in the single-value view. It is an ancestor all the same.
-         c2.5 get x 70..71 -> c1.2              : age 10, single fresh, multi t 10 k 1
+         # It had finished when c2.2 returned it, so c2.4 is newer.
+         c2.5 get x 70..71 -> c1.2              : age 10, single t 10 k 1, multi t 10 k 1
          c2.6 get x 70..71 -> c2.4              : age 10, single fresh, multi fresh",
     );
 }

@@ -16,6 +16,13 @@ impl Writes {
         }
     }
 
+    /// Records when the read behind a write's context returned.
+    pub(in crate::judge) fn date_context(&mut self, index: u32, read_at: Option<Duration>) {
+        if let Some(write) = self.get_mut(index) {
+            write.read_at = read_at;
+        }
+    }
+
     /// The writes that are newer than everything held.
     fn lost_values(&self, held: &Told<'_>) -> (Vec<Lost>, u64) {
         let answer = self.single_value_answer(held);
@@ -44,10 +51,7 @@ impl Writes {
         // No answer says which tombstones its read met, and a write with its context covers them.
         let is_covered = |delete: &Write| {
             let mut writes = held.versions.iter().filter_map(holds);
-            writes.any(|write| {
-                let has_context = write.found_nothing || write.ancestors.end() > 0;
-                has_context && delete.begun < write.begun
-            })
+            writes.any(|write| write.read_at.is_some_and(|read| delete.begun <= read))
         };
         let missed = self.missed(&uncovered, held.versions);
         let missed = missed.filter(|write| write.kind != Kind::Delete || !is_covered(write));
