@@ -3,6 +3,7 @@
 use crate::plan::{NoPlan, PlanErrors};
 use crate::store::may_hold_password;
 use crate::terminal::{escaped, harmless};
+use clap::error::{ContextKind, ContextValue};
 use miette::GraphicalTheme;
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
@@ -110,7 +111,7 @@ pub(super) fn fail(error: &anyhow::Error) -> ExitCode {
 
 /// Prints what is wrong with the command line, or the help that was asked for.
 pub(super) fn misused(error: &clap::Error) -> ExitCode {
-    match without_passwords(&error.to_string()).filter(|_| error.use_stderr()) {
+    match without_passwords(error).filter(|_| error.use_stderr()) {
         Some(text) => eprint!("{}", harmless(&text)),
         // If printing fails, nobody would read it anyway.
         None => drop(error.print()),
@@ -125,23 +126,22 @@ pub(super) fn misused(error: &clap::Error) -> ExitCode {
     }
 }
 
-/// Hides the words of `tidemark measure` that may hold a password. Returns `None` if the text repeats none.
-fn without_passwords(text: &str) -> Option<String> {
-    let words: Vec<_> = std::env::args_os()
-        .map(|word| word.to_string_lossy().into_owned())
-        .collect();
-    if !words.iter().any(|word| word == "measure") {
-        return None;
-    }
-    let values = words.iter().map(|word| match word.split_once('=') {
-        Some((flag, value)) if flag.starts_with("--") => value,
-        _ => word,
+/// Describes the error without the word that caused it, if that word may hold a password.
+fn without_passwords(error: &clap::Error) -> Option<String> {
+    let words = error.context().filter_map(|(kind, value)| match value {
+        ContextValue::String(word) => Some((kind, word)),
+        _ => None,
     });
-    let secrets = values.filter(|value| may_hold_password(value));
-    let hidden = secrets.fold(text.to_owned(), |text, secret| {
-        text.replace(secret, "<address>")
-    });
-    (hidden != text).then_some(hidden)
+    let (secret, plain): (Vec<_>, Vec<_>) = words.partition(|(_, word)| may_hold_password(word));
+    let flag = plain
+        .iter()
+        .find(|(kind, _)| *kind == ContextKind::InvalidArg);
+    let flag = flag.map_or_else(String::new, |(_, flag)| format!(" for '{flag}'"));
+    let what = error.kind().as_str().unwrap_or("invalid value");
+    let text = format!(
+        "error: {what}{flag}; it is not repeated here, because it may hold a password\n\nFor more information, try '--help'.\n"
+    );
+    (!secret.is_empty()).then_some(text)
 }
 
 /// The exit codes, as `tidemark --help` lists them.

@@ -4,6 +4,7 @@ use super::Tls;
 use super::login::Logins;
 use crate::system::{SYSTEMS, System};
 use std::fmt;
+use std::net::Ipv6Addr;
 use std::num::NonZeroU16;
 use std::str::FromStr;
 
@@ -129,8 +130,11 @@ impl FromStr for Address {
                 schemes.join(", ")
             ))
         })?;
-        // The `@` may belong to such a password.
-        if has_password_option(rest) {
+        // The `@` may belong to such a password, which then follows a `?`.
+        let query = who
+            .and_then(|who| who.split_once('?'))
+            .map_or("", |(_, query)| query);
+        if has_password_option(place) || has_password_option(query) {
             return Err(refuse(
                 "has a password as an option, but it belongs before the host, as in user:password@host",
             ));
@@ -145,7 +149,9 @@ impl FromStr for Address {
             refuse("has an unsupported option after the `?`, where only a valid sslmode is allowed")
         })?;
         if place.contains('=') {
-            return Err(refuse("has an unsupported option"));
+            return Err(refuse(
+                "has an unsupported option, or a `=` that must be written as %3D",
+            ));
         }
         let place = place.trim_end_matches('/');
         let (place, database) = match place.split_once('/') {
@@ -162,7 +168,7 @@ impl FromStr for Address {
         };
         if host.is_empty()
             || host.contains(['/', ' '])
-            || host.contains(':') && !host.starts_with('[')
+            || host.contains(':') && !host.starts_with('[') && host.parse::<Ipv6Addr>().is_err()
         {
             return Err(refuse("is not a host with a port"));
         }
@@ -187,7 +193,8 @@ impl FromStr for Address {
 
 /// Whether a word of the command line may hold a password.
 pub(crate) fn may_hold_password(word: &str) -> bool {
-    word.contains("://") || has_password_option(word)
+    let who = word.rsplit_once('@').map_or("", |(who, _)| who);
+    who.contains(':') || word.contains("://") || has_password_option(word)
 }
 
 fn has_password_option(text: &str) -> bool {
@@ -249,6 +256,8 @@ mod tests {
         for (text, shown) in [
             ("redis://localhost", "redis://localhost:6379"),
             ("redis://:s3cr3t@10.0.0.1:7000/", "redis://10.0.0.1:7000"),
+            ("redis://:a;pwd=b@host", "redis://host:6379"),
+            ("redis://::1:7000", "redis://::1:7000"),
             ("etcd://[::1]", "etcd://[::1]:2379"),
             ("grpc://me:pa@ss@host:1", "grpc://host:1"),
             ("postgres://me:pass@host/shop", "postgres://host:5432/shop"),

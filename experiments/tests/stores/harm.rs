@@ -115,6 +115,8 @@ fn a_wrong_command_line_is_refused_without_its_password() {
         &["host=127.0.0.1 port=1 password=sesame"],
         &["redis://127.0.0.1:1", "sesame"],
         &["--for", "redis://:sesame@127.0.0.1:1"],
+        &["--goal", "redis://:sesame>1@127.0.0.1:1"],
+        &["--ages", "me:sesame\"@127.0.0.1:1"],
         &["--rate=redis://:sesame@127.0.0.1:1"],
         &["redis://127.0.0.1:1", "--password=sesame"],
     ] {
