@@ -29,12 +29,10 @@ pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record 
     let mut repairs: Vec<(NodeId, Option<&Bytes>)> = Vec::new();
     // Each state that a replica has had. While repairs lead to new ones, they are slow but not in vain.
     let mut states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
-    let mut placed: BTreeMap<&Bytes, &[NodeId]> = BTreeMap::new();
+    let mut placed: BTreeMap<&Bytes, Vec<&[NodeId]>> = BTreeMap::new();
     for event in &trial.events {
         match event {
-            Event::Placed { key, nodes } => {
-                placed.insert(key, nodes);
-            }
+            Event::Placed { key, nodes } => placed.entry(key).or_default().push(nodes),
             // A write that was under way for so long makes replicas differ once more.
             Event::Received {
                 at,
@@ -63,7 +61,14 @@ pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record 
     }
     // A damaged copy counts as missing: repairs must replace it, unless no replica has a whole one.
     let damaged = Damaged::at_end(&trial.events);
-    for (key, nodes) in placed {
+    let members = trial.plan.members();
+    for (key, placements) in placed {
+        // The last report can be outdated: a host that catches up reports old placements, and a cluster that loses all its disks
+        // returns to its first members. So a placement whose nodes are exactly those that hold the key comes first.
+        let holds = |node: &NodeId| replicas.digest(*node, key).is_some();
+        let is_held = |nodes: &&&[NodeId]| members.iter().all(|it| holds(it) == nodes.contains(it));
+        let nodes = placements.iter().rfind(is_held).or(placements.last());
+        let nodes = nodes.copied().unwrap_or_default();
         let digests = nodes.iter().map(|node| {
             let digest = replicas.digest(*node, key);
             digest.filter(|_| !damaged.contains(*node, key))
