@@ -166,7 +166,7 @@ fn waits_for_heartbeats(plan: &Plan) -> bool {
 }
 
 /// Whether nodes deliver hints fast enough for the quiet phase.
-fn has_time_for_hints(trial: &Trial<'_>) -> bool {
+pub(super) fn has_time_for_hints(trial: &Trial<'_>) -> bool {
     let plan = trial.plan;
     let repair = plan.repair.iter().find(|repair| repair.kind == "hint");
     let rate = repair.and_then(|repair| repair.options.get("rate")?.as_f64());

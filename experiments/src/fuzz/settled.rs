@@ -1,7 +1,7 @@
 //! Checks what must hold once all nodes have been up for a while without load: repairs, hints and beliefs.
 
 use super::findings::Record;
-use super::promised::takes_hints;
+use super::promised::{has_time_for_hints, takes_hints};
 use super::replicas::Replicas;
 use super::trial::Trial;
 use crate::plan::Plan;
@@ -81,6 +81,10 @@ pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record 
     }
     // A replica whose copy is damaged refuses hints, so they are sent again and again.
     repairs.retain(|(to, hinted)| !hinted.is_some_and(|key| damaged.contains(*to, key)));
+    // Hints that are delivered slowly may still be on their way after a sweep has made the replicas equal.
+    if !repairs.is_empty() && !has_time_for_hints(trial) {
+        repairs.retain(|(_, hinted)| hinted.is_none());
+    }
     if !repairs.is_empty() && record.broken.is_none() {
         let keys = counted(repairs.len() as u64, "keys");
         let told = format!("all replicas are equal, but repairs sent {keys} after {quiet:?}");

@@ -67,6 +67,8 @@ pub struct Handover {
     answer_to: Option<NodeId>,
     /// The last reply to it: this node's roll number, and whether it has moved all keys.
     answered: Option<wire::MembersReply>,
+    /// While a change stays at one step: when to send the roll to the registrar.
+    remind_at: Option<Duration>,
     /// Whether this life has checked for unfinished work from an earlier one.
     begun: bool,
 }
@@ -110,6 +112,7 @@ impl Handover {
             giving_up: None,
             answer_to: None,
             answered: None,
+            remind_at: None,
             begun: roll.number == 0 && life == 1,
         }
     }
@@ -213,6 +216,7 @@ impl Handover {
             self.registrar.restart(context, true);
         }
         self.registrar.timeout(context, &self.options);
+        self.remind(context);
         self.step(context);
         if let Some(moving) = &mut self.moving {
             moving.timeout(context, &self.options);
@@ -233,10 +237,15 @@ impl Handover {
         }
         let moving = self.moving.as_ref().and_then(Moving::next_timeout);
         let giving_up = self.giving_up.as_ref().map(GivingUp::next_timeout);
-        [self.registrar.next_timeout(), moving, giving_up]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.registrar.next_timeout(),
+            moving,
+            giving_up,
+            self.remind_at,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Adopts and persists a roll, and starts its step. Returns `false` if the roll is refused.
@@ -251,6 +260,7 @@ impl Handover {
     /// Starts this node's work for the current step.
     fn resume(&mut self, context: &mut Context<'_>) {
         self.registrar.restart(context, false);
+        self.remind_at = self.next_reminder(context);
         if self.mover == Mover::Strategy {
             return;
         }
@@ -263,6 +273,23 @@ impl Handover {
         if context.view.roll().under_way.is_none() {
             self.giving_up = Some(GivingUp::new(context.now.elapsed + self.options.keep.0));
         }
+    }
+
+    /// Sends the roll to the registrar if a step takes long. A registrar that has lost its disk may not know of the change, or may
+    /// have ended it without telling this node.
+    fn remind(&mut self, context: &mut Context<'_>) {
+        if self.remind_at.is_none_or(|at| at > context.now.elapsed) {
+            return;
+        }
+        self.remind_at = self.next_reminder(context);
+        if let Some(registrar) = registrar::first(context).filter(|node| *node != context.id) {
+            tell(context, registrar);
+        }
+    }
+
+    fn next_reminder(&self, context: &Context<'_>) -> Option<Duration> {
+        let under_way = context.view.roll().under_way;
+        under_way.map(|_| context.now.elapsed + self.options.retry.0 * RETRIES_A_REMINDER)
     }
 
     /// Whether this node has no keys left to move in the current step.
@@ -320,3 +347,6 @@ pub(crate) fn tell(context: &mut Context<'_>, to: NodeId) {
     let roll = context.view.roll().to_bytes().into();
     context.send(to, Message::Members(wire::Members { roll }));
 }
+
+/// How many times `retry` a step may take before nodes remind the registrar of it.
+const RETRIES_A_REMINDER: u32 = 10;
