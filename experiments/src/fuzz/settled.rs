@@ -29,10 +29,8 @@ pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record 
     let mut repairs: Vec<(NodeId, Option<&Bytes>)> = Vec::new();
     // Each state that a replica has had. While repairs lead to new ones, they are slow but not in vain.
     let mut states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
-    let mut placed: BTreeMap<&Bytes, Vec<&[NodeId]>> = BTreeMap::new();
     for event in &trial.events {
         match event {
-            Event::Placed { key, nodes } => placed.entry(key).or_default().push(nodes),
             // A write that was under way for so long makes replicas differ once more.
             Event::Received {
                 at,
@@ -61,14 +59,7 @@ pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record 
     }
     // A damaged copy counts as missing: repairs must replace it, unless no replica has a whole one.
     let damaged = Damaged::at_end(&trial.events);
-    let members = trial.plan.members();
-    for (key, placements) in placed {
-        // The last report can be outdated: a host that catches up reports old placements, and a cluster that loses all its disks
-        // returns to its first members. So a placement whose nodes are exactly those that hold the key comes first.
-        let holds = |node: &NodeId| replicas.digest(*node, key).is_some();
-        let is_held = |nodes: &&&[NodeId]| members.iter().all(|it| holds(it) == nodes.contains(it));
-        let nodes = placements.iter().rfind(is_held).or(placements.last());
-        let nodes = nodes.copied().unwrap_or_default();
+    for (key, nodes) in placements(trial, replicas) {
         let digests = nodes.iter().map(|node| {
             let digest = replicas.digest(*node, key);
             digest.filter(|_| !damaged.contains(*node, key))
@@ -213,7 +204,7 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
     let timeout = timeout.map_or(Duration::MAX, |Span(timeout)| timeout);
     let mut last: BTreeMap<&Bytes, LastRead<'_>> = BTreeMap::new();
     let mut keys: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
-    let mut placed: BTreeMap<&Bytes, &[NodeId]> = BTreeMap::new();
+    let placed = placements(trial, replicas);
     // When something last happened to a machine, or a node refused a message, or a repair was lost.
     let mut disturbed = Duration::ZERO;
     for event in &trial.events {
@@ -229,9 +220,6 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
                         under_way: 0,
                     },
                 );
-            }
-            Event::Placed { key, nodes } => {
-                placed.insert(key, nodes);
             }
             Event::Machine { at, .. } | Event::Refused { at, .. } => disturbed = disturbed.max(*at),
             Event::Fate(passage)
@@ -308,6 +296,34 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
         });
     }
     record
+}
+
+/// The replicas of each key at the end: those that were reported last.
+///
+/// That report can be outdated: a host that catches up reports old placements, and a cluster that loses all its disks returns to its
+/// first members. So if it names a node without the key, an earlier placement counts whose nodes are exactly those with the key.
+fn placements<'a>(
+    trial: &'a Trial<'_>,
+    replicas: &Replicas<'_>,
+) -> BTreeMap<&'a Bytes, &'a [NodeId]> {
+    let mut reports: BTreeMap<&Bytes, Vec<&[NodeId]>> = BTreeMap::new();
+    for event in &trial.events {
+        if let Event::Placed { key, nodes } = event {
+            reports.entry(key).or_default().push(nodes);
+        }
+    }
+    let members = trial.plan.members();
+    let placements = reports.into_iter().filter_map(|(key, reports)| {
+        let holds = |node: &NodeId| replicas.digest(*node, key).is_some();
+        let is_held = |nodes: &&[NodeId]| members.iter().all(|it| holds(it) == nodes.contains(it));
+        let last = *reports.last()?;
+        let earlier = reports
+            .into_iter()
+            .rfind(is_held)
+            .filter(|_| !last.iter().all(holds));
+        Some((key, earlier.unwrap_or(last)))
+    });
+    placements.collect()
 }
 
 /// The middle of the quiet phase. By then, nodes have had time to settle.

@@ -19,7 +19,7 @@ use crate::view::Belief;
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
@@ -83,6 +83,9 @@ struct HintRepair {
     sent: BTreeMap<(NodeId, Bytes), Sent>,
     /// For each node, how many times in a row it did not acknowledge within `retry`.
     late: BTreeMap<NodeId, u32>,
+    /// For each node that left hints unanswered: the key after which its next batch begins. A hint that the node keeps refusing must not
+    /// hold up those behind it.
+    resume_after: BTreeMap<NodeId, Bytes>,
     /// The node that was served last.
     last: Option<NodeId>,
     /// The earliest time for the next batch.
@@ -138,9 +141,10 @@ impl Repair for HintRepair {
             forget(context, replica, &key, Chore::HintExpired);
         }
         let lost = self.sent.extract_if(.., |_, sent| sent.until <= now);
-        let silent: BTreeSet<_> = lost.map(|((to, _), _)| to).collect();
-        for node in silent {
+        let silent: BTreeMap<_, _> = lost.map(|(hint, _)| hint).collect();
+        for (node, last_key) in silent {
             *self.late.entry(node).or_default() += 1;
+            self.resume_after.insert(node, last_key);
         }
         if self.free <= now
             && let Some(to) = self.next(context)
@@ -170,13 +174,23 @@ impl HintRepair {
     /// Sends a node's hints to it, or readdresses those for keys that it no longer holds.
     fn deliver(&mut self, context: &mut Context<'_>, to: NodeId) {
         let room = self.options.batch as usize - self.on_their_way(to);
-        let waiting = context.shelf.hints.of(to);
-        let waiting = waiting
+        let hints = &context.shelf.hints;
+        let is_backlog = hints.of(to).nth(self.options.batch as usize).is_some();
+        let after = self.resume_after.remove(&to).filter(|_| is_backlog);
+        let is_passed = |(key, _): &(&Bytes, &Hint)| Some(*key) <= after.as_ref();
+        let waiting = (hints.of(to).skip_while(is_passed))
+            .chain(hints.of(to).take_while(is_passed))
             .filter(|(key, _)| !self.sent.contains_key(&(to, (*key).clone())))
             .take(room);
         let waiting: Vec<_> = waiting
             .map(|(key, hint)| (key.clone(), hint.clone()))
             .collect();
+        if let Some((key, _)) = waiting
+            .last()
+            .filter(|(key, _)| after.as_ref().is_some_and(|after| key > after))
+        {
+            self.resume_after.insert(to, key.clone());
+        }
         let now = context.now.elapsed;
         self.last = Some(to);
         self.free = now + Duration::from_secs(1) * waiting.len() as u32 / self.options.rate;
@@ -287,6 +301,7 @@ fn build(options: &Options, _: Seat) -> Result<Box<dyn Repair>, OptionError> {
         options,
         sent: BTreeMap::new(),
         late: BTreeMap::new(),
+        resume_after: BTreeMap::new(),
         last: None,
         free: Duration::ZERO,
         due: Some(Duration::ZERO),
