@@ -38,7 +38,6 @@ impl Group {
         }
         self.step_down(context, shared);
         self.election_due = now + shared.patience();
-        self.receiving = None;
         if !self.discard_if_removed(context, shared) {
             let round = match shared.election {
                 Election::Plain => Round::Vote,

@@ -33,7 +33,8 @@ pub(super) struct Group {
     pub(super) election_due: Duration,
     /// The leader that it last heard, and until when it may refuse others. After a restart, that leader is unknown.
     pub(super) promise: (Option<NodeId>, Duration),
-    /// The snapshot that is arriving: its term, its base, and the last key so far.
+    /// The snapshot that is arriving: its term, its base, and the last key so far. It outlasts a few lost heartbeats, or a long one
+    /// would never arrive on a lossy network.
     pub(super) receiving: Option<(u64, LogBase, Option<Bytes>)>,
     /// The keys of a discarded copy that are yet to be removed: their last hash, and the last key that was looked at.
     pub(super) leftovers: Option<(u64, Option<Bytes>)>,
@@ -125,7 +126,9 @@ impl Group {
 
     /// Whether the node has, or is getting, a copy of the keys with this hash.
     pub(super) fn covers(&self, place: u64) -> bool {
-        let arriving = self.receiving.as_ref().map(|(_, base, _)| base);
+        let arriving = self.receiving.as_ref();
+        let arriving =
+            arriving.and_then(|(term, base, _)| (*term == self.journal.term()).then_some(base));
         let mut bases = self.journal.base().into_iter().chain(arriving);
         bases.any(|base| (self.partition()..=base.end).contains(&place))
     }

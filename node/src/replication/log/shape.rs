@@ -210,7 +210,7 @@ impl Group {
         let (end, storage) = (base.end, &mut *context.shelf.storage);
         if self.journal.discard(storage, known.shape.clone()).is_ok() {
             (self.commit, self.applied) = (0, 0);
-            self.leftovers = Some((end, None));
+            (self.receiving, self.leftovers) = (None, Some((end, None)));
         }
         true
     }
