@@ -16,7 +16,8 @@
 //! Doubt counts in the store's favour. A write that finishes exactly when a read starts is concurrent with it, unless the same client
 //! issued the write first. A read that found nothing may have met any delete
 //! that could have taken effect. Such a delete excuses its ancestors. If it had no context, it deletes whatever its coordinator finds,
-//! so it excuses everything that began before it returned. A delete itself is missed only if one of its ancestors is returned.
+//! so it excuses everything that began before it returned or, if it timed out, before a node stored it. A delete itself is missed only if
+//! one of its ancestors is returned.
 //!
 //! A version whose write is unknown may have superseded anything, so a read that returned one is not judged, nor is a node that
 //! holds one. A write whose context came from an unknown operation may have superseded anything as well.
@@ -76,6 +77,7 @@ pub struct Judge {
     is_by_hand: bool,
     /// Whether a gap may hold a delete, which may also affect keys not seen yet.
     has_gap: bool,
+    has_unknown_delete: bool,
 }
 
 impl Default for Judge {
@@ -104,6 +106,7 @@ impl Judge {
             forgotten: 0,
             is_by_hand: false,
             has_gap: false,
+            has_unknown_delete: false,
         }
     }
 
@@ -125,8 +128,16 @@ impl Judge {
                 self.doubt(gap);
                 None
             }
+            Event::Stored(stored) => {
+                if self.has_unknown_delete
+                    && let Some(answer) = self.answers.get(stored.operation)
+                    && answer.is_write
+                {
+                    (self.keys[answer.place as usize].1).delete_late(answer.versions[0]);
+                }
+                None
+            }
             Event::Placed { .. }
-            | Event::Stored(_)
             | Event::Sent { .. }
             | Event::Received { .. }
             | Event::Refused { .. }
@@ -346,6 +357,8 @@ impl Judge {
             .versions
             .extend(others.filter(|version| *version != index));
         writes.end(index, operation.returned, operation.outcome);
+        self.has_unknown_delete |=
+            (operation.kind, operation.outcome) == (Kind::Delete, Outcome::Unknown);
     }
 
     fn read(&mut self, operation: &Operation) -> Option<Verdict> {

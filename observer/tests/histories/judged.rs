@@ -271,6 +271,19 @@ fn keys_are_judged_apart() {
 }
 
 #[test]
+fn a_blind_delete_that_timed_out_may_delete_later_writes_until_it_is_stored() {
+    check(
+        "c1.1 delete x 0..10?
+         c2.1 put x 20..30
+         c3.1 get x 40..41                      : age 10, single fresh, multi t 10 k 1
+         stored 50 n1 x c1.1 Delete 7 c1.1
+         c3.2 get x 60..61                      : age 30, single fresh, multi fresh
+         c2.2 put x 70..80
+         c3.3 get x 90..91                      : age 10, single fresh, multi t 10 k 1",
+    );
+}
+
+#[test]
 fn a_deleted_value_is_back_only_after_a_delete_that_knew_it_and_was_over() {
     check_by(
         signs,

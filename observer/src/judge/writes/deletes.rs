@@ -1,6 +1,7 @@
 //! The deletes of a key, and what they may have deleted.
 
 use super::{Write, Writes};
+use crate::judge::Known;
 use crate::judge::order::{Moment, precedes};
 use crate::ranges::Ranges;
 use std::time::Duration;
@@ -38,6 +39,18 @@ impl Writes {
         }
         self.last_delete = self.last_delete.max(self.get(index).map(Write::finish));
         if self.deletes[place].is_blind {
+            self.deletes[place].deletes = Ranges::below(before);
+            self.deleted.extend(&self.deletes[place].deletes);
+        }
+    }
+
+    /// Takes in that a node has stored a write. A delete without a context that timed out may have found all that has begun since.
+    pub(in crate::judge) fn delete_late(&mut self, index: u32) {
+        let before = self.next_index();
+        if self.get(index).map(Write::known) == Some(Known::Unknown)
+            && let Some(place) = self.place_of_delete(index)
+            && self.deletes[place].is_blind
+        {
             self.deletes[place].deletes = Ranges::below(before);
             self.deleted.extend(&self.deletes[place].deletes);
         }
