@@ -206,7 +206,7 @@ impl Search {
     fn find(&mut self, budget: &mut Budget<'_>) -> Result<bool, Doubt> {
         let mut cursor = self.enter();
         loop {
-            budget.spend(1)?;
+            budget.spend(1 + std::mem::take(&mut self.seen.compared))?;
             let next = match cursor {
                 _ if self.events.left() == 0 => return Ok(true),
                 Some(Cursor::Event(place)) => match self.events.at(place) {

@@ -18,6 +18,8 @@ pub(super) struct Seen {
     places: Vec<HashMap<u64, Places, FixedState>>,
     kept: Vec<Kept>,
     words: Vec<u64>,
+    /// How many configurations were compared since this was last reset. Many can share a hash, so they count as steps.
+    pub(super) compared: usize,
 }
 
 type Places = SmallVec<[u32; 2]>;
@@ -67,6 +69,7 @@ impl Seen {
             places: vec![HashMap::default(); PARTS],
             kept: Vec::new(),
             words: Vec::new(),
+            compared: 0,
         }
     }
 
@@ -89,7 +92,9 @@ impl Seen {
                     .zip(used)
                     .all(|(kept, used)| kept & !used == 0)
         };
-        if places.iter().any(covers) {
+        let found = places.iter().rev().position(covers);
+        self.compared += found.unwrap_or(places.len());
+        if found.is_some() {
             return false;
         }
         places.push(self.kept.len() as u32);
