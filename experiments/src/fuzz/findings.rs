@@ -76,20 +76,22 @@ pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// Checks a plan. What takes time counts as broken only if a quiet phase ten times as long, and at least a minute, does not mend it.
+/// Checks a plan. What takes time counts as broken only if neither a quiet phase ten times as long nor one of a minute mends it.
 fn patiently(plan: &Plan, plant: Plant) -> Result<Findings, String> {
     let mut findings = once(plan, plant)?;
     let may_mend = |name: &str, record: &Record| record.broken.is_some() && takes_time(name);
-    if findings
-        .promises
-        .iter()
-        .any(|(name, record)| may_mend(name, record))
-    {
+    let tenfold = plan.settle.0 * 10;
+    let minute = Some(Duration::from_secs(60)).filter(|minute| *minute > tenfold);
+    for settle in std::iter::once(tenfold).chain(minute) {
+        let mut records = findings.promises.iter();
+        if !records.any(|(name, record)| may_mend(name, record)) {
+            break;
+        }
         let mut longer = plan.clone();
-        longer.settle = Span((longer.settle.0 * 10).max(Duration::from_secs(60)));
+        longer.settle = Span(settle);
         // A run that does not end mends nothing.
         let Ok(mut later) = once(&longer, plant) else {
-            return Ok(findings);
+            break;
         };
         for (name, record) in &mut findings.promises {
             if may_mend(name, record) {

@@ -1,8 +1,9 @@
 //! What the writer of each version had read: rebuilt from a run's events, never from the store's clocks.
 
 use bytes::Bytes;
+use foldhash::fast::FixedState;
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 use tidemark_proto::event::{Event, Invocation, Kind, Operation, Outcome};
 use tidemark_proto::id::OperationId;
@@ -11,7 +12,7 @@ use tidemark_proto::span::Span;
 /// What the writer of each version had read.
 #[derive(Default)]
 pub(super) struct Ancestry {
-    places: BTreeMap<OperationId, usize>,
+    places: HashMap<OperationId, usize, FixedState>,
     writes: Vec<Written>,
     /// The writes that delete, by index.
     deletes: Vec<usize>,
