@@ -27,7 +27,12 @@ pub(super) struct Group {
     pub(super) journal: Journal,
     pub(super) role: Role,
     /// The last index that is known to be committed. Like `applied`, it starts from the base in every life.
+    ///
+    /// Invariant: `applied <= commit <= journal.last().index`. It falls only if most hosts lost their storage, or the copy is discarded.
     pub(super) commit: u64,
+    /// The last index whose write has reached the keys.
+    ///
+    /// Invariant: `journal.base_index() <= applied`, so only applied entries are compacted.
     pub(super) applied: u64,
     /// When to start an election.
     pub(super) election_due: Duration,
@@ -108,6 +113,20 @@ impl Group {
             receiving: None,
             leftovers: None,
             journal,
+        }
+    }
+
+    /// Panics unless the invariants of the fields hold, as they must after every input.
+    pub(super) fn assert_invariants(&self) {
+        let (base, last) = (self.journal.base_index(), self.journal.last().index);
+        let indexes = [base, self.applied, self.commit, last];
+        assert!(
+            indexes.is_sorted(),
+            "base, applied, commit and last index are {indexes:?}"
+        );
+        self.journal.assert_invariants();
+        if let Role::Leader(leader) = &self.role {
+            leader.assert_invariants(&self.journal);
         }
     }
 

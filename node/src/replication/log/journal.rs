@@ -17,11 +17,11 @@ pub(super) struct Journal {
     /// The partition's first key hash.
     pub(super) start: u64,
     state: LogState,
-    /// The entries after the base.
+    /// The entries after the base, without gaps. Invariant: there are none without a base.
     entries: VecDeque<LogEntry>,
-    /// Their encoded size.
+    /// Their encoded size. Invariant: 0 if there are none.
     pub(super) bytes: usize,
-    /// The shape at the base, then those of the entries.
+    /// The shape at the base, then those of the entries. Invariant: sorted by index, and none is beyond the last entry.
     shapes: Vec<LogShape>,
     /// The latest compacted operations, oldest first.
     compacted: VecDeque<u64>,
@@ -67,6 +67,22 @@ impl Journal {
             Some(journal)
         });
         journals.collect()
+    }
+
+    pub(super) fn assert_invariants(&self) {
+        assert!(
+            self.base().is_some() || self.entries.is_empty(),
+            "entries need a base"
+        );
+        assert!(
+            !self.entries.is_empty() || self.bytes == 0,
+            "only entries have bytes"
+        );
+        let indexes = self.shapes.iter().map(|shape| shape.index);
+        assert!(
+            indexes.chain([self.last().index]).is_sorted(),
+            "shapes follow the log"
+        );
     }
 
     pub(super) fn term(&self) -> u64 {

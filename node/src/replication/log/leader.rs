@@ -27,10 +27,12 @@ pub(super) struct Leader {
     /// The other hosts, and the nodes that are catching up to become hosts.
     pub(super) followers: BTreeMap<NodeId, Progress>,
     /// The index of this term's first entry. Once it is committed, so is everything from earlier terms.
+    ///
+    /// Invariant: the log ends at or after it, with an entry of this term. A leader only appends (Figure 3 of the Raft paper).
     pub(super) first: u64,
-    /// The leader's own disk has the log up to this index.
+    /// The leader's own disk has the log up to this index. Invariant: at most the last index.
     durable: u64,
-    /// No follower has been sent an entry after this index.
+    /// No follower has been sent an entry after this index. Invariant: at most the last index.
     pub(super) sent: u64,
     /// The stamp of the latest round of messages.
     pub(super) stamp: u64,
@@ -49,6 +51,22 @@ pub(super) struct Leader {
 }
 
 impl Leader {
+    pub(super) fn assert_invariants(&self, journal: &Journal) {
+        let last = journal.last();
+        assert_eq!(
+            last.term,
+            journal.term(),
+            "a leader's last entry is its own"
+        );
+        assert!(
+            self.first.max(self.durable).max(self.sent) <= last.index,
+            "a leader only appends"
+        );
+        for follower in self.followers.values() {
+            follower.assert_invariants(last.index);
+        }
+    }
+
     /// Whether a live follower may need the entry at this index.
     pub(super) fn is_needed(&self, index: u64, now: Duration, options: &LogOptions) -> bool {
         let mut followers = self.followers.values();

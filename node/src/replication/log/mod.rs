@@ -288,6 +288,7 @@ impl Log {
             Batch::Over => group.send(context, shared, Occasion::News),
         }
         group.hand_over(context, shared);
+        group.assert_invariants();
     }
 
     /// Ends an input: sends requests whose partition has moved, and delivers the replies.

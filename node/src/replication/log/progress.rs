@@ -15,13 +15,18 @@ use tidemark_proto::message::Message;
 use tidemark_proto::wire::append_reply::Verdict;
 use tidemark_proto::wire::{Append, AppendReply, LogBase, LogOperations, Snapshot, SnapshotKey};
 
+/// A follower is in one of three states, which etcd calls probe, replicate and snapshot:
+///
+/// - Until `is_matching`, the leader sends one batch at a time to find where the logs agree. A refusal leads back here.
+/// - With `is_matching`, it keeps up to `pipeline` batches in flight.
+/// - With a `transfer`, it sends a snapshot page by page, because the entries that the follower needs are compacted.
 pub(super) struct Progress {
     node: NodeId,
-    /// The follower has stored the log up to this index.
+    /// The follower has stored the log up to this index. Invariant: `matched < next`.
     pub(super) matched: u64,
-    /// The first index that has not been sent.
+    /// The first index that has not been sent. Invariant: at most one after the leader's last index.
     next: u64,
-    /// The last index of each unanswered batch.
+    /// The last index of each unanswered batch. Invariant: ascending, and before `next`.
     in_flight: VecDeque<u64>,
     /// Whether the last reply said that the logs match. Until then, only one batch is in flight.
     is_matching: bool,
@@ -81,6 +86,18 @@ impl Progress {
             told: 0,
             transfer: None,
         }
+    }
+
+    pub(super) fn assert_invariants(&self, last: u64) {
+        let indexes = [self.matched, self.sent(), last];
+        assert!(
+            indexes.is_sorted(),
+            "matched, sent and last index are {indexes:?}"
+        );
+        assert!(
+            self.in_flight.iter().chain([&self.sent()]).is_sorted(),
+            "batches in flight were sent in order"
+        );
     }
 
     /// The last index that was sent since the follower last differed.
