@@ -19,18 +19,35 @@ use tidemark_node::storage::place;
 use tidemark_observer::checker::{Budget, Model, Verdict, check};
 use tidemark_observer::recording::Run;
 use tidemark_proto::event::{Event, Kind, Outcome};
+use tidemark_proto::message::Method;
 use tidemark_proto::upkeep::{Chore, Upkeep};
 
 /// Whether lost or late heartbeats still cause elections when the cluster should have settled. Raft makes progress only under a leader that
 /// lasts (§5.6), and each new one starts a snapshot from the beginning.
 pub(super) fn loses_leaders(trial: &Trial<'_>) -> bool {
-    let is_late = |event: &Event| matches!(event, Event::Upkeep(it) if it.chore == Chore::Elected && it.at > quiet(trial.plan));
-    let is_lossy = trial.plan.network.iter().any(|rule| rule.kind == "loss");
-    // A lease ends unless the next heartbeat is answered in time. Nodes and disks add a little to the round trip.
-    let is_slow = trial.plan.log().is_some_and(|log| {
-        log.heartbeat.0.saturating_add(round_trip(trial.plan, 0.99)) >= log.election.0.mul_f64(0.9)
+    let plan = trial.plan;
+    let is_lossy = plan.network.iter().any(|rule| rule.kind == "loss");
+    // A lease ends unless the next heartbeat is answered in time. Both ends add their own time and that of their disk.
+    let delays = [&plan.sim.service, &plan.sim.sync_latency]
+        .into_iter()
+        .flatten();
+    let delays = delays.map(|delay| delay.quantile(0.99).saturating_mul(2));
+    let broadcast = delays.fold(round_trip(plan, 0.99), Duration::saturating_add);
+    let is_slow = (plan.log()).is_some_and(|log| {
+        log.heartbeat.0.saturating_add(broadcast) >= log.election.0.mul_f64(0.9)
     });
-    (is_lossy || is_slow) && trial.events.iter().any(is_late)
+    trial.events.iter().any(|event| match event {
+        Event::Upkeep(it) if it.chore == Chore::Elected => {
+            (is_lossy || is_slow) && it.at > quiet(plan)
+        }
+        // If votes come too late, no election has a winner.
+        Event::Sent {
+            at,
+            method: Method::Vote,
+            ..
+        } => is_slow && *at > quiet(plan),
+        _ => false,
+    })
 }
 
 /// Turns a drawn plan into one with a log strategy. `beat` is the round-trip time.

@@ -94,7 +94,11 @@ fn convergence_is_not_judged_if_no_sweep_can_end() {
 /// If this fails, Raft is blamed for a network on which no leader lasts.
 #[test]
 fn convergence_is_not_judged_without_a_stable_leader() {
-    for plan in ["answers/leaders-never-last", "answers/leases-never-last"] {
+    for plan in [
+        "answers/leaders-never-last",
+        "answers/leases-never-last",
+        "answers/votes-come-too-late",
+    ] {
         let run = Run::of(plan, &[]);
         assert_eq!(run.code, Some(10), "{}", run.text);
         assert!(run.text.contains("lost or late heartbeats"), "{}", run.text);
