@@ -5,6 +5,7 @@ use super::history::Ancestry;
 use super::judged::Seen;
 use super::promised::{comes_to_rest, garbles_calls, loses_writes, outlasts_sweeps, promised};
 use super::replicas::Replicas;
+use super::rest::Rest;
 use super::trial::Trial;
 use super::{logs, placing, settled};
 use crate::plan::Plan;
@@ -76,28 +77,38 @@ pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// Checks a plan. What takes time counts as broken only if neither a quiet phase ten times as long nor one of a minute mends it.
+/// Checks a plan. What takes time counts as broken only if longer quiet phases do not mend it: one ten times as long, one of a minute,
+/// and, if replicas are still catching up then, one ten times as long again.
 fn patiently(plan: &Plan, plant: Plant) -> Result<Findings, String> {
-    let mut findings = once(plan, plant)?;
+    let (mut findings, mut rest) = once(plan, plant)?;
     let may_mend = |name: &str, record: &Record| record.broken.is_some() && takes_time(name);
-    let tenfold = plan.settle.0 * 10;
-    let minute = Some(Duration::from_secs(60)).filter(|minute| *minute > tenfold);
-    for settle in std::iter::once(tenfold).chain(minute) {
+    let mut longer = plan.clone();
+    for attempt in 0..3 {
         let mut records = findings.promises.iter();
         if !records.any(|(name, record)| may_mend(name, record)) {
             break;
         }
-        let mut longer = plan.clone();
-        longer.settle = Span(settle);
+        longer.settle = Span(match longer.settle.0 {
+            settle if attempt == 0 => settle * 10,
+            settle if settle < MINUTE => MINUTE,
+            settle if rest == Rest::CatchingUp => settle * 10,
+            _ => break,
+        });
         // A run that does not end mends nothing.
-        let Ok(mut later) = once(&longer, plant) else {
+        let Ok((mut later, later_rest)) = once(&longer, plant) else {
             break;
         };
+        rest = later_rest;
         for (name, record) in &mut findings.promises {
             if may_mend(name, record) {
                 let later = later.promises.remove(name).unwrap_or_default();
                 (record.broken, record.skipped) = (later.broken, later.skipped);
             }
+        }
+    }
+    for (name, record) in &mut findings.promises {
+        if rest == Rest::Delayed && may_mend(name, record) {
+            (record.broken, record.skipped) = (None, Some(DELAYED));
         }
     }
     Ok(findings)
@@ -112,7 +123,7 @@ pub(super) fn takes_time(name: &str) -> bool {
     name == CHANGES || promises.iter().any(|promise| promise.text() == name)
 }
 
-fn once(plan: &Plan, plant: Plant) -> Result<Findings, String> {
+fn once(plan: &Plan, plant: Plant) -> Result<(Findings, Rest), String> {
     let scaled = (plan.time_scale != 1.0).then(|| plan.clone().scaled());
     let mut trial = Trial::run(plan, plant)?;
     trial.plan = scaled.as_ref().unwrap_or(plan);
@@ -135,7 +146,7 @@ fn once(plan: &Plan, plant: Plant) -> Result<Findings, String> {
             chores.insert(upkeep.chore);
         }
     }
-    Ok(Findings { promises, chores })
+    Ok((Findings { promises, chores }, Rest::of(&trial)))
 }
 
 pub(super) fn records(trial: &Trial<'_>) -> Records {
@@ -259,8 +270,11 @@ const NEED_MEMORY: [Promise; 4] = [
 const FORGOTTEN: &str = "a retry arrived after the store had forgotten the original write; raise the limits in `versioning.retries`";
 
 const UNSTABLE: &str = "lost or late heartbeats keep deposing leaders, and a log needs a stable one to catch up; raise `election`";
+const DELAYED: &str = "messages that a fault delayed still arrive when the cluster should have settled; raise `settle`";
 const HASTY: &str =
     "a round trip takes longer than a sweep waits for its answers; raise the sweep's `timeout`";
+
+const MINUTE: Duration = Duration::from_secs(60);
 
 pub(super) const ENDS: &str = "every run ends";
 const NO_PANIC: &str = "no node panics";

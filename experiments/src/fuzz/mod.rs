@@ -16,6 +16,7 @@ mod placing;
 mod promised;
 mod replay;
 mod replicas;
+mod rest;
 mod settled;
 mod shards;
 mod shrink;

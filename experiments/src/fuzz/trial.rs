@@ -6,6 +6,7 @@ use crate::backend::{Progress, Run};
 use crate::plan::Plan;
 use crate::plan::cost::estimated;
 use std::sync::Arc;
+use std::time::Duration;
 use tidemark_proto::event::{Event, Milestone, Verdict};
 use tidemark_proto::message::Method;
 
@@ -51,7 +52,7 @@ impl<'a> Trial<'a> {
 /// Whether a check looks at an event. Most messages arrive, and most are only gossip or comparisons of hashes.
 pub(super) fn is_checked(event: &Event) -> bool {
     match event {
-        Event::Fate(passage) => passage.verdict == Verdict::Lost,
+        Event::Fate(passage) => passage.verdict == Verdict::Lost || passage.intended > LONG,
         Event::Sent { method, .. } | Event::Received { method, .. } => {
             let is_of_log = matches!(
                 method,
@@ -62,6 +63,9 @@ pub(super) fn is_checked(event: &Event) -> bool {
         _ => true,
     }
 }
+
+/// A shorter delay ends long before the middle of a quiet phase of a minute.
+const LONG: Duration = Duration::from_secs(1);
 
 /// One plan in this many is checked thoroughly.
 const THOROUGH: u64 = 16;

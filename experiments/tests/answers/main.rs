@@ -105,6 +105,14 @@ fn convergence_is_not_judged_without_a_stable_leader() {
     }
 }
 
+/// If this fails, the store is blamed for answering messages that a fault has held for minutes.
+#[test]
+fn convergence_is_not_judged_while_delayed_messages_arrive() {
+    let run = Run::of("answers/throttled-for-minutes", &[]);
+    assert_eq!(run.code, Some(10), "{}", run.text);
+    assert!(run.text.contains("a fault delayed"), "{}", run.text);
+}
+
 struct Run {
     out: TempDir,
     code: Option<i32>,
