@@ -1,15 +1,34 @@
 //! Tells the program which commit it was built from.
 
+use std::path::Path;
 use std::process::Command;
 
 fn main() {
-    let commit = Command::new("git").args(["rev-parse", "HEAD"]).output();
-    let commit = commit.ok().filter(|output| output.status.success());
-    let commit = commit.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());
-    println!(
-        "cargo:rustc-env=TIDEMARK_COMMIT={}",
-        commit.unwrap_or_default()
-    );
-    println!("cargo:rerun-if-changed=../.git/logs/HEAD");
-    println!("cargo:rerun-if-changed=plans");
+    println!("cargo:rerun-if-changed=build.rs");
+    let commit = packaged().or_else(checked_out).unwrap_or_default();
+    println!("cargo:rustc-env=TIDEMARK_COMMIT={commit}");
+}
+
+/// The commit that `cargo package` noted.
+fn packaged() -> Option<String> {
+    let noted = std::fs::read_to_string(".cargo_vcs_info.json").ok()?;
+    let (_, rest) = noted.split_once("\"sha1\"")?;
+    rest.split('"').nth(1).map(str::to_owned)
+}
+
+fn checked_out() -> Option<String> {
+    // Sources that were unpacked inside another repository are not of its commit.
+    git(&["ls-files", "--error-unmatch", "build.rs"])?;
+    // Cargo would run this script for every build if it watched a file that does not exist.
+    let log = git(&["rev-parse", "--git-path", "logs/HEAD"])?;
+    if Path::new(&log).exists() {
+        println!("cargo:rerun-if-changed={log}");
+    }
+    git(&["rev-parse", "HEAD"])
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").args(arguments).output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    output.status.success().then(|| text.trim().to_owned())
 }

@@ -1,19 +1,20 @@
 //! `tidemark list`: what can be run, and what a plan can choose from.
 
-use crate::plan::builtin;
-use crate::plan::machine::Harm;
-use crate::plan::members::MemberChange;
-use crate::system::SYSTEMS;
-use crate::{backend, system, workload};
 use std::fmt::Write as _;
+use tidemark_adapters::SYSTEMS;
+use tidemark_checker::checker::model;
+use tidemark_checker::recording::format::FORMATS;
+use tidemark_metrics::figure::Figure;
 use tidemark_netfuzz::rule;
 use tidemark_node::{
     datatype, deletion, membership, partitioner, repair, replication, storage, versioning,
 };
-use tidemark_observer::checker::model;
-use tidemark_observer::figure::Figure;
-use tidemark_observer::recording::format::FORMATS;
+use tidemark_plan::plan::builtin;
+use tidemark_plan::plan::machine::Harm;
+use tidemark_plan::plan::members::MemberChange;
+use tidemark_plan::workload;
 use tidemark_proto::registry::{Conditions, Entry, Promise};
+use tidemark_runner::backends;
 
 /// A row of the list: an entry's name, what it is, and what it guarantees.
 pub type Row = (&'static str, &'static str, Vec<Guarantee>);
@@ -25,7 +26,7 @@ pub type Guarantee = (&'static str, String);
 #[must_use]
 pub fn seams() -> Vec<(&'static str, Vec<Row>)> {
     vec![
-        ("system", rows(system::ENTRIES)),
+        ("system", rows(tidemark_adapters::ENTRIES)),
         ("replication", rows(replication::ENTRIES)),
         ("partitioner", rows(partitioner::ENTRIES)),
         ("versioning", rows(versioning::ENTRIES)),
@@ -43,7 +44,7 @@ pub fn seams() -> Vec<(&'static str, Vec<Row>)> {
             keys(MemberChange::KINDS.into_iter().zip(MemberChange::ABOUT)),
         ),
         ("workload", rows(workload::ENTRIES)),
-        ("back-end", rows(backend::ENTRIES)),
+        ("back-end", rows(backends::ENTRIES)),
     ]
 }
 

@@ -344,7 +344,7 @@ proptest! {
 #[test]
 fn the_columns_are_those_that_are_documented() {
     let files = written(&[]);
-    let documented = include_str!("../src/history.rs");
+    let documented = include_str!("../history/src/history.rs");
     for (file, name) in files.iter().zip(FILES) {
         let header = String::from_utf8(file.clone()).unwrap();
         for column in header.trim_end().split(',') {

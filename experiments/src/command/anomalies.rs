@@ -1,15 +1,16 @@
 //! `tidemark anomalies`.
 
-use super::exit::Class;
-use crate::anomalies::{FOLDER, Request, carry_out, names, table};
-use crate::backend::Progress;
-use crate::run::{Say, ctrlc, print};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
-use tidemark_observer::oracle::Verdict;
-use tidemark_observer::report::words::counted;
+use tidemark_harness::backend::Progress;
+use tidemark_metrics::oracle::Verdict;
+use tidemark_runner::anomalies::{FOLDER, Request, carry_out, names, table};
+use tidemark_runner::run::{Say, ctrlc};
+use tidemark_stats::words::counted;
+use tidemark_support::exit::Class;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,9 +1,9 @@
 //! `tidemark calibrate`.
 
-use crate::calibrate::calibrate;
-use crate::run::print;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_results::calibrate::calibrate;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

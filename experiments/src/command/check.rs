@@ -1,13 +1,13 @@
 //! `tidemark check`.
 
-use super::exit::{Class, Classed as _};
-use crate::check::{Figures, Question, carry_out};
-use crate::run::print;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
-use tidemark_observer::checker::{Verdict, model};
-use tidemark_observer::recording::format;
+use tidemark_checker::checker::{Verdict, model};
+use tidemark_checker::recording::format;
+use tidemark_results::check::{Figures, Question, carry_out};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::print;
 
 const AFTER: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
 Keys whose reads returned siblings cannot be judged. The verdict is then “unknown”, or “invalid” if another key fails.";

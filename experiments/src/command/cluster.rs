@@ -1,21 +1,23 @@
 //! `tidemark cluster up`, `fault`, `heal`, `join`, `leave`, `replace`, `status`, `down`.
 
-use super::exit::Class;
 use super::plan::Changes;
 use super::plan_name::PlanName;
-use super::program::program;
-use crate::cluster::{self, UpRequest};
-use crate::plan::machine::Harm;
-use crate::run::print;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_live::cluster;
+use tidemark_live::cluster::UpRequest;
+use tidemark_live::control;
 use tidemark_node::partitioner::Change;
+use tidemark_plan::plan::machine::Harm;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::span::Span;
 use tidemark_proto::wire::{
     ClusterFaultRequest, ClusterStatusReply, FailedStart, RollReply, StandingFault, StandingNode,
 };
+use tidemark_support::exit::Class;
+use tidemark_support::program::program;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {
@@ -127,12 +129,12 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
                     .unwrap_or_default(),
                 name: fault.name.unwrap_or_default(),
             };
-            let reply = cluster::fault(&fault.of.out, request)?;
+            let reply = control::fault(&fault.of.out, request)?;
             let line = |fault: StandingFault| format!("{}\n", line(&fault, None));
             print(&reply.fault.map(line).unwrap_or_default())?;
         }
         Command::Heal(of) => {
-            let healed = cluster::heal(&of.out)?;
+            let healed = control::heal(&of.out)?;
             let list = |what: &str, names: &[String]| match names {
                 [] => String::new(),
                 _ => format!("{what}: {}\n", names.join(", ")),
@@ -152,7 +154,7 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
             change(&of, Change::Replace { old: node, new: by })?;
         }
         Command::Status(status) => {
-            let reply = cluster::status(&status.of.out)?;
+            let reply = control::status(&status.of.out)?;
             print(&if status.json {
                 serde_json::to_string_pretty(&json(&reply))? + "\n"
             } else {
@@ -160,7 +162,7 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
             })?;
         }
         Command::Down(of) => {
-            let down = cluster::down(&of.out)?;
+            let down = control::down(&of.out)?;
             print(&format!("report  {}/report.html\n", down.folder))?;
         }
     }
@@ -184,7 +186,7 @@ fn failure(failed: &FailedStart) -> String {
 }
 
 fn change(of: &Of, change: Change) -> anyhow::Result<()> {
-    let reply = cluster::change(&of.out, change)?;
+    let reply = control::change(&of.out, change)?;
     let roll = reply.roll.unwrap_or_default();
     print(&format!("{}\n", under_way(&roll)))
 }

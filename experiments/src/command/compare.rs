@@ -1,14 +1,15 @@
 //! `tidemark compare`.
 
-use super::exit::{Class, Classed as _};
-use crate::compare::{Comparison, Limit, Limited};
-use crate::plan::Figure;
-use crate::run::{print, style};
 use anyhow::anyhow;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use tidemark_observer::oracle::Verdict;
-use tidemark_observer::summary;
+use tidemark_metrics::oracle::Verdict;
+use tidemark_plan::plan::Figure;
+use tidemark_report::summary;
+use tidemark_results::compare::{Comparison, Limit, Limited};
+use tidemark_runner::run::style;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

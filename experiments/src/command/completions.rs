@@ -1,8 +1,8 @@
 //! `tidemark completions`.
 
-use crate::run::print;
 use clap_complete::{Shell, generate};
 use std::process::ExitCode;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

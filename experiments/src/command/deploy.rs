@@ -1,17 +1,18 @@
 //! `tidemark deploy` and `agent`.
 
-use super::exit::{Class, Classed as _};
 use super::plan::Changes;
 use super::plan_name::PlanName;
 use super::run::code;
-use crate::record::History;
-use crate::run::{DEFAULT_BACKEND, Request, Say, run};
-use crate::token::{Token, VARIABLE};
+use crate::run::run;
 use anyhow::Context as _;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_harness::run_dir::History;
 use tidemark_netfuzz::proxy::tool::socket_address;
+use tidemark_runner::run::{DEFAULT_BACKEND, Request, Say};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::token::{Token, VARIABLE};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -84,6 +85,6 @@ pub(super) fn agent(arguments: &Agent) -> anyhow::Result<ExitCode> {
         // An error also means that the runner is gone.
         let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await;
     };
-    crate::deploy::serve(arguments.listen, token.class(Class::Usage)?, closed)?;
+    tidemark_real::real::deploy::serve(arguments.listen, token.class(Class::Usage)?, closed)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,90 +1,13 @@
-//! Exit codes: a class for every way in which a command can fail, and a code for each class.
+//! How a command that fails ends: its message and its exit code.
 
-use crate::plan::{NoPlan, PlanErrors};
-use crate::store::may_hold_password;
-use crate::terminal::{escaped, harmless};
 use clap::error::{ContextKind, ContextValue};
 use miette::GraphicalTheme;
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
-
-/// Why a command did not do what it was asked to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Class {
-    /// Anything else.
-    Other = 1,
-    /// The command line is wrong.
-    Usage = 2,
-    /// The plan is wrong.
-    Plan = 3,
-    /// A plan, a run or a file does not exist, or cannot be read or written.
-    File = 4,
-    /// A process of the run could not be started, or died.
-    Process = 5,
-    /// The cluster cannot be reached, or refuses.
-    Cluster = 6,
-    /// It is unknown whether a write happened.
-    Unknown = 7,
-    /// There is no such key or operation.
-    NotFound = 8,
-    /// A goal was missed, or a limit of a comparison was broken.
-    Missed = 9,
-    /// A goal or a limit could not be judged. Scripts must treat this neither as success nor as a miss: a longer run or more
-    /// seeds may still decide it.
-    Untold = 10,
-    /// The command was interrupted.
-    Interrupted = 130,
-    /// The command line of `tidemark check` or the file to check is wrong. This command uses Jepsen's exit codes.
-    Check = 254,
-}
-
-impl Class {
-    /// Finds the class of an error from its causes.
-    #[must_use]
-    pub fn of(error: &anyhow::Error) -> Self {
-        let class = error.chain().find_map(|cause| {
-            if let Some(failure) = cause.downcast_ref::<Failure>() {
-                Some(failure.class)
-            } else if cause.is::<PlanErrors>() {
-                Some(Self::Plan)
-            } else {
-                cause.is::<NoPlan>().then_some(Self::File)
-            }
-        });
-        class.unwrap_or(Self::Other)
-    }
-}
-
-impl From<Class> for ExitCode {
-    fn from(class: Class) -> Self {
-        Self::from(class as u8)
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("{error:#}")]
-struct Failure {
-    class: Class,
-    error: anyhow::Error,
-}
-
-/// Gives errors a class.
-pub trait Classed<T> {
-    /// Gives an error this class, unless it has one already.
-    fn class(self, class: Class) -> anyhow::Result<T>;
-}
-
-impl<T, E: Into<anyhow::Error>> Classed<T> for Result<T, E> {
-    fn class(self, class: Class) -> anyhow::Result<T> {
-        self.map_err(|error| {
-            let error = error.into();
-            match Class::of(&error) {
-                Class::Other => Failure { class, error }.into(),
-                _ => error,
-            }
-        })
-    }
-}
+use tidemark_store::store::may_hold_password;
+use tidemark_support::diagnostic::error::PlanErrors;
+pub use tidemark_support::exit::{Class, Classed};
+use tidemark_support::terminal::{escaped, harmless};
 
 /// Prints an error to standard error, and returns the exit code of its class.
 pub(super) fn fail(error: &anyhow::Error) -> ExitCode {

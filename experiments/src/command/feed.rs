@@ -1,17 +1,14 @@
 //! `tidemark scan`, `watch` and `subscribe`: list keys and follow their changes, from the command line or the shell.
 
-use super::exit::{Class, Classed as _};
-use crate::hand::answer::{Length, encode, listed, shown};
-use crate::hand::feed::{Subscriber, Watcher};
-use crate::hand::line::Line;
-use crate::hand::place::Place;
-use crate::run::print;
-use crate::terminal::escaped;
 use anyhow::anyhow;
 use bytes::Bytes;
 use serde_json::{Value, json};
 use std::io::{ErrorKind, Write as _};
 use std::process::ExitCode;
+use tidemark_live::hand::answer::{Length, encode, listed, shown};
+use tidemark_live::hand::feed::{Subscriber, Watcher};
+use tidemark_live::hand::line::Line;
+use tidemark_live::hand::place::Place;
 use tidemark_node::datatype;
 use tidemark_node::feed::cursor::Start;
 use tidemark_node::request::{self, Refusal, ScanFrom, ScanValues, ScannedKey};
@@ -19,6 +16,8 @@ use tidemark_proto::id::OperationId;
 use tidemark_proto::span::Span;
 use tidemark_proto::time::Timestamp;
 use tidemark_proto::wire::{FeedChange, SubscribeRequest, WatchRequest};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::{escaped, print};
 
 /// A command with the node that it asks.
 #[derive(clap::Args)]

@@ -1,17 +1,19 @@
 //! `tidemark fuzz`.
 
-use super::exit::{Class, Classed as _};
 use super::plan_name::PlanName;
-use super::program::program;
-use crate::fuzz::{Found, Request, hunt, hunt_shard};
-use crate::run::{print, quoted, stopped_by_ctrlc, style};
-use crate::shard::Shard;
 use anyhow::anyhow;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use tidemark_observer::report::words::counted;
+use tidemark_fuzz::fuzz::{Found, Request, hunt};
 use tidemark_proto::span::Span;
+use tidemark_runner::fuzz_shards::hunt_shard;
+use tidemark_runner::run::{stopped_by_ctrlc, style};
+use tidemark_stats::words::counted;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::{program, quoted};
+use tidemark_support::shard::Shard;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,20 +1,19 @@
 //! `tidemark get`, `put`, `delete` and `update`: one operation by hand.
 
-use super::exit::{Class, Classed as _};
 use super::update;
-use crate::hand::answer::{Length, decode};
-use crate::hand::place::Place;
-use crate::run::print;
-use crate::terminal::escaped;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use std::io::Read as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_live::hand::answer::{Length, decode};
+use tidemark_live::hand::place::Place;
 use tidemark_node::request::{Call, ReadNeeds, Siblings, WriteNeeds};
 use tidemark_proto::event::{Kind, Outcome};
 use tidemark_proto::id::OperationId;
 use tidemark_proto::span::Span;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::{escaped, print};
 
 #[derive(clap::Args)]
 #[command(after_help = "Exit codes: 0 a value, 6 no answer, 8 the key holds no value")]

@@ -1,8 +1,8 @@
 //! `tidemark list`.
 
 use crate::list::text;
-use crate::run::print;
 use std::process::ExitCode;
+use tidemark_support::terminal::print;
 
 pub(super) fn execute() -> anyhow::Result<ExitCode> {
     print(&text())?;

@@ -1,10 +1,10 @@
 //! `tidemark man`.
 
-use crate::run::print;
 use anyhow::Context as _;
 use clap_mangen::{Man, generate_to};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,19 +1,19 @@
 //! `tidemark measure`.
 
-use super::exit::{Class, Classed as _};
-use crate::backend::Progress;
-use crate::measure::Measuring;
-use crate::plan::Goal;
-use crate::run::{Say, ctrlc};
-use crate::store::{Address, CONNECTIONS, Encryption};
 use anyhow::anyhow;
 use std::collections::BTreeSet;
 use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
+use tidemark_harness::backend::Progress;
+use tidemark_plan::plan::Goal;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::span::Span;
+use tidemark_runner::measure::Measuring;
+use tidemark_runner::run::{Say, ctrlc};
+use tidemark_store::store::{Address, CONNECTIONS, Encryption};
+use tidemark_support::exit::{Class, Classed as _};
 
 #[derive(clap::Args)]
 #[command(after_help = HELP)]

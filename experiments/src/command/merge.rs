@@ -1,14 +1,17 @@
 //! `tidemark merge`.
 
-use super::exit::{Class, Classed as _};
-use super::program::program;
-use crate::record::{Shards, Work};
-use crate::run::{self, Say, print, quoted, style};
-use crate::shard::{Complete, Shard};
 use anyhow::ensure;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tidemark_observer::report::words::{self, counted};
+use tidemark_results::record::{Shards, Work};
+use tidemark_runner::run;
+use tidemark_runner::run::{Say, style};
+use tidemark_stats::words;
+use tidemark_stats::words::counted;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::{program, quoted};
+use tidemark_support::shard::{Complete, Shard};
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -37,7 +40,7 @@ pub(super) fn merge(all: &[Shards], out: &Path, how: Say) -> anyhow::Result<Exit
         run::merge(all, record, out, how)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (corpus, found) = crate::fuzz::merge(all, out).class(Class::File)?;
+    let (corpus, found) = tidemark_runner::fuzz_shards::merge(all, out).class(Class::File)?;
     let replay = |plan: &PathBuf| {
         format!(
             "\nreplay  {} run {}\n",

@@ -23,7 +23,6 @@ mod plan_name;
 mod plot;
 mod predict;
 mod process;
-pub(crate) mod program;
 mod results;
 mod ring;
 mod run;

@@ -1,14 +1,14 @@
 //! `tidemark node new`.
 
-use super::exit::{Class, Classed as _};
-use super::program::program;
-use crate::run::print;
-use crate::system::EXAMPLES;
 use anyhow::{Context as _, anyhow};
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::ExitCode;
+use tidemark_store::system::EXAMPLES;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::program;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,15 +1,16 @@
 //! `tidemark observe`.
 
-use super::exit::{Class, Classed as _};
-use super::program::program;
-use crate::hand::name::shortened;
-use crate::hand::place::{newest, option};
-use crate::record::{ClusterRecord, Folder};
-use crate::run::{Say, observe, print, style};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tidemark_observer::summary;
+use tidemark_live::hand::place::{newest, option};
 use tidemark_proto::event::Milestone;
+use tidemark_report::summary;
+use tidemark_results::record::{ClusterRecord, Folder};
+use tidemark_runner::run::{Say, observe, style};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::name::shortened;
+use tidemark_support::program::program;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

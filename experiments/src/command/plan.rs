@@ -1,24 +1,25 @@
 //! `tidemark plan`: checks a plan, shows all of it, prints the schema, or starts a new plan.
 
-use super::exit::{Class, Classed as _};
 use super::plan_name::PlanName;
-use super::program::program;
 use super::run::backends;
-use crate::backend::PLANNED_FOR;
-use crate::plan::cost::told;
-use crate::plan::text::{explained, outline, starter};
-use crate::plan::{Draft, Sweep, schema};
-use crate::run::{DEFAULT_BACKEND, print};
-use crate::sweep::jobs;
-use crate::workload::unhonoured;
 use anyhow::Context as _;
 use clap::Subcommand;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tidemark_observer::report::words::counted;
-use tidemark_observer::sweep::Axis;
-use tidemark_observer::sweep::words::seeds;
+use tidemark_harness::backend::jobs;
+use tidemark_plan::plan::backends::PLANNED_FOR;
+use tidemark_plan::plan::cost::told;
+use tidemark_plan::plan::text::{explained, outline, starter};
+use tidemark_plan::plan::{Draft, Sweep, schema};
+use tidemark_plan::workload::unhonoured;
+use tidemark_runner::run::DEFAULT_BACKEND;
+use tidemark_stats::words::counted;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::program;
+use tidemark_support::terminal::print;
+use tidemark_sweep::sweep::Axis;
+use tidemark_sweep::sweep::words::seeds;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,8 +1,8 @@
 //! A plan on the command line: shells complete the names of built-in plans, but any file is accepted.
 
-use crate::plan::builtin;
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use std::ffi::OsStr;
+use tidemark_plan::plan::builtin;
 
 #[derive(Clone)]
 pub(super) struct PlanName;

@@ -1,14 +1,14 @@
 //! `tidemark plot`.
 
-use super::exit::{Class, Classed as _};
-use crate::plan::Figure;
-use crate::record::{Folder, SweepFolder};
-use crate::run::print;
 use anyhow::{Context as _, anyhow};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tidemark_observer::plot::{Plot, render_sweep};
-use tidemark_observer::sweep::SweepFigures;
+use tidemark_plan::plan::Figure;
+use tidemark_report::plot::{Plot, render_sweep};
+use tidemark_results::record::{Folder, SweepFolder};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::print;
+use tidemark_sweep::sweep::SweepFigures;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -3,18 +3,18 @@
 mod goals;
 mod text;
 
-use super::exit::{Class, Classed as _};
-use crate::fit::{Fit, Known, choices, fit};
-use crate::run::print;
 use anyhow::{anyhow, ensure};
 use clap::ValueEnum;
 use goals::{FreshAt, Within};
 use serde_json::{Map, Value, json};
 use std::ops::RangeInclusive;
 use std::process::ExitCode;
-use tidemark_observer::predict::{
+use tidemark_predict::predict::{
     Choice, Coordinator, Goal, Model, Prediction, Quorums, ReadSet, Sorted, Trials, Trip, cheapest,
 };
+use tidemark_results::fit::{Fit, Known, choices, fit};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 #[command(after_help = choices(), after_long_help = choices())]

@@ -2,15 +2,8 @@
 //!
 //! They belong to no run, so they count time from the machine's start, which all of them can read.
 
-use super::exit::{Class, Classed as _};
-use super::life;
-use super::new;
 use super::plan_name::PlanName;
-use super::program::program;
-use crate::backend::real::child::{self, NodeStart, Reporting};
-use crate::plan::{Plan, load, to_toml};
-use crate::record::{Folder, Ledger};
-use crate::run::{print, quoted};
+use super::{life, new};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{ArgMatches, Args, FromArgMatches};
 use std::collections::BTreeMap;
@@ -19,15 +12,23 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use tidemark_harness::run_dir::ledger::Ledger;
+use tidemark_history::service::Reporter;
 use tidemark_netfuzz::proxy::tool::{self, Failure, Loopback};
 use tidemark_node::conditions::{Conditions, Shared};
 use tidemark_node::server::Protocol;
-use tidemark_observer::service::Reporter;
+use tidemark_plan::plan::{Plan, load, to_toml};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, Gap, Milestone};
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_proto::wire::netfuzz_client::NetfuzzClient;
 use tidemark_proto::wire::{Link, LoadRequest, OpenRequest};
+use tidemark_real::real::child;
+use tidemark_real::real::child::{NodeStart, Reporting};
+use tidemark_results::record::Folder;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::{program, quoted};
+use tidemark_support::terminal::print;
 use tokio::net::TcpListener;
 
 #[derive(clap::Args)]

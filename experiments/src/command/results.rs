@@ -1,13 +1,13 @@
 //! `tidemark results`.
 
-use super::exit::{Class, Classed as _};
-use super::program::program;
-use crate::plan::cost::size;
-use crate::record::Stored;
-use crate::run::print;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_plan::plan::cost::size;
+use tidemark_results::record::Stored;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::program;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {

@@ -1,28 +1,28 @@
 //! `tidemark ring`: how a plan's partitioner distributes keys, and how the others would.
 
 use super::cluster::Of;
-use super::exit::{Class, Classed as _};
 use super::plan::Which;
 use super::plot;
-use crate::hand::answer::listed;
-use crate::hand::holders::holders;
-use crate::plan::Plan;
-use crate::record::ClusterRecord;
-use crate::ring::{Sample, measure};
-use crate::run::print;
 use anyhow::{Context as _, bail};
 use clap::Subcommand;
 use serde_json::json;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use tidemark_live::hand::answer::listed;
+use tidemark_live::hand::holders::holders;
+use tidemark_metrics::ring::{Movement, RingFigures, Shares};
 use tidemark_node::config::{Choice, ConfigError};
 use tidemark_node::partitioner;
-use tidemark_observer::plot::render_ring;
-use tidemark_observer::report::table::table;
-use tidemark_observer::report::words::{count, percent};
-use tidemark_observer::ring::{Movement, RingFigures, Shares};
+use tidemark_plan::plan::Plan;
 use tidemark_proto::registry::Options;
+use tidemark_report::plot::render_ring;
+use tidemark_report::table::table;
+use tidemark_results::record::ClusterRecord;
+use tidemark_results::ring::{Sample, measure};
+use tidemark_stats::words::{count, percent};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,19 +1,20 @@
 //! `tidemark run`.
 
-use super::exit::{Class, Classed as _};
 use super::plan::Changes;
 use super::plan_name::PlanName;
-use crate::backend;
-use crate::plan::{Figure, Goal, Varied};
-use crate::record::History;
-use crate::run::{DEFAULT_BACKEND, Request, Say, run};
-use crate::shard::Shard;
+use crate::run::run;
 use anyhow::anyhow;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use tidemark_observer::overlay::PREDICT;
+use tidemark_harness::run_dir::History;
+use tidemark_plan::plan::{Figure, Goal, Varied};
 use tidemark_proto::event::Milestone;
+use tidemark_runner::backends;
+use tidemark_runner::run::{DEFAULT_BACKEND, Request, Say};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::shard::Shard;
+use tidemark_sweep::overlay::PREDICT;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -129,12 +130,12 @@ pub(super) fn code(ended: Milestone) -> ExitCode {
 }
 
 pub(super) fn backends() -> clap::builder::PossibleValuesParser {
-    let names = backend::ENTRIES.iter().map(|entry| entry.name);
+    let names = backends::ENTRIES.iter().map(|entry| entry.name);
     names.collect::<Vec<_>>().into()
 }
 
 fn sources() -> clap::builder::PossibleValuesParser {
-    let names = backend::ENTRIES.iter().map(|entry| entry.name);
+    let names = backends::ENTRIES.iter().map(|entry| entry.name);
     std::iter::once(PREDICT)
         .chain(names)
         .collect::<Vec<_>>()

@@ -1,13 +1,13 @@
 //! `tidemark serve`.
 
-use crate::run::print;
-use crate::serve::{PORT, Protection, Server};
-use crate::store::acceptor;
-use crate::token::Token;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_live::serve::{PORT, Protection, Server};
 use tidemark_netfuzz::proxy::tool::socket_address;
+use tidemark_store::store::acceptor;
+use tidemark_support::terminal::print;
+use tidemark_support::token::Token;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,22 +1,22 @@
 //! `tidemark shell`: a session that remembers the context of each key's last answer, and sends it with the next write.
 
 use super::cluster::{self, FaultArguments, Of, Status};
-use super::program::program;
 use super::{feed, ring, update, why};
-use crate::hand::answer::{Length, encode};
-use crate::hand::line::Line;
-use crate::hand::name;
-use crate::hand::place::{Place, newest};
-use crate::run::print;
 use bytes::Bytes;
 use clap::{Parser, Subcommand};
 use rustyline::DefaultEditor;
 use rustyline::error::ReadlineError;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
+use tidemark_live::hand::answer::{Length, encode};
+use tidemark_live::hand::line::Line;
+use tidemark_live::hand::place::{Place, newest};
 use tidemark_node::request::{Call, ReadNeeds, Siblings, WriteNeeds};
 use tidemark_proto::event::Kind;
 use tidemark_proto::id::OperationId;
+use tidemark_support::name;
+use tidemark_support::program::program;
+use tidemark_support::terminal::print;
 use tokio::runtime::Runtime;
 
 #[derive(clap::Args)]

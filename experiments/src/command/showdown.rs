@@ -1,13 +1,13 @@
 //! `tidemark showdown`.
 
 use super::run::{backends, code};
-use crate::run::stopped_by_ctrlc;
-use crate::showdown::{FAULTS, RUNS, Request, Runs, SIM, SYSTEMS, run};
 use clap::builder::PossibleValuesParser;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_proto::span::Span;
+use tidemark_runner::run::stopped_by_ctrlc;
+use tidemark_runner::showdown::{FAULTS, RUNS, Request, Runs, SIM, SYSTEMS, run};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,17 +1,20 @@
 //! `tidemark submit`.
 
-use super::exit::{Class, Classed as _};
 use super::merge::merge;
-use super::program::program;
-use crate::plan::cost::duration;
-use crate::plan::is_built_in;
-use crate::record::{History, Shards, Work};
-use crate::run::{Say, print, stopped_by_ctrlc};
-use crate::submit::{Engine, Job, Kubernetes, PLAN, Slurm, shards_for};
-use crate::{fuzz, run};
 use anyhow::anyhow;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_harness::run_dir::History;
+use tidemark_plan::plan::cost::duration;
+use tidemark_plan::plan::is_built_in;
+use tidemark_results::record::{Shards, Work};
+use tidemark_runner::fuzz_shards;
+use tidemark_runner::run;
+use tidemark_runner::run::{Say, stopped_by_ctrlc};
+use tidemark_runner::submit::{Engine, Job, Kubernetes, PLAN, Slurm, shards_for};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::program;
+use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -180,7 +183,7 @@ fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<Prepared> {
         .class(Class::Usage);
     }
     let request = arguments.request();
-    let shards = Shards::join(&request.out, fuzz::sharded(&request)?).class(Class::File)?;
+    let shards = Shards::join(&request.out, fuzz_shards::sharded(&request)?).class(Class::File)?;
     let mut words = vec!["fuzz".to_owned(), format!("--seeds={}", request.seeds)];
     if let Work::Search { from } = shards.record.work {
         words.push(format!("--from={from}"));

@@ -1,14 +1,14 @@
 //! `tidemark test`.
 
-use super::exit::{Class, Classed as _};
-use crate::backend::Progress;
-use crate::run::ctrlc;
-use crate::trial::{PROMISES, Promise, Trial};
 use anyhow::anyhow;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
-use tidemark_observer::report::words::counted;
+use tidemark_harness::backend::Progress;
+use tidemark_runner::run::ctrlc;
+use tidemark_runner::trial::{PROMISES, Promise, Trial};
+use tidemark_stats::words::counted;
+use tidemark_support::exit::{Class, Classed as _};
 
 #[derive(clap::Args)]
 #[command(after_help = after())]

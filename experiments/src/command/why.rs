@@ -3,25 +3,24 @@
 #![expect(clippy::disallowed_methods, reason = "a shell: it waits")]
 
 use super::cluster::Of;
-use super::exit::{Class, Classed as _};
-use crate::hand::name::{read, short, shortened};
-use crate::hand::place::newest;
-use crate::plan::Plan;
-use crate::record::{ClusterRecord, Folder, SweepFolder};
-use crate::run::print;
-use crate::system::OWN;
-use crate::terminal::escaped;
 use anyhow::{Context as _, anyhow};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use tidemark_observer::history::Events;
-use tidemark_observer::judge::{Judge, Lookahead};
-use tidemark_observer::story::story;
+use tidemark_history::history::Events;
+use tidemark_live::hand::place::newest;
+use tidemark_metrics::judge::{Judge, Lookahead};
+use tidemark_plan::plan::Plan;
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Detail, Event};
 use tidemark_proto::id::OperationId;
+use tidemark_report::story::story;
+use tidemark_results::record::{ClusterRecord, Folder, SweepFolder};
+use tidemark_store::system::OWN;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::name::{read, short, shortened};
+use tidemark_support::terminal::{escaped, print};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -1,7 +1,7 @@
 //! Parses the goals of `tidemark predict`: `10ms=99.9%`, `p99.9=20ms`.
 
 use std::str::FromStr;
-use tidemark_observer::predict::Goal;
+use tidemark_predict::predict::Goal;
 use tidemark_proto::span::Span;
 
 /// `10ms=99.9%`: this share of reads is fresh at this age of a write.

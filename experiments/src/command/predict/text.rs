@@ -1,11 +1,11 @@
 //! Formats predictions for a terminal.
 
 use super::{Asked, By, Cell, Told, VISIBLE};
-use crate::fit::Known;
 use std::fmt::Write as _;
-use tidemark_observer::predict::{Choice, Goal, Prediction, Quorums, Sorted};
-use tidemark_observer::report::table::table;
-use tidemark_observer::report::words::{count, level, milliseconds, number, percent, rate};
+use tidemark_predict::predict::{Choice, Goal, Prediction, Quorums, Sorted};
+use tidemark_report::table::table;
+use tidemark_results::fit::Known;
+use tidemark_stats::words::{count, level, milliseconds, number, percent, rate};
 
 impl Told<'_> {
     pub(super) fn table(&self, cells: impl Iterator<Item = Cell>) -> String {

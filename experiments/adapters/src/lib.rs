@@ -1,0 +1,35 @@
+//! Adapters for other stores: Redis, etcd, Postgres, MySQL, and any server that a command starts.
+//!
+//! It knows nothing of plans, runs or figures, and only the crate `tidemark` depends on it.
+//!
+//! Begin with [`ENTRIES`]. A new store is a file here, and an entry in the lists below.
+
+mod command;
+mod etcd;
+mod mysql;
+mod postgres;
+mod redis;
+
+use tidemark_proto::registry::Entry;
+use tidemark_store::store::scheme::System;
+use tidemark_store::system::{Build, maelstrom, tidemark};
+
+/// Every system that a run can start.
+pub const ENTRIES: &[Entry<Build>] = &[
+    tidemark::ENTRY,
+    redis::ENTRY,
+    etcd::ENTRY,
+    postgres::ENTRY,
+    mysql::ENTRY,
+    maelstrom::ENTRY,
+    command::ENTRY,
+];
+
+/// Every kind of store that can be measured while it runs.
+pub const SYSTEMS: &[System] = &[
+    redis::SYSTEM,
+    etcd::SYSTEM,
+    postgres::SYSTEM,
+    mysql::SYSTEM,
+    tidemark::SYSTEM,
+];

@@ -1,0 +1,83 @@
+//! The data folders of Postgres, and the user that its servers run as: they refuse to be root.
+
+use anyhow::Context as _;
+use rustix::process::geteuid;
+use std::fs;
+use std::path::{Path, PathBuf};
+use tidemark_store::system::{Seat, run};
+
+/// The folders in which Debian has the programs of each version, the newest first.
+pub(super) fn of_programs() -> Vec<PathBuf> {
+    let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
+    let mut versions: Vec<_> = versions.flatten().map(|entry| entry.path()).collect();
+    let number = |folder: &PathBuf| {
+        let name = folder.file_name().and_then(|name| name.to_str());
+        name.and_then(|name| name.parse::<u32>().ok())
+    };
+    versions.sort_by_key(number);
+    let folders = versions.into_iter().rev();
+    folders.map(|folder| folder.join("bin")).collect()
+}
+
+/// Fills a node's data folder, unless it has data. All nodes begin with copies of one folder, so that they can replicate.
+pub(super) fn prepare(program: &Path, seat: &Seat) -> anyhow::Result<()> {
+    let data = &seat.data;
+    if !data.join("PG_VERSION").exists() {
+        let template = data.with_file_name("template");
+        if !template.exists() {
+            fs::create_dir(&template)?;
+            give_to_its_user(&template)?;
+            let mut command = as_its_user(&program.with_file_name("initdb"));
+            command.extend(["-D".to_owned(), template.display().to_string()]);
+            command.extend(["--no-sync", "--auth=trust", "--username=postgres"].map(str::to_owned));
+            run(&command)?;
+        }
+        fs::remove_dir_all(data)?;
+        let copy = ["cp", "--archive"].map(str::to_owned).into_iter();
+        let folders = [&template, data].map(|folder| folder.display().to_string());
+        run(&copy.chain(folders).collect::<Vec<_>>())?;
+    }
+    if seat.primary().is_some() {
+        fs::write(data.join("standby.signal"), "")?;
+    }
+    Ok(())
+}
+
+/// The beginning of a command that runs a program as the user `postgres`, if this process is root.
+pub(super) fn as_its_user(program: &Path) -> Vec<String> {
+    let program = program.display().to_string();
+    if !geteuid().is_root() {
+        return vec![program];
+    }
+    // Changing the user would clear the signal that ends a process with its parent.
+    let words = [
+        "setpriv",
+        "--reuid=postgres",
+        "--regid=postgres",
+        "--clear-groups",
+        "--pdeathsig=KILL",
+    ];
+    words
+        .map(str::to_owned)
+        .into_iter()
+        .chain([program])
+        .collect()
+}
+
+fn give_to_its_user(folder: &Path) -> anyhow::Result<()> {
+    if geteuid().is_root() {
+        // The folder above it belongs to root, and must let the user pass.
+        let above = folder.parent().context("the data folder has no parent")?;
+        run(&[
+            "chmod".to_owned(),
+            "711".to_owned(),
+            above.display().to_string(),
+        ])?;
+        run(&[
+            "chown".to_owned(),
+            "postgres:".to_owned(),
+            folder.display().to_string(),
+        ])?;
+    }
+    Ok(())
+}

@@ -1,0 +1,92 @@
+//! Checks what partitioners promise, with all members that a plan has over time and the keys that it uses.
+
+use super::findings::Record;
+use super::trial::Trial;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use tidemark_node::config::{Config, partitioner_of};
+use tidemark_node::partitioner::{Change, PreferenceList, Roster};
+use tidemark_plan::plan::members::steps;
+use tidemark_proto::event::Event;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::registry::Promise;
+
+/// Records of the promises about which nodes hold a key.
+pub(super) fn records(trial: &Trial<'_>) -> BTreeMap<Promise, Record> {
+    let mut records: BTreeMap<Promise, Record> = BTreeMap::new();
+    let mut add = |promise, is_kept: bool, told: &dyn Fn() -> String| {
+        let record = records.entry(promise).or_default();
+        record.add(|| (!is_kept).then(told));
+    };
+    let (config, n) = (trial.plan.config(), trial.plan.replicas());
+    let keys = trial.events.iter().filter_map(|event| match event {
+        Event::Placed { key, .. } => Some(key),
+        _ => None,
+    });
+    let keys: BTreeSet<&Bytes> = keys.take(MOST_KEYS).collect();
+    let mut roster = Roster::of(trial.plan.nodes());
+    let mut before = lists(&config, n, &roster, &keys);
+    for (key, list) in &before {
+        let distinct: BTreeSet<_> = list.iter().collect();
+        let is_kept = distinct.len() == n.min(roster.nodes().len()) && list.len() == distinct.len();
+        add(Promise::PlacesEveryKey, is_kept, &|| {
+            format!("{key:?} is on {list:?}")
+        });
+    }
+    if trial.is_thorough()
+        && let Ok(partitioner) = partitioner_of(&config, &roster)
+    {
+        let first = |key: u32| partitioner.preference(&key.to_be_bytes(), 1)[0];
+        let owners: BTreeSet<_> = (0..5_000).map(first).collect();
+        let is_kept = owners.len() == roster.nodes().len();
+        add(Promise::EveryNodeOwns, is_kept, &|| {
+            format!("only {owners:?} ever come first in a preference list")
+        });
+    }
+    for step in steps(trial.plan) {
+        roster = roster.after(step.change);
+        let after = lists(&config, n, &roster, &keys);
+        for ((key, old), new) in before.iter().zip(after.values()) {
+            let told = || format!("{}: {key:?} was on {old:?}, and is on {new:?}", step.name);
+            if let Change::Replace { old: gone, new: by } = step.change {
+                let place = |node: &NodeId| if *node == gone { by } else { *node };
+                let is_kept = old.iter().map(place).eq(new.iter().copied());
+                add(Promise::ReplacesInPlace, is_kept, &told);
+                continue;
+            }
+            for (promise, n) in [(Promise::MovesFewOwners, 1), (Promise::MovesFewReplicas, n)] {
+                let is_kept = moves_few(
+                    step.change,
+                    &old[..n.min(old.len())],
+                    &new[..n.min(new.len())],
+                );
+                add(promise, is_kept, &told);
+            }
+        }
+        before = after;
+    }
+    records
+}
+
+/// Whether a join moves replicas only to the joining node, and a leave only from the leaving one.
+fn moves_few(change: Change, old: &[NodeId], new: &[NodeId]) -> bool {
+    match change {
+        Change::Join(joiner) => new.iter().all(|node| *node == joiner || old.contains(node)),
+        Change::Leave(leaver) => old.iter().all(|node| *node == leaver || new.contains(node)),
+        Change::Replace { .. } => true,
+    }
+}
+
+fn lists<'a>(
+    config: &Config,
+    n: usize,
+    roster: &Roster,
+    keys: &BTreeSet<&'a Bytes>,
+) -> BTreeMap<&'a Bytes, PreferenceList> {
+    let partitioner = partitioner_of(config, roster);
+    let partitioner = partitioner.expect("the plan's checks have built it");
+    let list = |key: &&'a Bytes| (*key, partitioner.preference(key, n));
+    keys.iter().map(list).collect()
+}
+
+const MOST_KEYS: usize = 50;

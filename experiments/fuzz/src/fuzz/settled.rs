@@ -1,0 +1,515 @@
+//! Checks what must hold once all nodes have been up for a while without load: repairs, hints and beliefs.
+
+use super::findings::Record;
+use super::promised::{has_time_for_hints, takes_hints};
+use super::replicas::Replicas;
+use super::trial::Trial;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tidemark_node::partitioner::Roster;
+use tidemark_plan::plan::Plan;
+use tidemark_plan::plan::members::steps;
+use tidemark_proto::event::{Event, Kind, MachineChange, Operation, Outcome, Verdict};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::message::Method;
+use tidemark_proto::span::Span;
+use tidemark_proto::upkeep::Chore;
+use tidemark_stats::words::counted;
+
+/// Checks that all replicas are equal, and that repairs no longer send keys.
+pub(super) fn convergence(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
+    let mut record = Record::default();
+    let (mut quiet, end) = (
+        quiet(trial.plan),
+        trial.plan.duration.0 + trial.plan.settle.0,
+    );
+    let mut hinted: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
+    // Who was sent a key, and which one if it was a hint.
+    let mut repairs: Vec<(NodeId, Option<&Bytes>)> = Vec::new();
+    // Each state that a replica has had. While repairs lead to new ones, they are slow but not in vain.
+    let mut states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
+    for event in &trial.events {
+        match event {
+            // A write that was under way for so long makes replicas differ once more.
+            Event::Received {
+                at,
+                method: Method::Store,
+                ..
+            } if *at > self::quiet(trial.plan) => return record,
+            Event::Stored(it) if states.insert((it.node, &it.key, it.digest)) => {
+                let settled = it.at + end.saturating_sub(it.at) / 2;
+                if it.at > trial.plan.duration.0 && settled > quiet {
+                    quiet = settled;
+                    repairs.clear();
+                }
+            }
+            Event::Upkeep(upkeep) if upkeep.chore == Chore::HintKept => {
+                hinted.insert(upkeep.operation, &upkeep.key);
+            }
+            Event::Sent {
+                at,
+                operation,
+                to,
+                method: Method::Repair | Method::Handoff,
+                ..
+            } if *at > quiet => repairs.push((*to, hinted.get(operation).copied())),
+            _ => {}
+        }
+    }
+    // A damaged copy counts as missing: repairs must replace it, unless no replica has a whole one.
+    let damaged = Damaged::at_end(&trial.events);
+    for (key, nodes) in placements(trial, replicas) {
+        let digests = nodes.iter().map(|node| {
+            let digest = replicas.digest(*node, key);
+            digest.filter(|_| !damaged.contains(*node, key))
+        });
+        let digests: BTreeSet<_> = digests.collect();
+        record.add(|| {
+            let key = String::from_utf8_lossy(key);
+            (digests.len() > 1).then(|| format!("the replicas of {key} still differ at the end"))
+        });
+    }
+    // A replica whose copy is damaged refuses hints, so they are sent again and again.
+    repairs.retain(|(to, hinted)| !hinted.is_some_and(|key| damaged.contains(*to, key)));
+    // Hints that are delivered slowly may still be on their way after a sweep has made the replicas equal.
+    if !repairs.is_empty() && !has_time_for_hints(trial) {
+        repairs.retain(|(_, hinted)| hinted.is_none());
+    }
+    if !repairs.is_empty() && record.broken.is_none() {
+        let keys = counted(repairs.len() as u64, "keys");
+        let told = format!("all replicas are equal, but repairs sent {keys} after {quiet:?}");
+        record.broken = Some(told);
+    }
+    record
+}
+
+/// Checks that every hint was delivered or has expired. A replica whose copy is damaged refuses hints, so those may be left.
+pub(super) fn hints(trial: &Trial<'_>) -> Record {
+    let mut record = Record::default();
+    // The hints that a machine fault may have taken, and how many hints each node has reported since its last fault.
+    let (mut doubtful, mut left) = (BTreeSet::new(), BTreeMap::new());
+    let mut kept: BTreeSet<(NodeId, Option<NodeId>, &Bytes)> = BTreeSet::new();
+    for event in &trial.events {
+        match event {
+            Event::Upkeep(upkeep) => {
+                let hint = (upkeep.node, upkeep.peer, &upkeep.key);
+                match upkeep.chore {
+                    Chore::HintKept => {
+                        record.chances += 1;
+                        kept.insert(hint);
+                    }
+                    Chore::HintDelivered | Chore::HintExpired => {
+                        kept.remove(&hint);
+                    }
+                    Chore::HintDropped => {}
+                    _ => continue,
+                }
+                doubtful.remove(&hint);
+                left.insert(upkeep.node, upkeep.count);
+            }
+            Event::Machine { node, change, .. } if takes_hints(trial.plan, *change) => {
+                doubtful.extend(kept.extract_if(.., |(keeper, ..)| keeper == node));
+                left.remove(node);
+            }
+            _ => {}
+        }
+    }
+    let damaged = Damaged::at_end(&trial.events);
+    for (keeper, replica, key) in kept.iter().chain(&doubtful) {
+        if replica.is_some_and(|replica| damaged.contains(replica, key))
+            && let Some(count) = left.get_mut(keeper)
+        {
+            *count = count.saturating_sub(1);
+        }
+    }
+    let left = left.into_iter().find(|(_, count)| *count > 0);
+    let left = left.map(|(node, count)| format!("{node} still keeps {}", counted(count, "hints")));
+    let undelivered = kept.into_iter().find_map(|(keeper, replica, key)| {
+        let replica = replica.filter(|replica| !damaged.contains(*replica, key))?;
+        let key = String::from_utf8_lossy(key);
+        Some(format!(
+            "{keeper} never delivered its hint for {key} to {replica}"
+        ))
+    });
+    record.broken = undelivered.or(left);
+    record
+}
+
+/// Checks that every member believes every other to be up. Two detectors may err for a short time. φ expects heartbeats to be more
+/// regular than gossip makes them. And gossip to some random peers can leave a node without news for longer than any timeout.
+pub(super) fn beliefs(trial: &Trial<'_>) -> Record {
+    let detector = trial.plan.membership.options.get("detector");
+    let is_phi = detector.is_some_and(|detector| detector.get("phi").is_some());
+    let fanout = trial
+        .plan
+        .membership
+        .options
+        .get("fanout")
+        .and_then(|it| it.as_u64());
+    let is_random = fanout.is_some_and(|fanout| fanout + 1 < trial.plan.members().len() as u64);
+    let latest = if is_phi || is_random {
+        quiet(trial.plan)
+    } else {
+        Duration::MAX
+    };
+    let mut beliefs: BTreeMap<(NodeId, NodeId), (Chore, Duration)> = BTreeMap::new();
+    for event in &trial.events {
+        match event {
+            Event::Upkeep(upkeep) => {
+                let is_belief = [Chore::BelievesUp, Chore::Suspects, Chore::BelievesDown];
+                if let Some(peer) = upkeep.peer.filter(|_| is_belief.contains(&upkeep.chore)) {
+                    beliefs.insert((upkeep.node, peer), (upkeep.chore, upkeep.at));
+                }
+            }
+            Event::Machine {
+                node,
+                change: MachineChange::Restarted | MachineChange::RestartedEmpty,
+                ..
+            } => {
+                beliefs.retain(|(watcher, _), _| watcher != node);
+            }
+            _ => {}
+        }
+    }
+    let steps = steps(trial.plan).into_iter().map(|step| step.change);
+    let members = steps.fold(Roster::of(trial.plan.nodes()), |roster, change| {
+        roster.after(change)
+    });
+    let is_member = |node: &NodeId| members.nodes().contains(node);
+    beliefs.retain(|(watcher, peer), _| is_member(watcher) && is_member(peer));
+    let mut record = Record::default();
+    for ((watcher, peer), (belief, since)) in beliefs {
+        let is_wrong = belief != Chore::BelievesUp && since <= latest;
+        let told = || format!("{peer} is up, but {watcher} still suspects it or considers it down");
+        record.add(|| is_wrong.then(told));
+    }
+    record
+}
+
+/// A key's last read, and what happened since it began.
+struct LastRead<'a> {
+    read: &'a Operation,
+    answered: BTreeSet<NodeId>,
+    /// Whether only this read's repairs changed the key.
+    is_alone: bool,
+    /// The repairs that were sent and have not arrived.
+    under_way: i64,
+}
+
+/// Checks that a key is equal on all its replicas after a read that all of them answered, if nothing happened to it afterwards.
+pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
+    let timeout = trial.plan.replication.options.get("timeout");
+    let timeout = timeout.and_then(|timeout| timeout.as_str()?.parse().ok());
+    let timeout = timeout.map_or(Duration::MAX, |Span(timeout)| timeout);
+    let mut last: BTreeMap<&Bytes, LastRead<'_>> = BTreeMap::new();
+    let mut keys: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
+    let placed = placements(trial, replicas);
+    // When something last happened to a machine, or a node refused a message, or a repair was lost.
+    let mut disturbed = Duration::ZERO;
+    for event in &trial.events {
+        match event {
+            Event::Returned(read) if read.kind == Kind::Get && read.outcome == Outcome::Ok => {
+                keys.insert(read.id, &read.key);
+                last.insert(
+                    &read.key,
+                    LastRead {
+                        read,
+                        answered: read.coordinator.into_iter().collect(),
+                        is_alone: read.attempts == 1,
+                        under_way: 0,
+                    },
+                );
+            }
+            Event::Machine { at, .. } | Event::Refused { at, .. } => disturbed = disturbed.max(*at),
+            Event::Fate(passage)
+                if passage.method == Method::Repair.name() && passage.verdict == Verdict::Lost =>
+            {
+                disturbed = disturbed.max(passage.at);
+            }
+            _ => {}
+        }
+    }
+    for event in &trial.events {
+        let of = |operation: &OperationId| keys.get(operation).copied();
+        match event {
+            Event::Stored(stored) if stored.method != Method::Repair => {
+                if let Some(last) = last.get_mut(&stored.key) {
+                    last.is_alone &= stored.at < last.read.invoked;
+                }
+            }
+            Event::Invoked(write) => {
+                if let Some(last) = last.get_mut(&write.key) {
+                    last.is_alone &= write.invoked < last.read.invoked;
+                }
+            }
+            Event::Sent {
+                operation,
+                method: Method::Repair,
+                ..
+            } => {
+                if let Some(last) = of(operation).and_then(|key| last.get_mut(key)) {
+                    last.under_way += 1;
+                }
+            }
+            Event::Received {
+                operation,
+                method: Method::Repair,
+                ..
+            } => {
+                if let Some(last) = of(operation).and_then(|key| last.get_mut(key)) {
+                    last.under_way -= 1;
+                }
+            }
+            Event::Received {
+                at,
+                operation,
+                from,
+                to,
+                method: Method::FetchReply,
+            } => {
+                if let Some(last) = of(operation).and_then(|key| last.get_mut(key))
+                    && last.read.id == *operation
+                    && last.read.coordinator == Some(*to)
+                    && *at < last.read.invoked.saturating_add(timeout)
+                {
+                    last.answered.insert(*from);
+                }
+            }
+            _ => {}
+        }
+    }
+    let mut record = Record::default();
+    for (key, last) in last {
+        let nodes = placed.get(key).copied().unwrap_or_default();
+        let is_quiet = last.is_alone && last.under_way <= 0 && disturbed < last.read.invoked;
+        let has_all = nodes.iter().all(|node| last.answered.contains(node));
+        if nodes.is_empty() || !is_quiet || !has_all {
+            continue;
+        }
+        let digests = nodes.iter().map(|node| replicas.digest(*node, key));
+        let digests: BTreeSet<_> = digests.collect();
+        record.add(|| {
+            let (read, key) = (last.read.id, String::from_utf8_lossy(key));
+            let told = || format!("all replicas of {key} answered {read}, and still differ");
+            (digests.len() > 1).then(told)
+        });
+    }
+    record
+}
+
+/// The replicas of each key at the end: those that were reported last.
+///
+/// That report can be outdated: a host that catches up reports old placements, and a cluster that loses all its disks returns to its
+/// first members. So if it names a node without the key, an earlier placement counts whose nodes are exactly those with the key.
+fn placements<'a>(
+    trial: &'a Trial<'_>,
+    replicas: &Replicas<'_>,
+) -> BTreeMap<&'a Bytes, &'a [NodeId]> {
+    let mut reports: BTreeMap<&Bytes, Vec<&[NodeId]>> = BTreeMap::new();
+    for event in &trial.events {
+        if let Event::Placed { key, nodes } = event {
+            reports.entry(key).or_default().push(nodes);
+        }
+    }
+    let members = trial.plan.members();
+    let placements = reports.into_iter().filter_map(|(key, reports)| {
+        let holds = |node: &NodeId| replicas.digest(*node, key).is_some();
+        let is_held = |nodes: &&[NodeId]| members.iter().all(|it| holds(it) == nodes.contains(it));
+        let last = *reports.last()?;
+        let earlier = reports
+            .into_iter()
+            .rfind(is_held)
+            .filter(|_| !last.iter().all(holds));
+        Some((key, earlier.unwrap_or(last)))
+    });
+    placements.collect()
+}
+
+/// The middle of the quiet phase. By then, nodes have had time to settle.
+pub(super) fn quiet(plan: &Plan) -> Duration {
+    plan.duration.0 + plan.settle.0 / 2
+}
+
+/// The damaged copies, in the words of the nodes that found them.
+struct Damaged<'a>(BTreeSet<&'a str>);
+
+impl<'a> Damaged<'a> {
+    /// The copies that were found damaged and were not replaced afterwards.
+    fn at_end(events: &'a [Event]) -> Self {
+        let mut damaged: BTreeSet<&str> = BTreeSet::new();
+        for event in events {
+            match event {
+                Event::Refused { reason, .. } if reason.ends_with("is damaged") => {
+                    damaged.insert(reason);
+                }
+                Event::Stored(stored) if !damaged.is_empty() => {
+                    damaged.remove(damage(stored.node, &stored.key).as_str());
+                }
+                _ => {}
+            }
+        }
+        Self(damaged)
+    }
+
+    fn contains(&self, node: NodeId, key: &Bytes) -> bool {
+        !self.0.is_empty() && self.0.contains(damage(node, key).as_str())
+    }
+}
+
+/// What a node says of a damaged copy.
+fn damage(node: NodeId, key: &Bytes) -> String {
+    let key = String::from_utf8_lossy(key);
+    format!("{node}'s copy of {key:?} is damaged")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fuzz::history::Ancestry;
+    use crate::fuzz::{Plant, broken};
+    use serde_json::{Value, json};
+    use tidemark_proto::event::Stored;
+    use tidemark_proto::registry::Promise;
+    use tidemark_proto::upkeep::Upkeep;
+
+    /// If this fails, the search reports keys of which no whole copy is left, or misses damage that a repair should have replaced.
+    #[test]
+    fn damage_must_be_repaired_while_a_copy_is_whole() {
+        let as_it_is: Plant = |_| {};
+        let without_repairs: Plant = |plan: &mut Plan| plan.repair.clear();
+        for (struck, plant, is_broken) in [
+            (json!("all"), as_it_is, false),
+            (json!(["n1"]), as_it_is, false),
+            (json!(["n1"]), without_repairs, true),
+        ] {
+            for seed in 1..=4 {
+                let faults = json!([
+                    { "at": "500ms", "for": "10ms", "every": "20ms", "bit_rot": struck },
+                ]);
+                let plan = plan(seed, &json!({ "kind": "fixed" }), &faults);
+                let is_found = broken(&plan, plant).contains_key(Promise::Converges.text());
+                assert_eq!(is_found, is_broken, "{struck}, seed {seed}");
+            }
+        }
+    }
+
+    /// If this fails, the search reports hints that a replica must refuse, or misses others.
+    #[test]
+    fn hints_may_be_left_and_sent_again_only_for_damaged_copies() {
+        let kept = upkeep(Chore::HintKept, Duration::ZERO);
+        let sent = Event::Sent {
+            at: Duration::from_secs(20),
+            operation: OperationId::NONE,
+            from: NodeId::node(1),
+            to: N2,
+            method: Method::Handoff,
+            k: 1,
+        };
+        let refused = Event::Refused {
+            at: Duration::ZERO,
+            node: N2,
+            operation: OperationId::NONE,
+            reason: "n2's copy of \"k\" is damaged".into(),
+        };
+        let replaced = Event::Stored(Box::new(Stored {
+            at: Duration::ZERO,
+            node: N2,
+            operation: OperationId::NONE,
+            method: Method::Repair,
+            key: Bytes::from_static(b"k"),
+            digest: 1,
+            versions: vec![OperationId::new(NodeId::client(1), 1)],
+        }));
+        for (events, is_broken) in [
+            (vec![kept.clone(), sent.clone()], true),
+            (vec![kept.clone(), sent.clone(), refused.clone()], false),
+            (vec![kept, sent, refused, replaced], true),
+        ] {
+            let plan = plan(1, &json!({ "kind": "fixed" }), &json!([]));
+            let ancestry = Ancestry::of(&events);
+            let replicas = Replicas::follow(&events, &ancestry, None);
+            let trial = Trial {
+                plan: &plan,
+                events,
+            };
+            for record in [hints(&trial), convergence(&trial, &replicas)] {
+                assert_eq!(record.broken.is_some(), is_broken, "{:?}", record.broken);
+            }
+        }
+    }
+
+    /// If this fails, the search reports hints that a power loss took, or misses hints that it cannot have taken.
+    #[test]
+    fn a_power_loss_takes_only_hints_that_were_not_synced() {
+        for (sync, is_broken) in [("interval", false), ("batch", true)] {
+            let mut plan = plan(1, &json!({ "kind": "fixed" }), &json!([]));
+            let storage = json!({ "kind": "model", "sync": sync });
+            plan.storage = serde_json::from_value(storage).unwrap();
+            let power_loss = Event::Machine {
+                at: Duration::ZERO,
+                node: NodeId::node(1),
+                change: MachineChange::LostPower,
+            };
+            let record = hints(&Trial {
+                plan: &plan,
+                events: vec![upkeep(Chore::HintKept, Duration::ZERO), power_loss],
+            });
+            assert_eq!(record.broken.is_some(), is_broken, "sync: {sync}");
+        }
+    }
+
+    /// If this fails, the search reports errors of the φ detector that the next heartbeat corrects, or misses those that last.
+    #[test]
+    fn only_the_phi_detector_may_err_and_not_for_long() {
+        for (detector, since, is_broken) in [
+            (json!({ "phi": {} }), 21, false),
+            (json!({ "phi": {} }), 5, true),
+            (json!({ "dead_after": "5s" }), 21, true),
+        ] {
+            let membership = json!({ "kind": "heartbeat", "detector": detector });
+            let plan = plan(1, &membership, &json!([]));
+            let down = upkeep(Chore::BelievesDown, Duration::from_secs(since));
+            let record = beliefs(&Trial {
+                plan: &plan,
+                events: vec![down],
+            });
+            assert_eq!(record.broken.is_some(), is_broken, "{detector}, {since} s");
+        }
+    }
+
+    /// Two nodes that hold three keys, with 2 s of load and 20 s of quiet.
+    fn plan(seed: u64, membership: &Value, faults: &Value) -> Plan {
+        let plan = Plan::simulated(json!({
+            "question": "What is left at the end?",
+            "seed": seed,
+            "duration": "2s",
+            "warmup": "0s",
+            "settle": "20s",
+            "cluster": { "nodes": 2 },
+            "replication": { "kind": "strict", "n": 2, "r": 1, "w": 1 },
+            "repair": [{ "kind": "sweep" }],
+            "membership": membership,
+            "workload": { "kind": "uniform", "keys": 3, "reads": 0.5, "value_bytes": 1 },
+            "client": { "count": 1, "rate": 50.0 },
+            "fault": faults,
+        }));
+        plan.unwrap()
+    }
+
+    /// What n1 does for n2.
+    fn upkeep(chore: Chore, at: Duration) -> Event {
+        Event::Upkeep(Box::new(Upkeep {
+            at,
+            node: NodeId::node(1),
+            chore,
+            peer: Some(N2),
+            operation: OperationId::NONE,
+            key: Bytes::from_static(b"k"),
+            count: 1,
+            bytes: 1,
+        }))
+    }
+
+    const N2: NodeId = NodeId::node(2);
+}

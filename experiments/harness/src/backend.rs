@@ -1,0 +1,123 @@
+//! What all back-ends share: a run, its progress, and faults that people add while it goes on.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::thread;
+use std::time::Duration;
+use tidemark_plan::plan::machine::Blow;
+use tidemark_plan::plan::{Fault, Plan};
+use tidemark_proto::clock::Clock;
+use tidemark_proto::event::Event;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::time::nanoseconds;
+
+/// Running nodes and their network, to which people can add faults.
+#[doc(hidden)]
+pub trait Breakable {
+    /// The time since the run's epoch.
+    fn now(&self) -> Duration;
+    /// Every node and gateway with its life, and its process id if it is up.
+    fn processes(&self) -> Vec<(NodeId, u32, Option<u32>)>;
+    /// How many messages the network has seen and lost, and how many it holds.
+    fn messages(&self) -> anyhow::Result<(u64, u64, u64)>;
+    fn strike(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()>;
+    fn mend(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()>;
+    /// Replaces all network faults with these.
+    fn set_faults(&mut self, faults: Vec<Fault>) -> anyhow::Result<()>;
+    fn note(&mut self, event: Event);
+
+    /// The nodes and gateways that are up.
+    fn up(&self) -> Vec<NodeId> {
+        let processes = self.processes().into_iter();
+        processes
+            .filter_map(|(id, _, process)| process.map(|_| id))
+            .collect()
+    }
+}
+
+/// Adds faults to a run in real time. The run calls it; `()` adds none.
+#[doc(hidden)]
+pub trait Steering {
+    /// The nodes are up, and clients reach them at these addresses.
+    fn begin(&mut self, _clock: Clock, _nodes: BTreeMap<NodeId, String>) -> anyhow::Result<()> {
+        Ok(())
+    }
+    /// Called many times a second.
+    fn steer(&mut self, _run: &Run, _target: &mut dyn Breakable) -> anyhow::Result<()> {
+        Ok(())
+    }
+    /// The run is over.
+    fn end(&mut self, _target: &mut dyn Breakable) -> anyhow::Result<()> {
+        Ok(())
+    }
+}
+
+impl Steering for () {}
+
+/// One run of a plan.
+pub struct Run {
+    /// The plan, with scaled times.
+    pub plan: Plan,
+    /// How far the run has come, and whether it should stop.
+    pub progress: Arc<Progress>,
+}
+
+/// How far a run has come, and whether it was asked to stop.
+#[derive(Debug, Default)]
+pub struct Progress {
+    elapsed_ns: AtomicU64,
+    operations: AtomicU64,
+    stop: Arc<AtomicBool>,
+}
+
+impl Progress {
+    /// Progress of another run, which stops when this one does.
+    #[must_use]
+    pub fn another(&self) -> Self {
+        Self {
+            stop: Arc::clone(&self.stop),
+            ..Self::default()
+        }
+    }
+
+    /// Records how far the run has come.
+    pub fn reach(&self, elapsed: Duration) {
+        self.elapsed_ns
+            .store(nanoseconds(elapsed), Ordering::Relaxed);
+    }
+
+    /// Counts an operation that has returned.
+    pub fn count_operation(&self) {
+        self.operations.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// How far the run has come, and how many operations have returned.
+    pub fn read(&self) -> (Duration, u64) {
+        let elapsed = Duration::from_nanos(self.elapsed_ns.load(Ordering::Relaxed));
+        (elapsed, self.operations.load(Ordering::Relaxed))
+    }
+
+    /// Asks the run to stop.
+    pub fn stop(&self) {
+        self.stop.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the run was asked to stop.
+    pub fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+}
+
+/// How many runs to carry out at a time: as many as asked for, or one per core, but only one if they run on real processes.
+#[must_use]
+pub fn jobs(backend: &str, asked: Option<NonZeroUsize>) -> usize {
+    match backend {
+        "sim" => asked.map_or_else(
+            || thread::available_parallelism().map_or(1, usize::from),
+            NonZeroUsize::get,
+        ),
+        _ => 1,
+    }
+}

@@ -1,0 +1,65 @@
+//! Which write each node was last found to hold of each key, for stores that report nothing themselves.
+
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_proto::event::{Event, Stored};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::message::Method;
+use xxhash_rust::xxh3::xxh3_64;
+
+#[derive(Default)]
+pub struct Census(BTreeMap<(Bytes, NodeId), Option<OperationId>>);
+
+impl Census {
+    /// Takes the result of a read: `None` if the node has no value, and [`OperationId::NONE`] if it is not known what it has.
+    /// Returns an event if that has changed.
+    pub fn find(
+        &mut self,
+        at: Duration,
+        key: Bytes,
+        node: NodeId,
+        write: Option<OperationId>,
+    ) -> Option<Event> {
+        if self.0.insert((key.clone(), node), write) == Some(write) {
+            return None;
+        }
+        Some(Event::Stored(Box::new(Stored {
+            at,
+            node,
+            operation: OperationId::NONE,
+            method: Method::Get,
+            key,
+            digest: write.map_or(0, |write| xxh3_64(&write.bits().to_be_bytes())),
+            versions: write.into_iter().collect(),
+        })))
+    }
+
+    /// Whether all nodes were last found to hold the same.
+    pub fn is_equal(&self) -> bool {
+        let mut neighbours = self.0.iter().zip(self.0.iter().skip(1));
+        neighbours.all(|(((key, _), write), ((next, _), other))| key != next || write == other)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_are_equal_once_each_key_has_the_same_write_everywhere() {
+        let mut census = Census::default();
+        let [n1, n2] = [1, 2].map(NodeId::node);
+        let [one, two] = [1, 2].map(|number| Some(OperationId::new(NodeId::client(1), number)));
+        let mut find = |key: &'static str, node, write| {
+            let event = census.find(Duration::ZERO, key.into(), node, write);
+            (event.is_some(), census.is_equal())
+        };
+        assert_eq!(find("x", n1, one), (true, true));
+        assert_eq!(find("x", n2, None), (true, false));
+        assert_eq!(find("y", n1, two), (true, false));
+        assert_eq!(find("y", n2, two), (true, false));
+        assert_eq!(find("x", n2, one), (true, true));
+        assert_eq!(find("x", n2, one), (false, true));
+    }
+}

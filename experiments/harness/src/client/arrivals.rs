@@ -1,0 +1,43 @@
+//! When operations begin: in an open loop, which never waits for earlier operations.
+
+use rand::Rng;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use std::time::Duration;
+use tidemark_plan::plan::client::{Arrivals, ClientOptions};
+
+pub(super) struct ArrivalTimes {
+    spacing: Arrivals,
+    /// Arrivals per second.
+    rate: f64,
+    /// Every arrival is before this time.
+    end: Duration,
+    chance: Xoshiro256PlusPlus,
+}
+
+impl ArrivalTimes {
+    pub(super) fn new(options: &ClientOptions, end: Duration, chance: Xoshiro256PlusPlus) -> Self {
+        Self {
+            spacing: options.arrivals,
+            rate: options.rate,
+            end,
+            chance,
+        }
+    }
+
+    /// The next arrival after `last`; `None` if there are no more.
+    pub(super) fn after(&mut self, last: Duration) -> Option<Duration> {
+        let gap = match self.spacing {
+            Arrivals::Fixed => 1.0,
+            Arrivals::Poisson => exponential(&mut self.chance),
+        };
+        let next = last + Duration::from_nanos((gap / self.rate * 1e9).round() as u64);
+        (next < self.end).then_some(next)
+    }
+}
+
+/// Draws from the exponential distribution with mean 1.
+pub(super) fn exponential(chance: &mut Xoshiro256PlusPlus) -> f64 {
+    // Above 0, so that the logarithm is finite.
+    let unit = ((chance.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64;
+    -libm::log(unit)
+}

@@ -1,0 +1,197 @@
+//! Which node a client asks.
+
+use super::arrivals::exponential;
+use bytes::Bytes;
+use rand::Rng;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use std::time::Duration;
+use tidemark_node::chance;
+use tidemark_node::config::partitioner;
+use tidemark_node::partitioner::Partitioner;
+use tidemark_plan::plan::Plan;
+use tidemark_plan::plan::client::{MoveAfter, Route};
+use tidemark_plan::request::below;
+use tidemark_plan::workload::Script;
+use tidemark_proto::event::Kind;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::registry::OptionError;
+
+pub(super) struct Router {
+    route: Route,
+    move_after: Option<MoveAfter>,
+    coordinators: Vec<NodeId>,
+    partitioner: Box<dyn Partitioner>,
+    replicas: usize,
+    chance: Xoshiro256PlusPlus,
+    moves: Xoshiro256PlusPlus,
+    stays: Vec<Stay>,
+}
+
+#[derive(Clone, Copy)]
+struct Stay {
+    /// The node's index among the coordinators.
+    node: usize,
+    /// Requests sent so far, to earlier nodes too.
+    sent: usize,
+    /// The client moves once `sent` reaches this.
+    sends: usize,
+    until: Duration,
+}
+
+impl Router {
+    pub(super) fn new(plan: &Plan) -> anyhow::Result<Self> {
+        let stream = |purpose| chance::stream(plan.seed, purpose, NodeId::client(1));
+        let mut router = Self {
+            route: plan.client.route,
+            move_after: plan.client.move_after,
+            coordinators: plan.coordinators(),
+            partitioner: partitioner(&plan.config())?,
+            replicas: plan.replicas(),
+            chance: stream("route"),
+            moves: stream("moves"),
+            stays: Vec::new(),
+        };
+        for client in 0..usize::from(plan.client.count) {
+            let stay = router.stay(Duration::ZERO, client, 0);
+            router.stays.push(stay);
+        }
+        Ok(router)
+    }
+
+    pub(super) fn choose(
+        &mut self,
+        now: Duration,
+        client: NodeId,
+        key: &[u8],
+        kind: Kind,
+    ) -> NodeId {
+        let client = usize::from(client.number()) - 1;
+        let Stay { node, sent, .. } = self.stay_of(now, client);
+        self.stays[client].sent += 1;
+        let index = match self.route {
+            Route::Sticky => node,
+            Route::Random => (self.chance.next_u64() >> 32) as usize,
+            Route::RoundRobin => client + sent,
+            Route::TokenAware => match self.partitioner.preference(key, 1).first() {
+                Some(node) => return *node,
+                None => client,
+            },
+            Route::Primary if kind == Kind::Get && self.coordinators.len() > 1 => {
+                1 + below(self.coordinators.len() as u64 - 1, &mut self.chance) as usize
+            }
+            Route::Primary => 0,
+        };
+        self.coordinators[index % self.coordinators.len()]
+    }
+
+    pub(super) fn keys(&self, script: &Script) -> Result<Vec<Bytes>, OptionError> {
+        script.keys(&*self.partitioner)
+    }
+
+    pub(super) fn replicas(&self, key: &Bytes) -> Vec<NodeId> {
+        self.partitioner.preference(key, self.replicas).to_vec()
+    }
+
+    /// Where the client is now, after a move if one is due.
+    fn stay_of(&mut self, now: Duration, client: usize) -> Stay {
+        let stay = self.stays[client];
+        if stay.sent < stay.sends && now < stay.until {
+            return stay;
+        }
+        let others = self.coordinators.len() as u64 - 1;
+        let node = stay.node + 1 + below(others, &mut self.moves) as usize;
+        self.stays[client] = self.stay(now, node % self.coordinators.len(), stay.sent);
+        self.stays[client]
+    }
+
+    fn stay(&mut self, now: Duration, node: usize, sent: usize) -> Stay {
+        let (mut sends, mut until) = (usize::MAX, Duration::MAX);
+        match self.move_after {
+            None => {}
+            Some(MoveAfter::Requests(requests)) => sends = sent + requests as usize,
+            Some(MoveAfter::Time(mean)) => {
+                until = now + mean.0.mul_f64(exponential(&mut self.moves));
+            }
+        }
+        Stay {
+            node,
+            sent,
+            sends,
+            until,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+    use tidemark_plan::plan::load;
+
+    /// Which node c2 asks in each millisecond of 200 s.
+    fn asked(move_after: &str) -> Vec<NodeId> {
+        let set = format!("client.move_after={move_after}");
+        let (_, plan) = load("quickstart", "sim", &[set]).unwrap();
+        let mut router = Router::new(&plan).unwrap();
+        let ask = |ms| {
+            router.choose(
+                Duration::from_millis(ms),
+                NodeId::client(2),
+                b"k",
+                Kind::Get,
+            )
+        };
+        (0..200_000).map(ask).collect()
+    }
+
+    fn stays(asked: &[NodeId]) -> Vec<usize> {
+        asked.chunk_by(PartialEq::eq).map(<[_]>::len).collect()
+    }
+
+    #[test]
+    fn after_so_many_requests_a_client_moves_to_any_other_node() {
+        let asked = asked("10");
+        assert_eq!(asked[0], NodeId::node(2));
+        assert_eq!(stays(&asked), vec![10; 20_000]);
+        for node in 1..=5 {
+            let there = asked.iter().filter(|id| **id == NodeId::node(node)).count();
+            assert!((35_000..45_000).contains(&there), "n{node}: {there}");
+        }
+    }
+
+    #[test]
+    fn after_a_time_a_client_moves_and_the_time_is_exponential() {
+        let stays = stays(&asked("'100ms'"));
+        let count = stays.len() as f64;
+        let mean = 200_000.0 / count;
+        // Within four standard errors. An exponential time exceeds its mean with probability 1 / e.
+        assert!((mean - 100.0).abs() < 4.0 * 100.0 / count.sqrt(), "{mean}");
+        let longer = stays.iter().filter(|stay| **stay > 100).count() as f64 / count;
+        assert!((longer - (-1.0f64).exp()).abs() < 0.04, "{longer}");
+    }
+
+    #[test]
+    fn with_a_primary_writes_go_to_the_first_node_and_reads_to_all_others() {
+        let sets = ["client.route=primary".to_owned()];
+        let (_, plan) = load("quickstart", "sim", &sets).unwrap();
+        let mut router = Router::new(&plan).unwrap();
+        let mut ask = |kind| router.choose(Duration::ZERO, NodeId::client(3), b"k", kind);
+        assert_eq!(ask(Kind::Put), NodeId::node(1));
+        assert_eq!(ask(Kind::Delete), NodeId::node(1));
+        let reads: BTreeSet<_> = (0..100).map(|_| ask(Kind::Get)).collect();
+        assert!(reads.into_iter().eq((2..=5).map(NodeId::node)));
+    }
+
+    #[test]
+    fn who_is_told_of_no_move_stays() {
+        let (_, plan) = load("quickstart", "sim", &[]).unwrap();
+        let mut router = Router::new(&plan).unwrap();
+        for second in 0..1_000 {
+            for client in 1..=15 {
+                let at = Duration::from_secs(second);
+                let node = router.choose(at, NodeId::client(client), b"k", Kind::Put);
+                assert_eq!(node, NodeId::node(1 + (client - 1) % 5));
+            }
+        }
+    }
+}

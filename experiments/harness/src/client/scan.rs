@@ -1,0 +1,86 @@
+//! How clients scan a range, and how the history records the scan.
+//!
+//! The history has only operations on single keys. A client knows every key of its range, so it records one read of each, with
+//! the times of the scan. A key that the scan did not return is a read that found nothing.
+
+use super::flight::{Beginning, Flight, succeeded};
+use super::{Clients, Want, returned};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_node::request::{Answer, Call, Scan, ScanFrom, ScanValues, Scanned};
+use tidemark_plan::plan::Plan;
+use tidemark_proto::event::Kind;
+use tidemark_store::system::OWN;
+
+/// How clients read a range of keys.
+#[derive(Clone, Copy)]
+pub(super) enum Scanning {
+    /// With a scan that needs this many replicas of every key; `None` for a majority.
+    Range(Option<u32>),
+    /// Key by key, because the store has no scans.
+    Reads,
+}
+
+impl Scanning {
+    pub(super) fn of(plan: &Plan) -> Self {
+        if plan.system.kind != OWN {
+            return Self::Reads;
+        }
+        let r = plan.replication.options.get("r");
+        Self::Range(r.and_then(|r| u32::try_from(r.as_u64()?).ok()))
+    }
+}
+
+impl Clients {
+    /// Scans keys that are adjacent in key order. `reads` has one read for each key.
+    pub(super) fn scan(&mut self, reads: Vec<Beginning>, wants: &mut Vec<Want>) {
+        let Scanning::Range(quorum) = self.scanning else {
+            return reads.into_iter().for_each(|read| self.get(read, wants));
+        };
+        let (Some(first), Some(last)) = (reads.first(), reads.last()) else {
+            return;
+        };
+        let scan = Scan {
+            from: ScanFrom::Key {
+                from: first.key.clone(),
+                until: Some([&last.key[..], b"\0"].concat().into()),
+            },
+            limit: 0,
+            values: ScanValues::Returned,
+            quorum,
+        };
+        let mut flight = Flight::new(first.clone(), Kind::Get, Call::Scan(scan));
+        flight.request.key = Bytes::new();
+        flight.others = (reads.into_iter().skip(1).map(|read| (read.id, read.key))).collect();
+        self.begin(flight, wants);
+    }
+
+    /// Records the reads that a page covers, and asks for the next page if keys are left.
+    pub(super) fn scanned(
+        &mut self,
+        now: Duration,
+        flight: &Flight,
+        page: Scanned,
+        wants: &mut Vec<Want>,
+    ) {
+        let entries = page.entries.into_iter();
+        let mut found: BTreeMap<_, _> = entries.map(|it| (it.key, it.answer)).collect();
+        let is_left =
+            |key: &Bytes| matches!(&page.next, Some(ScanFrom::Key { from, .. }) if key >= from);
+        let mut left = Vec::new();
+        for operation in flight.operations(flight.operation.clone()) {
+            if is_left(&operation.key) {
+                left.push(Beginning::of(&operation));
+                continue;
+            }
+            let answer = Answer {
+                answered: page.answered.clone(),
+                coordinator: Some(operation.asked),
+                ..found.remove(&operation.key).unwrap_or_default()
+            };
+            wants.push(returned(succeeded(operation, now, answer).0));
+        }
+        self.scan(left, wants);
+    }
+}

@@ -1,0 +1,46 @@
+//! Values that name the operation that wrote them, followed by padding.
+
+use bytes::Bytes;
+use tidemark_node::datatype::integer;
+use tidemark_proto::id::OperationId;
+
+/// The value that an operation writes: `length` bytes, or more if the operation's name is longer.
+pub(super) fn value_of(operation: OperationId, length: usize) -> Bytes {
+    let name = format!("{operation} ");
+    let mut value = vec![b'.'; length.max(name.len())];
+    value[..name.len()].copy_from_slice(name.as_bytes());
+    Bytes::from(value)
+}
+
+/// The operation that wrote a value; `None` if the value is not one of ours.
+pub fn writer_of(value: &[u8]) -> Option<OperationId> {
+    let end = value.iter().position(|byte| *byte == b' ')?;
+    std::str::from_utf8(&value[..end]).ok()?.parse().ok()
+}
+
+/// The value that an operation writes to increment a key: its name and the new total.
+pub(super) fn value_with_total(operation: OperationId, total: i64) -> Bytes {
+    format!("{operation} {total}").into()
+}
+
+/// The total in a counter or in a value from [`value_with_total`].
+pub(super) fn total_of(value: &[u8]) -> Option<i64> {
+    integer(value.rsplit(|byte| *byte == b' ').next()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_proto::id::NodeId;
+
+    #[test]
+    fn a_value_names_its_writer_whatever_its_length() {
+        let operation = OperationId::new(NodeId::client(3), 17);
+        for length in [0, 6, 7, 100] {
+            let value = value_of(operation, length);
+            assert_eq!(writer_of(&value), Some(operation));
+            assert_eq!(value.len(), length.max(6));
+        }
+        assert_eq!(writer_of(b"somebody else's"), None);
+    }
+}

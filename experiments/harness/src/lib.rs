@@ -1,0 +1,15 @@
+//! What all back-ends share: clients, membership changes, a run's progress, and the files of its history.
+//!
+//! It knows no back-end, and computes no figure.
+//!
+//! Begin with [`client::Clients`].
+
+pub mod administrator;
+pub mod backend;
+#[doc(hidden)]
+pub mod census;
+pub mod client;
+#[doc(hidden)]
+pub mod queue;
+#[doc(hidden)]
+pub mod run_dir;

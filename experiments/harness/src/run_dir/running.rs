@@ -1,0 +1,39 @@
+//! What others can tell about a run that is still going on.
+
+use super::RunDir;
+use anyhow::Context as _;
+use std::fs::{self, File, TryLockError};
+use tidemark_plan::plan::Fault;
+
+impl RunDir {
+    /// Marks the run as going on, until the result is dropped or the process dies.
+    pub fn mark_running(&self) -> anyhow::Result<File> {
+        let path = self.path.join("manifest.json");
+        let file = File::open(&path).with_context(|| path.display().to_string())?;
+        // On a file system without locks, the run cannot be watched.
+        let _ = file.lock();
+        Ok(file)
+    }
+
+    /// Whether a process is carrying out the run.
+    pub fn is_running(&self) -> bool {
+        let file = File::open(self.path.join("manifest.json"));
+        file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    }
+
+    /// Publishes the faults that people have added and that are in force. Without any, there is no file.
+    pub fn write_by_hand(&self, faults: &[Fault]) -> anyhow::Result<()> {
+        self.write_json(BY_HAND, &faults)?;
+        if faults.is_empty() {
+            fs::remove_file(self.path.join(BY_HAND))?;
+        }
+        Ok(())
+    }
+
+    /// These faults; none while the file is being written.
+    pub fn by_hand(&self) -> Vec<Fault> {
+        self.read_json(BY_HAND).unwrap_or_default()
+    }
+}
+
+const BY_HAND: &str = "by-hand.json";

@@ -1,0 +1,133 @@
+//! Lets people add faults to a run that has its own load and faults: `tidemark run --live`.
+
+use super::faults::{Faults, Standing};
+use super::service::{Desk, Order, internal, reply};
+use std::collections::BTreeMap;
+use std::path::Path;
+use tidemark_harness::backend::{Breakable, Run, Steering};
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_proto::clock::Clock;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::wire::{ClusterHealReply, ClusterStatusReply, StandingNode};
+use tidemark_real::real::runtime;
+use tidemark_results::record::{ClusterClaim, ClusterRecord, Folder};
+use tokio::runtime::Runtime;
+use tonic::Status;
+
+/// The control service of a run. `tidemark cluster fault`, `heal`, `status` and `down` find it as they find a cluster's.
+pub(crate) struct Controls {
+    desk: Desk,
+    faults: Faults,
+    claim: ClusterClaim,
+    up: ClusterRecord,
+    folder: Folder,
+    runtime: Runtime,
+}
+
+impl Controls {
+    pub(crate) fn open(
+        claim: ClusterClaim,
+        folder: &Folder,
+        record: &RunRecord,
+    ) -> anyhow::Result<Self> {
+        let runtime = runtime()?;
+        let desk = Desk::open(0, runtime.handle())?;
+        Ok(Self {
+            up: ClusterRecord {
+                pid: std::process::id(),
+                control: desk.address(),
+                folder: folder.path().to_owned(),
+                plan: record.name.clone(),
+                nodes: BTreeMap::new(),
+                fronts: BTreeMap::new(),
+                epoch_ns: 0,
+            },
+            desk,
+            faults: Faults::new(record.plan.clone(), folder),
+            claim,
+            folder: folder.clone(),
+            runtime,
+        })
+    }
+
+    /// Tells the callers that wait for the end where the report is.
+    pub(crate) fn close(self) {
+        drop(self.claim);
+        let is_reported = Path::exists(&self.folder.path().join("report.html"));
+        let reported = is_reported
+            .then_some(&self.folder)
+            .ok_or_else(|| "the run failed".to_owned());
+        self.desk.close(reported, self.runtime.handle());
+        self.runtime.shutdown_background();
+    }
+
+    fn heal(&mut self, target: &mut dyn Breakable) -> anyhow::Result<ClusterHealReply> {
+        let faults = self.faults.end(target)?;
+        self.faults.load(target)?;
+        Ok(ClusterHealReply {
+            faults,
+            ..ClusterHealReply::default()
+        })
+    }
+
+    fn status(&self, run: &Run, target: &dyn Breakable) -> anyhow::Result<ClusterStatusReply> {
+        let node = |(id, life, pid): (NodeId, u32, Option<u32>)| StandingNode {
+            name: id.to_string(),
+            address: self.up.nodes.get(&id).cloned().unwrap_or_default(),
+            life,
+            pid,
+            moved_percent: None,
+        };
+        let (messages, lost, held) = target.messages()?;
+        Ok(ClusterStatusReply {
+            plan: self.up.plan.clone(),
+            folder: self.up.folder.display().to_string(),
+            up_s: target.now().as_secs_f64(),
+            nodes: target.processes().into_iter().map(node).collect(),
+            faults: self.faults.standing().map(Standing::to_wire).collect(),
+            operations: run.progress.read().1,
+            messages,
+            lost,
+            held,
+            roll: None,
+        })
+    }
+}
+
+impl Steering for Controls {
+    fn begin(&mut self, clock: Clock, nodes: BTreeMap<NodeId, String>) -> anyhow::Result<()> {
+        (self.up.epoch_ns, self.up.nodes) = (clock.epoch_ns(), nodes);
+        self.claim.say(&self.up)
+    }
+
+    fn steer(&mut self, run: &Run, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        let is_over = target.now() >= run.plan.duration.0;
+        match self.desk.waiting() {
+            Some(Order::Fault(_, answer)) if is_over => reply(
+                answer,
+                Err(Status::failed_precondition("the run is about to end")),
+            ),
+            Some(Order::Fault(request, answer)) => reply(answer, self.faults.add(target, &request)),
+            Some(Order::Heal(answer)) => reply(answer, self.heal(target).map_err(internal)),
+            Some(Order::Status(answer)) => {
+                reply(answer, self.status(run, target).map_err(internal))
+            }
+            Some(Order::Change(_, answer)) => reply(answer, Err(only_by_hand())),
+            Some(Order::Note(_, answer)) => reply(answer, Err(only_by_hand())),
+            Some(Order::Down(answer)) => {
+                self.desk.promise(answer);
+                run.progress.stop();
+            }
+            None => {}
+        }
+        self.faults.expire(target)
+    }
+
+    fn end(&mut self, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        self.faults.end(target).map(drop)
+    }
+}
+
+fn only_by_hand() -> Status {
+    Status::failed_precondition("this works with `cluster up`, but not with `run --live`")
+}

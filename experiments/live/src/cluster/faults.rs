@@ -1,0 +1,329 @@
+//! The faults in force in a cluster that is used by hand: written like a plan's `[[fault]]`, and checked by the same code.
+
+use super::service::internal;
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_harness::backend::Breakable;
+use tidemark_netfuzz::Network;
+use tidemark_plan::plan::machine::{Harm, Strike, Whom, strikes};
+use tidemark_plan::plan::members::MemberChange;
+use tidemark_plan::plan::{Fault, Plan};
+use tidemark_proto::event::{Event, FaultSpan};
+use tidemark_proto::id::NodeId;
+use tidemark_proto::registry::Options;
+use tidemark_proto::span::Span;
+use tidemark_proto::wire::{ClusterFaultReply, ClusterFaultRequest, StandingFault};
+use tidemark_results::record::Folder;
+use tonic::Status;
+
+pub(super) struct Faults {
+    /// Its faults are the ones in force.
+    plan: Plan,
+    standing: Vec<Standing>,
+    /// The faults of the plan itself, which take their course.
+    planned: Vec<Fault>,
+    folder: Folder,
+    /// How many rules and faults of each kind there have been; numbers the names of new ones.
+    numbers: BTreeMap<String, usize>,
+}
+
+/// A fault in force.
+pub(super) struct Standing {
+    fault: Fault,
+    /// What it does to machines; `None` for a network fault.
+    strike: Option<Strike>,
+    span: FaultSpan,
+    /// Whether it ends by itself.
+    ends: bool,
+}
+
+impl Faults {
+    pub(super) fn new(mut plan: Plan, folder: &Folder) -> Self {
+        let planned = std::mem::take(&mut plan.fault);
+        let kinds = planned.iter().filter_map(|fault| match fault {
+            Fault::Rule(rule) => Some(rule.kind.as_str()),
+            Fault::Machine(fault) => Some(fault.harm.kind()),
+            Fault::Members(_) => None,
+        });
+        let mut numbers = BTreeMap::new();
+        for kind in plan
+            .network
+            .iter()
+            .map(|rule| rule.kind.as_str())
+            .chain(kinds)
+        {
+            *numbers.entry(kind.to_owned()).or_default() += 1;
+        }
+        Self {
+            plan,
+            standing: Vec::new(),
+            planned,
+            folder: folder.clone(),
+            numbers,
+        }
+    }
+
+    /// Begins a fault now.
+    pub(super) fn add(
+        &mut self,
+        target: &mut dyn Breakable,
+        request: &ClusterFaultRequest,
+    ) -> Result<ClusterFaultReply, Status> {
+        let begun = self.begin(target.now(), request, &target.up());
+        let standing = begun.map_err(|error| Status::invalid_argument(format!("{error:#}")))?;
+        let (fault, span) = (standing.to_wire(), standing.span.clone());
+        match &standing.strike {
+            Some(strike) => target.strike(&strike.nodes, strike.blow),
+            None => self.load(target),
+        }
+        .map_err(internal)?;
+        target.note(Event::Fault(Box::new(span)));
+        Ok(ClusterFaultReply { fault: Some(fault) })
+    }
+
+    /// Ends the faults that have expired.
+    pub(super) fn expire(&mut self, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        let now = target.now();
+        let over: Vec<_> = self
+            .standing
+            .extract_if(.., |fault| fault.span.until <= now)
+            .collect();
+        if !over.is_empty() {
+            self.plan.fault = self.standing().map(|one| one.fault.clone()).collect();
+            self.folder.write_by_hand(&self.plan.fault)?;
+        }
+        over.into_iter().try_for_each(|over| over.conclude(target))
+    }
+
+    /// Ends all faults now, and returns their names. Their rules hold until the network is healed or [loaded](Self::load) again.
+    pub(super) fn end(&mut self, target: &mut dyn Breakable) -> anyhow::Result<Vec<String>> {
+        let now = target.now();
+        for fault in &mut self.standing {
+            fault.span.until = fault.span.until.min(now);
+        }
+        let names = self.standing().map(|it| it.span.name.clone()).collect();
+        self.expire(target).map(|()| names)
+    }
+
+    /// Gives the network its current rules.
+    pub(super) fn load(&self, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        target.set_faults([&self.planned[..], &self.plan.fault].concat())?;
+        self.folder.write_by_hand(&self.plan.fault)
+    }
+
+    /// Parses a fault that begins now. `up` are the nodes that are up.
+    fn begin(
+        &mut self,
+        now: Duration,
+        request: &ClusterFaultRequest,
+        up: &[NodeId],
+    ) -> anyhow::Result<&Standing> {
+        let mut table = read(&request.rule)?;
+        for key in ["at", "until", "every", "jitter"] {
+            ensure!(
+                !table.contains_key(key),
+                "{key} is given, but a manual fault starts now and happens once; set its duration with --for"
+            );
+        }
+        ensure!(
+            !MemberChange::KINDS
+                .iter()
+                .any(|kind| table.contains_key(*kind)),
+            NO_FAULT
+        );
+        let kind = Harm::KINDS.iter().find(|kind| table.contains_key(**kind));
+        let length = match kind {
+            Some(kind) if Harm::is_killing(kind) => "restart_after",
+            Some(_) | None => "for",
+        };
+        for (key, text) in [("name", &request.name), (length, &request.length)] {
+            if !text.is_empty() {
+                table.insert(key.to_owned(), Value::from(text.clone()));
+            }
+        }
+        let at = Span(now).scaled(1.0 / self.plan.time_scale);
+        let left = Span(self.plan.duration.0.saturating_sub(at.0));
+        let ends = table.contains_key(length);
+        if kind.is_none() && !ends {
+            table.insert(length.to_owned(), Value::from(left.to_string()));
+        }
+        table.insert("at".to_owned(), Value::from(at.to_string()));
+        let mut fault = Fault::try_from(table)?;
+        match &mut fault {
+            Fault::Machine(fault) => {
+                let members = self.plan.members();
+                let is_down = |id: &&NodeId| members.contains(id) && !up.contains(id);
+                if let Some(id) = fault.harm.whom().named().iter().find(is_down) {
+                    bail!("{} names {id}, which is already down", fault.harm.kind());
+                }
+            }
+            Fault::Members(_) => bail!(NO_FAULT),
+            Fault::Rule(rule) => {
+                let number = 1 + self.numbers.get(&rule.kind).copied().unwrap_or_default();
+                let name = format!("{}-{number}", rule.kind);
+                rule.name.get_or_insert(name);
+            }
+        }
+        let before = spans(&self.plan)?;
+        let mut broken = self.plan.clone();
+        broken.fault.push(fault);
+        let fault = [&self.planned[..], &broken.fault].concat();
+        resolved(Plan {
+            fault,
+            ..broken.clone()
+        })?;
+        let after = resolved(broken.clone())?;
+        let is_new = |span: &FaultSpan| !before.contains(span);
+        // A random fault draws its nodes anew each time it is given.
+        let drawn = self.numbers.values().sum::<usize>() as u64;
+        let seed = after.seed.wrapping_add(drawn);
+        let mut strike = strikes(
+            &Plan {
+                seed,
+                ..after.clone()
+            }
+            .scaled(),
+        )
+        .into_iter();
+        let strike = strike.rfind(|strike| is_new(&strike.span));
+        let span = match &strike {
+            Some(strike) => Some(strike.span.clone()),
+            None => spans(&after)?.into_iter().find(is_new),
+        };
+        let span = span.context("the fault would have no effect")?;
+        if let Some(strike) = &strike {
+            self.check_planned(strike)?;
+        }
+        if let (Some(Fault::Machine(fault)), Some(strike)) = (broken.fault.last_mut(), &strike) {
+            // Keeps the nodes that were drawn.
+            fault.name = Some(strike.span.name.clone());
+            *fault.harm.whom_mut() = Whom::These(strike.nodes.clone());
+        }
+        let fault = broken.fault.last().cloned().context("it was just added")?;
+        self.plan = broken;
+        *self.numbers.entry(span.kind.clone()).or_default() += 1;
+        self.standing.push(Standing {
+            fault,
+            strike,
+            span,
+            ends,
+        });
+        Ok(&self.standing[self.standing.len() - 1])
+    }
+
+    /// Fails if the plan strikes one of the same nodes meanwhile. The end of one fault would end the other too.
+    fn check_planned(&self, strike: &Strike) -> anyhow::Result<()> {
+        let fault = self.planned.clone();
+        for Strike { nodes, span, .. } in strikes(
+            &Plan {
+                fault,
+                ..self.plan.clone()
+            }
+            .resolve()?
+            .scaled(),
+        ) {
+            if let Some(node) = nodes.iter().find(|node| strike.nodes.contains(node))
+                && span.from < strike.span.until
+                && strike.span.from < span.until
+            {
+                let (name, until) = (span.name, Span(span.until));
+                bail!(
+                    "the plan's fault {name:?} affects {node} until {until}; choose another node, or wait"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn standing(&self) -> impl Iterator<Item = &Standing> {
+        self.standing.iter()
+    }
+}
+
+impl Standing {
+    /// Notes a finished fault with its actual times, and undoes what it did to machines.
+    fn conclude(self, target: &mut dyn Breakable) -> anyhow::Result<()> {
+        target.note(Event::Fault(Box::new(self.span)));
+        self.strike
+            .map_or(Ok(()), |strike| target.mend(&strike.nodes, strike.blow))
+    }
+
+    pub(super) fn to_wire(&self) -> StandingFault {
+        let FaultSpan {
+            name,
+            kind,
+            from,
+            until,
+            about,
+            series: _,
+        } = self.span.clone();
+        StandingFault {
+            name,
+            kind,
+            about,
+            from_s: from.as_secs_f64(),
+            until_s: self.ends.then_some(until.as_secs_f64()),
+        }
+    }
+}
+
+/// Checks the plan after a fault was added by hand. Errors name no position, because that fault is in no file.
+fn resolved(plan: Plan) -> anyhow::Result<Plan> {
+    let place = format!("fault[{}]", plan.fault.len() - 1);
+    let resolved = plan.resolve().and_then(|plan| {
+        plan.check_backend("real")?;
+        Ok(plan)
+    });
+    resolved.map_err(|error| {
+        let reason = error.to_string().replace(&format!("{place}."), "");
+        anyhow!(reason.replace(&place, "the fault"))
+    })
+}
+
+/// Parses a fault's table, given on one line.
+fn read(rule: &str) -> anyhow::Result<Options> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Line {
+        fault: Options,
+    }
+    let parsed = |rule: &str| toml::from_str::<Line>(&format!("fault = {{ {rule} }}"));
+    // Shells remove quotes easily, so a node's name needs none.
+    let line = parsed(rule).or_else(|error| parsed(&quoted(rule)).map_err(|_| error));
+    let line = line.map_err(|error| {
+        anyhow!(
+            "the rule {rule:?} cannot be read: {}; write it like: {EXAMPLES}",
+            error.message()
+        )
+    })?;
+    Ok(line.fault)
+}
+
+/// Puts the names of nodes in quotes.
+fn quoted(rule: &str) -> String {
+    let is_name = |letter: char| letter.is_ascii_alphanumeric();
+    let words = rule.split_inclusive(|letter: char| !is_name(letter));
+    let quoted = words.map(|word| {
+        let name = word.trim_end_matches(|letter: char| !is_name(letter));
+        match name.parse::<NodeId>() {
+            Ok(_) => format!("\"{name}\"{}", &word[name.len()..]),
+            Err(_) => word.to_owned(),
+        }
+    });
+    quoted.collect()
+}
+
+/// When each of the plan's faults is in force, on the run's clock.
+fn spans(plan: &Plan) -> anyhow::Result<Vec<FaultSpan>> {
+    let mut spans = Network::new(plan.seed, &plan.spec())?.spans();
+    let strikes = strikes(&plan.clone().scaled());
+    spans.extend(strikes.into_iter().map(|strike| strike.span));
+    Ok(spans)
+}
+
+const EXAMPLES: &str = r#"partition = { isolate = "n3" } · loss = 0.3, links = "peers" · crash = "n2", restart_after = "2s" · pause = "any" · clock = { node = "n1", offset = "-200ms" }"#;
+const NO_FAULT: &str =
+    "a membership change is not a fault; use tidemark cluster join, leave or replace";

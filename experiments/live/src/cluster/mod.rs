@@ -1,0 +1,169 @@
+//! A cluster that stays up for use by hand: without load, with faults typed by people, and with a full report at the end.
+
+mod controls;
+mod faults;
+mod hand;
+mod service;
+mod welcome;
+
+#[doc(hidden)]
+pub use crate::control::fault;
+pub(crate) use controls::Controls;
+
+use crate::serve::show;
+use anyhow::{anyhow, ensure};
+use hand::Hand;
+use service::Desk;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_harness::administrator::Administrator;
+use tidemark_harness::backend::{Progress, Run};
+use tidemark_plan::plan::{Plan, load};
+use tidemark_proto::event::{Detail, Milestone};
+use tidemark_proto::span::Span;
+use tidemark_real::real::{Changes, Cluster, runtime, with_cluster};
+use tidemark_results::record::{ClusterClaim, ClusterRecord, Folder, point_latest};
+use tidemark_runner::run::{Say, conclude, ctrlc};
+use tidemark_store::system::{Nodes, OWN, build};
+use tidemark_support::program::{program, quoted};
+use tidemark_support::terminal::print;
+
+/// Options of `tidemark cluster up`.
+#[derive(Clone, Debug)]
+pub struct UpRequest {
+    /// A plan file, or the name of a built-in plan.
+    pub plan: String,
+    /// Replaces the plan's seed.
+    pub seed: Option<u64>,
+    /// Changes to the plan, `key=value`.
+    pub sets: Vec<String>,
+    /// The folder for results.
+    pub out: PathBuf,
+    /// The control service's port; clients reach node i at this port + i. `None` for any free ports.
+    pub port: Option<u16>,
+    /// Maximum time to keep the cluster up.
+    pub length: Span,
+    /// Whether to show the cluster in a browser.
+    pub live: bool,
+}
+
+/// Keeps a cluster up until it is told to end, then writes the run's folder.
+pub fn up(request: &UpRequest) -> anyhow::Result<()> {
+    let (name, mut plan) = prepared(request)?;
+    let store = build(&plan.system)?;
+    ensure!(
+        !store.is_some_and(|store| matches!(store.nodes, Nodes::Programs(_))),
+        "{name} runs your own programs, which `cluster up` does not support; use `run`"
+    );
+    let left_out = std::mem::take(&mut plan.fault).len();
+    let claim = ClusterClaim::take(&request.out)?;
+    let progress = Arc::new(Progress::default());
+    let stop = Arc::clone(&progress);
+    ctrlc(move || stop.stop())?;
+    let runtime = runtime()?;
+    let desk = Desk::open(request.port.unwrap_or(0), runtime.handle());
+    let mut desk = desk.map_err(with_another_port)?;
+    let replay = replay(request, plan.seed);
+    let (folder, record) = Folder::create(&request.out, &name, "real", &plan, Vec::new(), replay)?;
+    let run = Run {
+        plan: plan.clone().scaled(),
+        progress,
+    };
+    let _running = folder.mark_running()?;
+    let mut has_started = false;
+    let work = |cluster: &mut Cluster| {
+        let up = ClusterRecord {
+            pid: std::process::id(),
+            control: desk.address(),
+            folder: folder.path().to_owned(),
+            plan: name.clone(),
+            nodes: cluster.addresses(),
+            fronts: cluster.fronts(),
+            epoch_ns: cluster.clock().epoch_ns(),
+        };
+        cluster.wait_until(Duration::from_nanos(1));
+        cluster.reach(Milestone::Started);
+        claim.say(&up)?;
+        point_latest(&request.out, folder.path());
+        has_started = true;
+        print(&welcome::text(request, &plan, &up, left_out)?)?;
+        if request.live {
+            show(&request.out, &folder)?;
+        }
+        let administrator = Administrator::of(&run.plan);
+        let changes = Changes::start(administrator, cluster, runtime.handle())?;
+        let mut hand = Hand::new(cluster, plan.clone(), &run, &folder, up, &changes);
+        let served = hand.serve(&mut desk);
+        let ended = hand.end(served);
+        changes.end();
+        ended
+    };
+    let ended = with_cluster(&run, &folder, (request.port, None), runtime.handle(), work);
+    // A cluster that did not start has no figures.
+    let said = match has_started {
+        true => conclude(&folder, &record, None, Say::Text),
+        false => Ok(()),
+    };
+    drop(claim);
+    let reported = said.as_ref().map(|()| &folder);
+    desk.close(
+        reported.map_err(|error| format!("{error:#}")),
+        runtime.handle(),
+    );
+    runtime.shutdown_background();
+    ended.map_err(with_another_port)?;
+    said
+}
+
+/// Adds how to go on if a port is in use.
+fn with_another_port(error: anyhow::Error) -> anyhow::Error {
+    let reason = format!("{error:#}");
+    if !reason.contains("cannot listen on") {
+        return error;
+    }
+    anyhow!("{reason}; choose another --port, or omit it to use any free ports")
+}
+
+/// Loads the plan. Without load, measuring can start at once and last as long as the cluster may be up.
+fn prepared(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
+    let mut sets = request.sets.clone();
+    sets.extend(request.seed.map(|seed| format!("seed={seed}")));
+    let (name, mut plan) = load(&request.plan, "real", &sets)?;
+    ensure!(
+        !request.length.0.is_zero(),
+        "--for is 0: nothing would happen"
+    );
+    plan.duration = request.length.scaled(1.0 / plan.time_scale);
+    plan.warmup = Span::default();
+    plan.question.clear();
+    // The checks know only the faults of a plan, not those made by hand.
+    plan.check_promises = false;
+    plan.settle = plan.settle.min(LONGEST_SETTLE);
+    if plan.system.kind != OWN {
+        // Other stores do not tell who wrote a value that somebody typed.
+        plan.events = plan.events.min(Detail::Faults);
+    }
+    if let Some(port) = request.port {
+        let members = u16::try_from(plan.members().len())?;
+        let ports = u16::try_from(1 + plan.front.chosen().count())?;
+        let most = u16::MAX - members * ports;
+        ensure!(
+            (1..=most).contains(&port),
+            "--port is {port}, but the {members} nodes need the ports after it; choose 1 to {most}"
+        );
+    }
+    Ok((name, plan))
+}
+
+fn replay(request: &UpRequest, seed: u64) -> String {
+    let plan = quoted(&request.plan);
+    let mut command = format!("{} cluster up {plan} --seed {seed}", program());
+    for set in &request.sets {
+        command += &format!(" --set {}", quoted(set));
+    }
+    command
+}
+
+/// The longest settling time: `cluster down` waits for it.
+const LONGEST_SETTLE: Span = Span(Duration::from_secs(1));

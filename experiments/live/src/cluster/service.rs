@@ -1,0 +1,199 @@
+//! The control service of a running cluster: hands every call to the thread that keeps the cluster up, and waits for the
+//! answer.
+
+use anyhow::Context as _;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::time::Duration;
+use tidemark_proto::routes::Routes;
+use tidemark_proto::wire::cluster_server::{Cluster, ClusterServer, SERVICE_NAME};
+use tidemark_proto::wire::{
+    self, ClusterChangeReply, ClusterChangeRequest, ClusterDownReply, ClusterDownRequest,
+    ClusterFaultReply, ClusterFaultRequest, ClusterHealReply, ClusterHealRequest, ClusterNoteReply,
+    ClusterNoteRequest, ClusterStatusReply, ClusterStatusRequest,
+};
+use tidemark_results::record::Folder;
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, oneshot};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use tonic::{Request, Response, Status};
+
+pub(super) enum Order {
+    Fault(ClusterFaultRequest, Answer<ClusterFaultReply>),
+    Heal(Answer<ClusterHealReply>),
+    Change(ClusterChangeRequest, Answer<ClusterChangeReply>),
+    Status(Answer<ClusterStatusReply>),
+    Note(Box<ClusterNoteRequest>, Answer<ClusterNoteReply>),
+    Down(Answer<ClusterDownReply>),
+}
+
+pub(super) type Answer<T> = oneshot::Sender<Result<T, Status>>;
+
+pub(super) fn reply<T>(answer: Answer<T>, result: Result<T, Status>) {
+    // The caller may be gone.
+    let _ = answer.send(result);
+}
+
+pub(super) fn internal(error: anyhow::Error) -> Status {
+    Status::internal(format!("{error:#}"))
+}
+
+/// Receives calls, and keeps the callers that wait for the end of the cluster.
+pub(super) struct Desk {
+    address: SocketAddr,
+    orders: Receiver<Order>,
+    leaving: Vec<Answer<ClusterDownReply>>,
+    stop: Arc<Notify>,
+    server: JoinHandle<Result<(), tonic::transport::Error>>,
+}
+
+impl Desk {
+    /// Opens the control service on a port of loopback; 0 for any free one.
+    pub(super) fn open(port: u16, runtime: &Handle) -> anyhow::Result<Self> {
+        let listener = runtime
+            .block_on(TcpListener::bind(("127.0.0.1", port)))
+            .with_context(|| format!("the control service cannot listen on 127.0.0.1:{port}"))?;
+        let address = listener.local_addr()?;
+        let (sender, orders) = sync_channel(MOST_ORDERS);
+        let reflection = || {
+            tonic_reflection::server::Builder::configure()
+                .register_encoded_file_descriptor_set(wire::DESCRIPTORS)
+                .with_service_name(SERVICE_NAME)
+        };
+        let router = Routes::default()
+            .with(ClusterServer::new(Door(sender)))
+            .with(reflection().build_v1()?)
+            .with(reflection().build_v1alpha()?);
+        let stop = Arc::new(Notify::new());
+        let stopped = Box::pin(Arc::clone(&stop).notified_owned());
+        let server = runtime.spawn(router.serve(listener, stopped));
+        Ok(Self {
+            address,
+            orders,
+            leaving: Vec::new(),
+            stop,
+            server,
+        })
+    }
+
+    pub(super) fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    pub(super) fn next(&self, within: Duration) -> Option<Order> {
+        self.orders.recv_timeout(within).ok()
+    }
+
+    /// The next order, if one is waiting.
+    pub(super) fn waiting(&self) -> Option<Order> {
+        self.orders.try_recv().ok()
+    }
+
+    /// Keeps a caller that waits for the end of the cluster.
+    pub(super) fn promise(&mut self, answer: Answer<ClusterDownReply>) {
+        self.leaving.push(answer);
+    }
+
+    /// Tells the callers that wait for the end where the report is, or why there is none, and closes the service.
+    pub(super) fn close(mut self, reported: Result<&Folder, String>, runtime: &Handle) {
+        while let Ok(order) = self.orders.try_recv() {
+            match order {
+                Order::Down(answer) => self.promise(answer),
+                // These callers are told that the cluster is shutting down.
+                Order::Fault(..)
+                | Order::Heal(_)
+                | Order::Change(..)
+                | Order::Status(_)
+                | Order::Note(..) => {}
+            }
+        }
+        drop(self.orders);
+        let reply = match reported {
+            Ok(folder) => Ok(ClusterDownReply {
+                folder: folder.path().display().to_string(),
+            }),
+            Err(reason) => Err(Status::internal(format!(
+                "the cluster is down, but there is no report: {reason}"
+            ))),
+        };
+        for answer in self.leaving {
+            // The caller may be gone.
+            let _ = answer.send(reply.clone());
+        }
+        self.stop.notify_one();
+        // A caller that keeps its connection open does not keep the program alive.
+        let _ = runtime.block_on(async { timeout(SAID_WITHIN, self.server).await });
+    }
+}
+
+struct Door(SyncSender<Order>);
+
+#[tonic::async_trait]
+impl Cluster for Door {
+    async fn fault(
+        &self,
+        request: Request<ClusterFaultRequest>,
+    ) -> Result<Response<ClusterFaultReply>, Status> {
+        let request = request.into_inner();
+        self.ask(|answer| Order::Fault(request, answer)).await
+    }
+
+    async fn heal(
+        &self,
+        _: Request<ClusterHealRequest>,
+    ) -> Result<Response<ClusterHealReply>, Status> {
+        self.ask(Order::Heal).await
+    }
+
+    async fn change(
+        &self,
+        request: Request<ClusterChangeRequest>,
+    ) -> Result<Response<ClusterChangeReply>, Status> {
+        let request = request.into_inner();
+        self.ask(|answer| Order::Change(request, answer)).await
+    }
+
+    async fn status(
+        &self,
+        _: Request<ClusterStatusRequest>,
+    ) -> Result<Response<ClusterStatusReply>, Status> {
+        self.ask(Order::Status).await
+    }
+
+    async fn note(
+        &self,
+        request: Request<ClusterNoteRequest>,
+    ) -> Result<Response<ClusterNoteReply>, Status> {
+        let request = Box::new(request.into_inner());
+        self.ask(|answer| Order::Note(request, answer)).await
+    }
+
+    async fn down(
+        &self,
+        _: Request<ClusterDownRequest>,
+    ) -> Result<Response<ClusterDownReply>, Status> {
+        self.ask(Order::Down).await
+    }
+}
+
+impl Door {
+    async fn ask<T>(&self, order: impl FnOnce(Answer<T>) -> Order) -> Result<Response<T>, Status> {
+        let ending = || Status::unavailable("the cluster is shutting down");
+        let (answer, answered) = oneshot::channel();
+        self.0
+            .try_send(order(answer))
+            .map_err(|error| match error {
+                TrySendError::Full(_) => {
+                    Status::resource_exhausted("too many commands are waiting")
+                }
+                TrySendError::Disconnected(_) => ending(),
+            })?;
+        answered.await.map_err(|_| ending())?.map(Response::new)
+    }
+}
+
+const SAID_WITHIN: Duration = Duration::from_secs(2);
+const MOST_ORDERS: usize = 64;

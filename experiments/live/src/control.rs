@@ -1,0 +1,92 @@
+//! Sends commands to the running cluster, which is found through its results folder.
+
+use anyhow::{Context as _, anyhow};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+use tidemark_node::partitioner::Change;
+use tidemark_proto::id::OperationId;
+use tidemark_proto::wire::cluster_client::ClusterClient;
+use tidemark_proto::wire::{
+    ClusterChangeReply, ClusterChangeRequest, ClusterDownReply, ClusterDownRequest,
+    ClusterFaultReply, ClusterFaultRequest, ClusterHealReply, ClusterHealRequest,
+    ClusterNoteRequest, ClusterStatusReply, ClusterStatusRequest,
+};
+use tidemark_results::record::ClusterRecord;
+use tidemark_support::exit::{Class, Classed as _};
+use tokio::runtime::{Builder, Runtime};
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Response, Status};
+
+/// Adds a fault.
+pub fn fault(out: &Path, request: ClusterFaultRequest) -> anyhow::Result<ClusterFaultReply> {
+    call(out, async |mut cluster| cluster.fault(request).await)
+}
+
+/// Ends every fault.
+pub fn heal(out: &Path) -> anyhow::Result<ClusterHealReply> {
+    call(out, async |mut cluster| {
+        cluster.heal(ClusterHealRequest {}).await
+    })
+}
+
+/// Begins a membership change.
+pub fn change(out: &Path, change: Change) -> anyhow::Result<ClusterChangeReply> {
+    let change = change.to_string();
+    call(out, async |mut cluster| {
+        cluster.change(ClusterChangeRequest { change }).await
+    })
+}
+
+/// Asks for the state of the cluster.
+pub fn status(out: &Path) -> anyhow::Result<ClusterStatusReply> {
+    call(out, async |mut cluster| {
+        cluster.status(ClusterStatusRequest {}).await
+    })
+}
+
+/// Adds an operation to the history that no node reports, and returns its name.
+pub(crate) async fn note(
+    control: SocketAddr,
+    request: ClusterNoteRequest,
+) -> anyhow::Result<OperationId> {
+    let mut cluster = ClusterClient::connect(format!("http://{control}")).await?;
+    let noted = cluster.note(request).await;
+    noted
+        .map(|reply| OperationId::from_bits(reply.get_ref().operation))
+        .map_err(|status| anyhow!("{}", status.message()))
+}
+
+/// Ends the cluster, and waits until the run's folder is written.
+pub fn down(out: &Path) -> anyhow::Result<ClusterDownReply> {
+    call(out, async |mut cluster| {
+        cluster.down(ClusterDownRequest {}).await
+    })
+}
+
+fn call<T>(
+    out: &Path,
+    ask: impl AsyncFnOnce(ClusterClient<Channel>) -> Result<Response<T>, Status>,
+) -> anyhow::Result<T> {
+    let (runtime, cluster) = connect(out).class(Class::Cluster)?;
+    let reply = runtime.block_on(ask(cluster)).map(Response::into_inner);
+    reply
+        .map_err(|status| anyhow!("{}", status.message()))
+        .class(Class::Cluster)
+}
+
+fn connect(out: &Path) -> anyhow::Result<(Runtime, ClusterClient<Channel>)> {
+    let up = ClusterRecord::read(out)?;
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let endpoint = Endpoint::from_shared(format!("http://{}", up.control))?;
+    let channel = runtime.block_on(endpoint.connect_timeout(CONNECTED_WITHIN).connect());
+    let channel = channel.with_context(|| {
+        format!(
+            "the cluster run by process {} does not answer at {}",
+            up.pid, up.control
+        )
+    })?;
+    Ok((runtime, ClusterClient::new(channel)))
+}
+
+const CONNECTED_WITHIN: Duration = Duration::from_secs(2);

@@ -1,0 +1,49 @@
+//! Finds the nodes that hold a key in a running cluster, from its plan and the membership changes since.
+
+use anyhow::Context as _;
+use serde::Deserialize;
+use std::path::Path;
+use tidemark_node::config::partitioner_of;
+use tidemark_node::partitioner::{Change, Roster};
+use tidemark_proto::event::FaultSpan;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::time::nanoseconds;
+use tidemark_results::record::Folder;
+
+/// Returns the replicas of a key, most preferred first. `folder` is the folder of the cluster's run.
+pub fn holders(folder: &Path, key: &str) -> anyhow::Result<Vec<NodeId>> {
+    let (_, record) = Folder::open(folder)?;
+    let plan = &record.plan;
+    let mut roster = Roster::of(plan.nodes());
+    let path = folder.join("faults.csv");
+    let rows = csv::Reader::from_path(&path).with_context(|| path.display().to_string())?;
+    for row in rows.into_deserialize::<Row>() {
+        roster.extend(row?.change());
+    }
+    let partitioner = partitioner_of(&plan.config(), &roster)?;
+    let replicas = partitioner.preference(key.as_bytes(), plan.replicas());
+    Ok(replicas.to_vec())
+}
+
+/// What a row of `faults.csv` says about a membership change.
+#[derive(Deserialize)]
+struct Row {
+    kind: String,
+    until_ns: u64,
+    about: String,
+}
+
+impl Row {
+    /// The change, if it is one and is complete. A failed one also says why it failed, and so does not parse.
+    fn change(&self) -> Option<Change> {
+        let about = &self.about;
+        let change = match &*self.kind {
+            "join" => format!("+{about}"),
+            "leave" => format!("-{about}"),
+            "replace" => about.replace(", ", ">"),
+            _ => return None,
+        };
+        let is_complete = self.until_ns < nanoseconds(FaultSpan::OPEN);
+        change.parse().ok().filter(|_| is_complete)
+    }
+}

@@ -1,0 +1,252 @@
+//! Makes requests by hand, and notes in the cluster's history those that no node reports.
+
+use super::answer::Asked;
+use super::holders::holders;
+use super::place::YOU;
+use crate::control::note;
+use bytes::Bytes;
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Scan, Scanned, Siblings};
+use tidemark_proto::clock::Clock;
+use tidemark_proto::event::{Kind, Operation, Outcome, Purpose};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::status::is_unanswered;
+use tidemark_proto::wire::ClusterNoteRequest;
+use tidemark_proto::wire::feed_client::FeedClient;
+use tidemark_proto::wire::forward::Call as WireCall;
+use tidemark_proto::wire::kv_client::KvClient;
+use tidemark_results::record::ClusterRecord;
+use tidemark_store::call::{refusal, try_call};
+use tidemark_store::store::Store;
+use tidemark_store::system::feed;
+use tidemark_support::name::short;
+use tidemark_support::program::program;
+use tonic::transport::Channel;
+
+/// A connection to a node.
+pub struct Line {
+    pub(super) name: String,
+    pub(super) address: String,
+    pub(super) client: Client,
+    pub(super) node: NodeId,
+    /// The running cluster, and the option that chooses it in other commands.
+    pub(super) cluster: Option<(ClusterRecord, String)>,
+    /// How long the node may wait for its quorum if the request does not say.
+    pub(super) longest: Duration,
+}
+
+/// What a node speaks.
+pub(super) enum Client {
+    /// Tidemark's own service. Such nodes report operations themselves.
+    Kv(Box<KvClient<Channel>>),
+    /// The protocol of another store.
+    Foreign(Arc<dyn Store>),
+}
+
+impl Line {
+    /// The address that it reaches, with the node's name if known: `n2 at 127.0.0.1:7002`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Makes one call; waits a little longer for the answer than the node may wait for its quorum.
+    pub async fn ask(
+        &self,
+        kind: Kind,
+        key: String,
+        mut call: Call,
+        timeout: Option<Duration>,
+    ) -> Asked {
+        let is_shown = shows_siblings(&mut call);
+        let value = match &call {
+            Call::Put { value, .. } => value.clone(),
+            Call::Get { .. }
+            | Call::Probe
+            | Call::Delete { .. }
+            | Call::Update { .. }
+            | Call::Changes { .. }
+            | Call::Scan(_)
+            | Call::Watch(_) => Bytes::new(),
+        };
+        let update = match &call {
+            Call::Update { update, .. } => Some(update.clone()),
+            _ => None,
+        };
+        let request = Request {
+            operation: OperationId::NONE,
+            key: Bytes::from(key.clone()),
+            timeout,
+            may_repeat: false,
+            call,
+        };
+        let epoch = self.cluster.as_ref().map_or(0, |(up, _)| up.epoch_ns);
+        let clock = Clock::since(epoch);
+        let begun = clock.elapsed();
+        let (mut reply, is_reported) = self.send(request, timeout).await;
+        if let Reply::Written(answer) = &mut reply
+            && is_shown
+            && answer.versions.len() == 1
+        {
+            answer.versions.clear();
+        }
+        let mut asked = Asked {
+            update,
+            ..Asked::new(kind, key, reply)
+        };
+        let Some((up, option)) = &self.cluster else {
+            return asked;
+        };
+        if let Client::Kv(_) = self.client {
+            // They only add to the answer.
+            asked.holders = holders(&up.folder, &asked.key).unwrap_or_default();
+        }
+        if !is_reported {
+            let times = (begun, clock.elapsed());
+            // Without it, only the report lacks the operation.
+            asked.noted = note(up.control, self.noted(&asked, value, times))
+                .await
+                .ok();
+        }
+        let name = asked
+            .operation()
+            .map(|operation| format!(" {}", short(operation)));
+        asked.why = Some(format!(
+            "{} why{option}{}",
+            program(),
+            name.unwrap_or_default()
+        ));
+        asked
+    }
+
+    /// Asks for one page of the keys that begin with `prefix`. The history does not record this.
+    pub async fn scan(&self, prefix: Bytes, scan: Scan) -> Result<Scanned, Refusal> {
+        let request = Request {
+            operation: OperationId::NONE,
+            key: prefix,
+            timeout: None,
+            may_repeat: false,
+            call: Call::Scan(scan),
+        };
+        match self.send(request, Some(SCANNED_WITHIN)).await.0 {
+            Reply::Scanned(page) => Ok(page),
+            Reply::Refused(refusal) => Err(refusal),
+            _ => Err(Refusal::new(
+                Code::Unavailable,
+                "the reply is for another method",
+            )),
+        }
+    }
+
+    /// Clients of the feed service: first this node's, then those of the cluster's other nodes.
+    pub fn feeds(&self) -> anyhow::Result<Vec<FeedClient<Channel>>> {
+        anyhow::ensure!(
+            matches!(self.client, Client::Kv(_)),
+            "only Tidemark's own nodes have watches and subscriptions"
+        );
+        let others = self.cluster.iter().flat_map(|(up, _)| up.nodes.values());
+        let others = others.filter(|address| **address != self.address);
+        [&self.address]
+            .into_iter()
+            .chain(others)
+            .map(|address| feed(address))
+            .collect()
+    }
+
+    /// Returns the reply, and whether a node reports the operation.
+    async fn send(&self, request: Request, timeout: Option<Duration>) -> (Reply, bool) {
+        let wait = timeout.unwrap_or(self.longest) + ON_THE_WAY;
+        let wire = match WireCall::try_from(request.clone()) {
+            Ok(wire) => wire,
+            Err(refusal) => return (Reply::Refused(refusal), true),
+        };
+        match &self.client {
+            Client::Kv(node) => match try_call((**node).clone(), wire, None, wait).await {
+                Ok(reply) => (reply, true),
+                Err(status) => (Reply::Refused(refusal(&status)), !is_unanswered(&status)),
+            },
+            Client::Foreign(store) => match store.call(YOU, self.node, request, 0, wait) {
+                Some(call) => (call.await, false),
+                None => {
+                    let why = "this node takes no requests";
+                    let refusal = Refusal::new(Code::FailedPrecondition, why);
+                    (Reply::Refused(refusal), false)
+                }
+            },
+        }
+    }
+
+    /// Describes an operation that no node reports.
+    fn noted(
+        &self,
+        asked: &Asked,
+        value: Bytes,
+        (invoked, returned): (Duration, Duration),
+    ) -> ClusterNoteRequest {
+        let (value, status) = match &asked.reply {
+            Reply::Got(answer) => {
+                let found = answer.versions.first();
+                (found.map_or_else(Bytes::new, |it| it.value.clone()), "OK")
+            }
+            Reply::Written(_)
+            | Reply::Updated(_)
+            | Reply::Changes(_)
+            | Reply::Scanned(_)
+            | Reply::Watched(_) => (value, "OK"),
+            Reply::Refused(refusal) => (value, refusal.code.name()),
+        };
+        let is_ok = status == "OK";
+        let id = OperationId::new(YOU, 1);
+        let operation = Operation {
+            id,
+            purpose: Purpose::Load,
+            kind: asked.kind,
+            key: Bytes::from(asked.key.clone()),
+            intended: invoked,
+            invoked,
+            returned,
+            outcome: asked.outcome().unwrap_or(Outcome::Ok),
+            status: status.into(),
+            asked: self.node,
+            coordinator: is_ok.then_some(self.node),
+            answered: is_ok.then_some(self.node).into_iter().collect(),
+            versions: Vec::new(),
+            context_from: asked
+                .update
+                .as_ref()
+                .and_then(|update| update.recorded_as(id).1),
+            clock: Vec::new(),
+            context_bytes: 0,
+            value_bytes: u32::try_from(value.len()).unwrap_or(u32::MAX),
+            attempts: 1,
+            count: None,
+        };
+        ClusterNoteRequest {
+            operation: Some((&operation).into()),
+            value,
+        }
+    }
+}
+
+/// A write may leave siblings that its context does not cover: has the answer list them, if it would not.
+fn shows_siblings(call: &mut Call) -> bool {
+    match call {
+        Call::Put { siblings, .. } if *siblings == Siblings::Omitted => {
+            *siblings = Siblings::Returned;
+            true
+        }
+        Call::Get { .. }
+        | Call::Probe
+        | Call::Put { .. }
+        | Call::Delete { .. }
+        | Call::Update { .. }
+        | Call::Changes { .. }
+        | Call::Scan(_)
+        | Call::Watch(_) => false,
+    }
+}
+
+const ON_THE_WAY: Duration = Duration::from_secs(1);
+/// How long to wait for a page. The node itself may take up to `limits.feed.timeout`.
+const SCANNED_WITHIN: Duration = Duration::from_secs(30);

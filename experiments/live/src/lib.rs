@@ -1,0 +1,14 @@
+//! Clusters that people work with while they run: faults and operations by hand, and the live view.
+//!
+//! It does not parse the command line.
+//!
+//! Begin with [`cluster::up`].
+
+pub mod cluster;
+#[doc(hidden)]
+pub mod control;
+pub mod hand;
+#[doc(hidden)]
+pub mod serve;
+#[doc(hidden)]
+pub mod steered;

@@ -1,0 +1,95 @@
+//! Rejects unauthenticated and cross-site requests.
+
+use super::{Refusal, Site};
+use axum::extract::{Request, State};
+use axum::http::uri::Authority;
+use axum::http::{HeaderValue, Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Redirect, Response};
+use std::net::IpAddr;
+use std::sync::Arc;
+use tidemark_support::token::Token;
+use tokio_rustls::TlsAcceptor;
+
+/// What a server needs to listen beyond loopback.
+pub struct Protection {
+    pub tls: TlsAcceptor,
+    pub token: Token,
+}
+
+pub(super) async fn check(State(site): State<Arc<Site>>, request: Request, next: Next) -> Response {
+    let mut response = match answer(&site, &request) {
+        Some(answer) => answer,
+        None => next.run(request).await,
+    };
+    for (name, value) in [
+        ("x-content-type-options", "nosniff"),
+        ("cache-control", "no-store"),
+    ] {
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+    }
+    response
+}
+
+/// The answer to a request that must not pass.
+fn answer(site: &Site, request: &Request) -> Option<Response> {
+    let header = |name| request.headers().get(name)?.to_str().ok();
+    let refuse = |status, reason| Some(Refusal(status, reason).into_response());
+    let host = header("host").unwrap_or_default();
+    let scheme = match &site.protection {
+        // Prevents DNS rebinding.
+        None if !is_loopback(host) => {
+            return refuse(
+                StatusCode::FORBIDDEN,
+                format!("Host is {host:?}; choose one of: 127.0.0.1, [::1], localhost"),
+            );
+        }
+        None => "http",
+        Some(Protection { token, .. }) => {
+            // Move the token into a cookie, so that a projected address bar does not show it.
+            if request
+                .uri()
+                .query()
+                .and_then(|it| it.strip_prefix("token="))
+                .is_some_and(|it| token.is(it))
+            {
+                let cookie = format!(
+                    "{COOKIE}{}; Path=/; Secure; HttpOnly; SameSite=Lax",
+                    token.secret()
+                );
+                return Some(([("set-cookie", cookie)], Redirect::to("/")).into_response());
+            }
+            let cookies = header("cookie").unwrap_or_default().split("; ");
+            let cookies = cookies.filter_map(|cookie| cookie.strip_prefix(COOKIE));
+            let bearer = header("authorization").and_then(|it| it.strip_prefix("Bearer "));
+            if !cookies.chain(bearer).any(|shown| token.is(shown)) {
+                let reason =
+                    "the token is missing or wrong; open the address that `tidemark serve` printed";
+                return refuse(StatusCode::UNAUTHORIZED, reason.to_owned());
+            }
+            "https"
+        }
+    };
+    let (origin, own) = (
+        header("origin").unwrap_or_default(),
+        format!("{scheme}://{host}"),
+    );
+    if ![Method::GET, Method::HEAD].contains(request.method()) && origin != own {
+        return refuse(
+            StatusCode::FORBIDDEN,
+            format!("Origin is {origin:?}, but only {own} may change a run"),
+        );
+    }
+    None
+}
+
+fn is_loopback(host: &str) -> bool {
+    host.parse::<Authority>().is_ok_and(|host| {
+        let name = host.host().trim_matches(['[', ']']);
+        name == "localhost" || name.parse::<IpAddr>().is_ok_and(|it| it.is_loopback())
+    })
+}
+
+const COOKIE: &str = "__Host-tidemark=";

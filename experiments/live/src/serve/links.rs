@@ -1,0 +1,104 @@
+//! What faults do to each link. The fault model is asked, so a link shows its state even if no message uses it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_netfuzz::Network;
+use tidemark_plan::plan::{Fault, Plan};
+use tidemark_proto::event::Direction;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::message::Method;
+
+/// The state of a link, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum State {
+    Healthy,
+    /// Messages arrive, but late, twice or damaged.
+    Slow,
+    Lossy,
+    Cut,
+}
+
+/// The state of the links between members, and between each member and the clients, for which c1 stands.
+#[derive(Default)]
+pub(super) struct Links {
+    /// The worse of both directions. The lower id comes first.
+    pub(super) states: BTreeMap<(NodeId, NodeId), State>,
+    /// The rules for which these were found.
+    rules: Option<Vec<String>>,
+}
+
+impl Links {
+    /// Finds the states at a time, unless the same rules are still in force.
+    pub(super) fn update(&mut self, plan: &Plan, by_hand: Vec<Fault>, now: Duration) {
+        let mut spec = plan.spec();
+        spec.fault
+            .extend(by_hand.into_iter().filter_map(|fault| match fault {
+                Fault::Rule(rule) => Some(*rule),
+                Fault::Machine(_) | Fault::Members(_) => None,
+            }));
+        let Ok(mut network) = Network::new(plan.seed, &spec) else {
+            return;
+        };
+        let rules = Some(
+            network
+                .in_force(now)
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+        );
+        if rules == self.rules {
+            return;
+        }
+        (self.rules, self.states) = (rules, BTreeMap::new());
+        let members = plan.members();
+        let clients = plan.clients().into_iter().take(MOST_CLIENTS);
+        let peers = members
+            .iter()
+            .map(|id| (*id, *id, Method::Store, Method::Fetch));
+        for (shown, from, write, read) in
+            peers.chain(clients.map(|id| (NodeId::client(1), id, Method::Put, Method::Get)))
+        {
+            for to in members.iter().filter(|to| **to != from) {
+                let states =
+                    [write, read].map(|method| probe(&mut network, (from, *to, method), now));
+                let state = self
+                    .states
+                    .entry((shown.min(*to), shown.max(*to)))
+                    .or_insert(State::Healthy);
+                *state = states.into_iter().fold(*state, State::max);
+            }
+        }
+    }
+}
+
+fn probe(
+    network: &mut Network,
+    (from, to, method): (NodeId, NodeId, Method),
+    now: Duration,
+) -> State {
+    let lane = network.lane(from, to, method.name(), Direction::Request);
+    if network.is_cut(now, lane) {
+        return State::Cut;
+    }
+    let fates: Vec<_> = (1..=PROBES)
+        .map(|k| network.fate(now, lane, k, 100, 0))
+        .collect();
+    let faulty = || {
+        fates
+            .iter()
+            .filter(|fate| network.is_faulty(fate.touched_by))
+    };
+    match faulty()
+        .filter(|fate| fate.copies.is_empty() || fate.ends_call())
+        .count() as u64
+    {
+        PROBES => State::Cut,
+        1.. => State::Lossy,
+        0 if faulty().next().is_some() => State::Slow,
+        0 => State::Healthy,
+    }
+}
+
+/// Enough to notice a loss of 1% on most links.
+const PROBES: u64 = 100;
+const MOST_CLIENTS: usize = 32;

@@ -1,0 +1,273 @@
+//! `tidemark serve`: a web page over results, and over the runs in progress.
+//!
+//! It knows a run only by its files, and changes it only through its control service. So it works for every system, and a slow browser
+//! cannot hold a run up.
+
+mod guard;
+mod links;
+mod live;
+mod results;
+mod view;
+mod watcher;
+
+pub use guard::Protection;
+
+use anyhow::Context as _;
+use axum::Router;
+use axum::http::StatusCode;
+use axum::response::{Html, IntoResponse, Response};
+use axum::routing::{get, post};
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use maud::{Markup, PreEscaped, html};
+use std::io::IsTerminal as _;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Component, Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_real::real::child::runtime;
+use tidemark_report::report::document_with;
+use tidemark_report::timeline::SCRIPT;
+use tidemark_results::record::Folder;
+use tidemark_support::exit::{Class, Classed as _};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+use tower::ServiceExt as _;
+use watcher::Watchers;
+
+/// A server that is bound to its port.
+pub struct Server {
+    listener: TcpListener,
+    site: Arc<Site>,
+}
+
+/// What all requests share.
+struct Site {
+    /// The folder with the results.
+    out: PathBuf,
+    protection: Option<Protection>,
+    watchers: Watchers,
+}
+
+impl Server {
+    /// Listens at the first of these addresses that is free. Without `protection`, they must be on loopback.
+    pub fn bind(
+        out: &Path,
+        addresses: &[SocketAddr],
+        protection: Option<Protection>,
+    ) -> anyhow::Result<Self> {
+        let address = addresses[0];
+        if protection.is_none() && !address.ip().is_loopback() {
+            let error = anyhow::anyhow!(
+                "{address} is not on loopback, so it needs TLS and a token; add --cert and --key"
+            );
+            return Err(error).class(Class::Usage);
+        }
+        let listener = TcpListener::bind(addresses)
+            .with_context(|| format!("cannot listen on {address}; choose another with --listen"))?;
+        listener.set_nonblocking(true)?;
+        let site = Site {
+            out: out.to_owned(),
+            protection,
+            watchers: Watchers::default(),
+        };
+        Ok(Self {
+            listener,
+            site: Arc::new(site),
+        })
+    }
+
+    /// The address of its first page, with the token if it needs one.
+    pub fn url(&self) -> anyhow::Result<String> {
+        let address = self.listener.local_addr()?;
+        let host = match address.ip().is_unspecified() {
+            true => format!(
+                "{}:{}",
+                std::fs::read_to_string("/proc/sys/kernel/hostname")?.trim(),
+                address.port()
+            ),
+            false => address.to_string(),
+        };
+        Ok(match &self.site.protection {
+            Some(protection) => format!("https://{host}/?token={}", protection.token.secret()),
+            None => format!("http://{host}/"),
+        })
+    }
+
+    /// Serves until the process ends.
+    pub fn serve(self) -> anyhow::Result<()> {
+        let router = Router::new()
+            .route("/", get(live::first))
+            .route("/live", get(live::page))
+            .route("/live/events", get(live::events))
+            .route("/live/story", get(live::story))
+            .route("/live/fault", post(live::fault))
+            .route("/live/heal", post(live::heal))
+            .route("/results", get(results::list))
+            .route("/compare", get(results::compare))
+            .route("/files/{*path}", get(results::file))
+            .route(
+                "/serve.js",
+                get((
+                    [("content-type", "text/javascript; charset=utf-8")],
+                    [SCRIPT, include_str!("serve.js")].concat(),
+                )),
+            )
+            .layer(axum::middleware::from_fn_with_state(
+                Arc::clone(&self.site),
+                guard::check,
+            ))
+            .with_state(Arc::clone(&self.site));
+        runtime()?.block_on(async {
+            let listener = tokio::net::TcpListener::from_std(self.listener)?;
+            let seats = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+            loop {
+                let seat = Arc::clone(&seats).acquire_owned().await?;
+                let Ok((stream, _)) = listener.accept().await else {
+                    sleep(RETRY).await;
+                    continue;
+                };
+                let (router, site) = (router.clone(), Arc::clone(&self.site));
+                tokio::spawn(async move {
+                    match &site.protection {
+                        None => converse(Box::new(stream), router).await,
+                        Some(protection) => {
+                            if let Ok(Ok(stream)) =
+                                timeout(PATIENCE, protection.tls.accept(stream)).await
+                            {
+                                converse(Box::new(stream), router).await;
+                            }
+                        }
+                    }
+                    drop(seat);
+                });
+            }
+        })
+    }
+}
+
+/// Serves the live view of a run from a thread of this process. Prints its address, and opens it if there is a desktop.
+pub(crate) fn show(out: &Path, run: &Folder) -> anyhow::Result<()> {
+    let addresses = [PORT, 0].map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+    let server = Server::bind(out, &addresses, None)?;
+    let url = format!("{}live?run={}", server.url()?, server.site.name(run.path()));
+    std::thread::Builder::new()
+        .name("serve".to_owned())
+        .spawn(|| server.serve())?;
+    eprintln!("live view: {url}");
+    let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"]
+        .iter()
+        .any(|name| std::env::var_os(name).is_some());
+    if has_desktop && std::io::stderr().is_terminal() {
+        // If it fails, the address is there to click on.
+        let _ = Command::new("xdg-open")
+            .arg(url)
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn();
+    }
+    Ok(())
+}
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+async fn converse(stream: Box<dyn Stream>, router: Router) {
+    let service = hyper::service::service_fn(move |request| router.clone().oneshot(request));
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
+    // An error means that the browser has gone.
+    let _ = http.serve_connection(TokioIo::new(stream), service).await;
+}
+
+impl Site {
+    /// The file or folder with this name below the results. Neither `..` nor a link leads out of them.
+    fn path(&self, name: &str) -> Result<PathBuf, Refusal> {
+        let path = self.out.join(name);
+        let is_plain = Path::new(name)
+            .components()
+            .all(|part| matches!(part, Component::Normal(_)));
+        let is_inside = || {
+            Some(
+                path.canonicalize()
+                    .ok()?
+                    .starts_with(self.out.canonicalize().ok()?),
+            )
+        };
+        match is_plain && is_inside() == Some(true) {
+            true => Ok(path),
+            false => Err(Refusal(
+                StatusCode::NOT_FOUND,
+                format!("{name:?} is not in the results folder"),
+            )),
+        }
+    }
+
+    /// The name of a path below the results, encoded for an address.
+    fn name(&self, path: &Path) -> String {
+        let name = path
+            .strip_prefix(&self.out)
+            .unwrap_or(path)
+            .to_string_lossy();
+        let encoded = name.bytes().map(|byte| {
+            match byte.is_ascii_alphanumeric() || b"-_./".contains(&byte) {
+                true => char::from(byte).to_string(),
+                false => format!("%{byte:02X}"),
+            }
+        });
+        encoded.collect()
+    }
+}
+
+/// Why a request was not served.
+struct Refusal(StatusCode, String);
+
+impl From<anyhow::Error> for Refusal {
+    fn from(error: anyhow::Error) -> Self {
+        Self(StatusCode::BAD_REQUEST, format!("{error:#}"))
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        (self.0, self.1 + "\n").into_response()
+    }
+}
+
+/// Does work that reads files or waits, without holding up other requests.
+async fn aside(work: impl FnOnce() -> Result<Response, Refusal> + Send + 'static) -> Response {
+    let work: Box<dyn FnOnce() -> _ + Send> = Box::new(work);
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or_else(|panic| {
+        Err(Refusal(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            panic.to_string(),
+        ))
+    })
+    .into_response()
+}
+
+fn document(title: &str, body: &Markup) -> Response {
+    let head = html! {
+        link rel="icon" href="data:,";
+        style { (PreEscaped(include_str!("serve.css"))) }
+        script defer src="/serve.js" {}
+    };
+    let body = html! {
+        div.bar role="navigation" { b { "Tidemark" } a href="/" { "Live" } a href="/results" { "Results" } }
+        (body)
+    };
+    let page = document_with(&format!("{title} · Tidemark"), &head, &body);
+    let policy =
+        "default-src 'self'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'";
+    ([("content-security-policy", policy)], Html(page)).into_response()
+}
+
+/// The port that the page has if it is free.
+pub const PORT: u16 = 7300;
+const MOST_CONNECTIONS: usize = 512;
+/// How long a browser may take for a handshake, or for the head of a request.
+const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY: Duration = Duration::from_millis(50);

@@ -1,0 +1,96 @@
+//! The built-in plans, and how a plan is found by its name, its file, or the results that it left.
+
+use serde_json::Value;
+use std::io::Error;
+use std::path::Path;
+use tidemark_support::bundle::{plan_names, plans};
+use tidemark_support::diagnostic::error::meant;
+use tidemark_support::diagnostic::source::{Source, SourceKind};
+use tidemark_support::diagnostic::{NoPlan, source};
+
+/// The names of the built-in plans, each with its question.
+pub fn builtin() -> impl Iterator<Item = (&'static str, String)> {
+    plans().iter().map(|(name, text)| {
+        let question = text
+            .lines()
+            .find_map(|line| line.strip_prefix("question"))
+            .unwrap_or("");
+        (*name, question.trim_matches([' ', '=', '"']).to_owned())
+    })
+}
+
+#[doc(hidden)]
+pub fn is_built_in(plan: &str) -> bool {
+    plans().iter().any(|(name, _)| *name == plan)
+}
+
+pub(super) fn read(plan: &str) -> Result<(String, Source), NoPlan> {
+    if let Some((name, text)) = plans().iter().find(|(name, _)| *name == plan) {
+        let called = format!("<built-in plan {name}>");
+        let source = Source::new(called, (*text).to_owned(), SourceKind::File);
+        return Ok(((*name).to_owned(), source));
+    }
+    let path = Path::new(plan);
+    if !path.exists() {
+        let file = format!("{plan}.toml");
+        let file = Path::new(&file).exists().then_some(file);
+        let is_in_folder = |name: &&str| name.split_once('/').is_some_and(|(_, it)| it == plan);
+        let close = plan_names().into_iter().find(is_in_folder);
+        let close = file.or_else(|| {
+            close
+                .or_else(|| meant(plan, plan_names()))
+                .map(str::to_owned)
+        });
+        return Err(NoPlan::Missing {
+            name: plan.to_owned(),
+            hint: close.map_or(".".to_owned(), |name| format!("; did you mean {name}?")),
+        });
+    }
+    let unreadable = |error| NoPlan::Unreadable {
+        name: plan.to_owned(),
+        error,
+    };
+    let manifest = path.join(MANIFEST);
+    if manifest.exists() {
+        let (name, text) = recorded(&manifest).map_err(unreadable)?;
+        return Ok((name, Source::new(plan.to_owned(), text, SourceKind::File)));
+    }
+    if path.is_dir() {
+        let reason =
+            format!("this folder has no {MANIFEST}, so it does not say which plan was run");
+        return Err(unreadable(Error::other(reason)));
+    }
+    let text = source::read(path).and_then(|bytes| {
+        String::from_utf8(bytes).map_err(|_| Error::other("it is not UTF-8 text"))
+    });
+    let text = text.map_err(unreadable)?;
+    let source = Source::new(plan.to_owned(), text, SourceKind::File);
+    Ok((short_name(path), source))
+}
+
+/// The name and the text of the plan that left these results, with every default of that time.
+fn recorded(manifest: &Path) -> std::io::Result<(String, String)> {
+    let manifest: Value = serde_json::from_slice(&std::fs::read(manifest)?)?;
+    // A sweep keeps its name inside, and its back-ends in the plan.
+    let name = manifest
+        .get("name")
+        .or_else(|| manifest.pointer("/sweep/plan"));
+    let text = manifest.get("plan_toml").and_then(Value::as_str);
+    let (Some(name), Some(text)) = (name.and_then(Value::as_str), text) else {
+        return Err(Error::other("its manifest.json has no plan"));
+    };
+    let backend = manifest.get("backend").and_then(Value::as_str);
+    let backend = backend.map_or_else(String::new, |name| format!("backend = {name:?}\n"));
+    Ok((name.to_owned(), backend + text))
+}
+
+/// The name of the folder for the plan's results: always a valid one, whatever the file is called.
+fn short_name(path: &Path) -> String {
+    let name = path.file_stem().unwrap_or_default().to_string_lossy();
+    if name.chars().all(|letter| letter == '.') {
+        return "plan".to_owned();
+    }
+    name.replace(char::is_control, "-")
+}
+
+const MANIFEST: &str = "manifest.json";

@@ -1,0 +1,294 @@
+//! The layers of a plan: the plans it extends, the plan itself, `[on.<back-end>]` and `--set`, each on top of the one before.
+
+use super::schema;
+use super::shape::meanings;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tidemark_support::diagnostic::error::{Located, PlanError, PlanErrors};
+use tidemark_support::diagnostic::path::{Path, Step};
+use tidemark_support::diagnostic::source::{Side, Source, SourceKind};
+use toml::{Table, Value as Toml};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Layers {
+    pub(super) table: Table,
+    /// From the lowest to the highest.
+    layers: Vec<Layer>,
+}
+
+/// A text, or a part of one, that sets a part of the plan.
+#[derive(Clone, Debug)]
+struct Layer {
+    source: Arc<Source>,
+    /// The part of the text.
+    inside: Path,
+    /// The part of the plan.
+    root: Path,
+    origin: Option<String>,
+}
+
+/// A new value for a path of the plan, and where it is written.
+#[derive(Clone, Debug)]
+pub(super) struct Change {
+    pub(super) source: Arc<Source>,
+    /// The part of the text.
+    inside: Path,
+    pub(super) path: String,
+    value: Toml,
+}
+
+impl Layers {
+    pub(super) fn lay(&mut self, source: Arc<Source>, table: Table, origin: Option<String>) {
+        lay_over(&mut self.table, table);
+        self.layers.push(Layer {
+            source,
+            inside: Path::default(),
+            root: Path::default(),
+            origin,
+        });
+    }
+
+    pub(super) fn change(&mut self, change: &Change) -> Result<(), PlanErrors> {
+        let Change {
+            source,
+            inside,
+            path,
+            value,
+        } = change;
+        let changed = path
+            .parse::<Path>()
+            .map_err(|error| error.to_string())
+            .and_then(|root| put(&mut self.table, &root, value.clone()).map(|()| root));
+        match changed {
+            Ok(root) => {
+                self.layers.push(Layer {
+                    source: Arc::clone(source),
+                    inside: inside.clone(),
+                    root,
+                    origin: None,
+                });
+                Ok(())
+            }
+            Err(reason) => {
+                let error = PlanError::new(inside.clone(), reason).of_key();
+                Err(in_source(source, error))
+            }
+        }
+    }
+
+    /// A change that the plan itself makes at `place`.
+    pub(super) fn written(&self, place: &Path, path: &str, value: Toml) -> Change {
+        let found = self.layers.iter().rev().find_map(|layer| {
+            let inside = layer.inside.join(&place.behind(&layer.root)?);
+            layer.source.find(&inside, Side::Key)?;
+            Some((Arc::clone(&layer.source), inside))
+        });
+        let last = || {
+            (
+                Arc::clone(&self.layers[self.layers.len() - 1].source),
+                place.clone(),
+            )
+        };
+        let (source, inside) = found.unwrap_or_else(last);
+        Change {
+            source,
+            inside,
+            path: path.to_owned(),
+            value,
+        }
+    }
+
+    pub(super) fn locate(&self, errors: Vec<PlanError>) -> PlanErrors {
+        let value = serde_json::to_value(&self.table).unwrap_or_default();
+        let meanings = meanings(schema::whole(), &value);
+        let errors = errors.into_iter();
+        let mut errors: Vec<_> = errors.map(|error| self.place(error, &meanings)).collect();
+        errors.sort_by(|one, other| one.place().cmp(&other.place()));
+        PlanErrors(errors)
+    }
+
+    fn place(&self, mut error: PlanError, meanings: &BTreeMap<String, String>) -> Located {
+        let lengths = (0..=error.path.steps().len()).rev();
+        let mut paths = lengths.map(|length| error.path.first(length).to_string());
+        let meaning = paths.find_map(|path| meanings.get(&path));
+        error.label = error.label.or_else(|| meaning.cloned());
+        let mut path = self.existing(&error.path);
+        let mut side = error.side;
+        let (layer, span) = loop {
+            if let Some(found) = self.find(&path, side) {
+                let also = error
+                    .also
+                    .as_ref()
+                    .and_then(|also| self.find(also, Side::Value));
+                break match also {
+                    Some(later) if later.0 > found.0 => later,
+                    Some(_) | None => found,
+                };
+            }
+            // A default is not written anywhere, so show its table.
+            match path.steps().len() {
+                0 => break (self.layers.len() - 1, 0..0),
+                length => path = path.first(length - 1),
+            }
+            side = Side::Value;
+        };
+        let layer = &self.layers[layer];
+        Located {
+            source: Arc::clone(&layer.source),
+            span,
+            error,
+            origin: layer.origin.clone(),
+        }
+    }
+
+    /// The longest part of a path that exists.
+    fn existing(&self, path: &Path) -> Path {
+        let mut place: Option<&Toml> = None;
+        for (length, step) in path.steps().iter().enumerate() {
+            let next = match (place, step) {
+                (None, Step::Key(key)) => self.table.get(key),
+                (None, Step::Index(_)) => None,
+                (Some(place), Step::Key(key)) => place.get(key),
+                (Some(place), Step::Index(index)) => place.get(*index),
+            };
+            match next {
+                Some(_) => place = next,
+                None => return path.first(length),
+            }
+        }
+        path.clone()
+    }
+
+    /// The last layer that sets a path, or else the last that sets a part of its value, and where in the text.
+    fn find(&self, path: &Path, side: Side) -> Option<(usize, std::ops::Range<usize>)> {
+        let layers = || self.layers.iter().enumerate().rev();
+        let whole = layers().find_map(|(place, layer)| {
+            let inside = layer.inside.join(&path.behind(&layer.root)?);
+            Some((place, layer.source.find(&inside, side)?))
+        });
+        whole.or_else(|| {
+            layers().find_map(|(place, layer)| {
+                layer.root.behind(path)?;
+                Some((place, layer.source.find(&layer.inside, Side::Key)?))
+            })
+        })
+    }
+}
+
+pub(super) fn in_source(source: &Arc<Source>, error: PlanError) -> PlanErrors {
+    let span = source.find(&error.path, error.side);
+    PlanErrors(vec![Located {
+        source: Arc::clone(source),
+        span: span.unwrap_or(0..0),
+        error,
+        origin: None,
+    }])
+}
+
+pub(super) fn parse(source: &Arc<Source>) -> Result<Table, PlanErrors> {
+    source.text.parse().map_err(|error: toml::de::Error| {
+        let reason = error.message().replace('\n', ", ");
+        let span = error.span().unwrap_or(0..0);
+        let mistake = PlanError::new(Path::default(), format!("this is not TOML: {reason}"));
+        let first = reason.contains("duplicate").then(|| before(source, &span));
+        PlanErrors(vec![Located {
+            source: Arc::clone(source),
+            error: match first.flatten() {
+                Some(line) => mistake.help(format!("the first one is on line {line}")),
+                None => mistake,
+            },
+            span,
+            origin: None,
+        }])
+    })
+}
+
+/// The last line above this place that begins with the same word.
+fn before(source: &Source, span: &std::ops::Range<usize>) -> Option<usize> {
+    let word = source.text.get(span.clone())?;
+    let (line, _) = source.line_and_column(span.start);
+    let above: Vec<_> = source.text.lines().take(line - 1).collect();
+    let begins = |line: &&str| {
+        let rest = line.trim_start().trim_start_matches('[').strip_prefix(word);
+        rest.is_some_and(|rest| {
+            !rest.starts_with(|c: char| c.is_alphanumeric() || "-_".contains(c))
+        })
+    };
+    above.iter().rposition(begins).map(|place| place + 1)
+}
+
+/// Parses `--set key=value`. A value that is not TOML, such as a bare word, is text.
+pub(super) fn set(text: &str) -> Result<Change, PlanErrors> {
+    let name = format!("--set {text}");
+    let source = Arc::new(Source::new(name, text.to_owned(), SourceKind::Set));
+    let Some((path, value)) = text.split_once('=') else {
+        let reason = format!("--set {text:?} is not written as key=value");
+        return Err(in_source(&source, PlanError::new(Path::default(), reason)));
+    };
+    let value = value.trim();
+    let parsed: Result<Table, _> = format!("value = {value}").parse();
+    let parsed = parsed.ok().and_then(|mut table| table.remove("value"));
+    Ok(Change {
+        source,
+        inside: Path::default(),
+        path: path.trim().to_owned(),
+        value: parsed.unwrap_or_else(|| Toml::String(value.to_owned())),
+    })
+}
+
+/// Merges tables, but a table of another `kind` or any other value replaces what was there.
+fn lay_over(below: &mut Table, above: Table) {
+    for (key, value) in above {
+        match (below.get_mut(&key), value) {
+            (Some(Toml::Table(old)), Toml::Table(new))
+                if new
+                    .get("kind")
+                    .is_none_or(|kind| Some(kind) == old.get("kind")) =>
+            {
+                lay_over(old, new);
+            }
+            (_, value) => {
+                below.insert(key, value);
+            }
+        }
+    }
+}
+
+/// Sets the value at a path. Creates missing tables, but not missing elements of lists.
+fn put(table: &mut Table, path: &Path, value: Toml) -> Result<(), String> {
+    let (first, rest) = match path.steps() {
+        [Step::Key(first), rest @ ..] => (first, rest),
+        [] | [Step::Index(_), ..] => return Err(format!("{path} is not a key")),
+    };
+    if rest.is_empty() {
+        lay_over(table, Table::from_iter([(first.clone(), value)]));
+        return Ok(());
+    }
+    let empty = || Toml::Table(Table::new());
+    let mut place = table.entry(first.clone()).or_insert_with(empty);
+    for (at, step) in rest.iter().enumerate() {
+        let here = path.first(at + 1);
+        let is_last = at + 1 == rest.len();
+        place = match (place, step) {
+            (Toml::Table(inner), Step::Key(key)) if is_last => {
+                lay_over(inner, Table::from_iter([(key.clone(), value)]));
+                return Ok(());
+            }
+            (Toml::Table(inner), Step::Key(key)) => inner.entry(key.clone()).or_insert_with(empty),
+            (Toml::Array(list), Step::Index(index)) => {
+                let length = list.len();
+                list.get_mut(*index).ok_or_else(|| {
+                    format!("{here} has {length} elements, counted from 0, but no element {index}")
+                })?
+            }
+            (Toml::Array(_), Step::Key(key)) => {
+                return Err(format!(
+                    "{here} is a list; name an element, like {here}[0].{key}"
+                ));
+            }
+            (other, _) => return Err(format!("{here} is {other}, not a table")),
+        };
+    }
+    *place = value;
+    Ok(())
+}

@@ -1,0 +1,316 @@
+//! What a plan asks of its figures: `[[oracle]]` for theory, `[[goal]]` for requirements, and `report` for what a sweep
+//! shows.
+
+use super::layers::Layers;
+use super::shape;
+use super::short::{self, choices};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use tidemark_metrics::figure::{DURING, FRESH_AFTER, FRESH_AT, Figure, Unit};
+use tidemark_metrics::oracle::Oracle;
+use tidemark_support::diagnostic::error::{PlanError, meant};
+use tidemark_support::diagnostic::path::Path;
+use toml::{Table, Value as Toml};
+
+/// The goals and oracles of a plan. `cells` is empty if the plan varies nothing. A goal without a cell applies to each cell.
+/// `faults` has the names of all faults, if they are known.
+pub(super) fn read(
+    draft: &Layers,
+    cells: &[&str],
+    faults: Option<&BTreeSet<String>>,
+) -> Result<Vec<Oracle>, Vec<PlanError>> {
+    let goals = listed(draft, GOAL, cells, faults)?
+        .into_iter()
+        .flat_map(|goal| {
+            let cells: Vec<_> = match goal.cell {
+                None if cells.len() > 1 => {
+                    cells.iter().map(|cell| Some((*cell).to_owned())).collect()
+                }
+                _ => vec![goal.cell.clone()],
+            };
+            cells.into_iter().map(move |cell| Oracle {
+                cell,
+                ..goal.clone()
+            })
+        });
+    let oracles = listed(draft, ORACLE, cells, faults)?;
+    Ok(goals.chain(oracles).collect())
+}
+
+fn listed(
+    draft: &Layers,
+    list: &str,
+    cells: &[&str],
+    faults: Option<&BTreeSet<String>>,
+) -> Result<Vec<Oracle>, Vec<PlanError>> {
+    let mut schema = if list == GOAL { goals() } else { schema() };
+    // There are too many figures for the schema's error, so they are checked below.
+    schema["items"]["properties"]["metric"] = json!({ "type": "string" });
+    let mut oracles: Vec<Oracle> = checked(draft, list, &schema)?;
+    for oracle in &mut oracles {
+        oracle.goal = list == GOAL;
+        oracle.metric = name(&oracle.metric);
+    }
+    let root = Path::default().key(list);
+    let errors: Vec<_> = (oracles.iter().enumerate())
+        .flat_map(|(place, oracle)| {
+            let path = root.index(place);
+            let expectation = match Figure::named(&oracle.metric) {
+                Some(metric) => expectation(&path, oracle, &metric),
+                None => Some(no_metric(path.key("metric"), &oracle.metric)),
+            };
+            let is_of_every_cell = oracle.goal && oracle.cell.is_none();
+            let cell = cell(&path, oracle, cells).filter(|_| !is_of_every_cell);
+            let phase = faults.and_then(|faults| phase(path.key("metric"), &oracle.metric, faults));
+            [expectation, cell, phase].into_iter().flatten()
+        })
+        .collect();
+    if errors.is_empty() {
+        Ok(oracles)
+    } else {
+        Err(errors)
+    }
+}
+
+pub(super) fn report(draft: &Layers) -> Result<Vec<String>, Vec<PlanError>> {
+    let schema = json!({ "type": "array", "items": { "type": "string" } });
+    let names: Vec<String> = checked(draft, REPORT, &schema)?;
+    let names: Vec<_> = names.iter().map(|text| name(text)).collect();
+    let root = Path::default().key(REPORT);
+    let unknown = names.iter().enumerate();
+    let unknown = unknown.filter(|(_, name)| Figure::named(name).is_none());
+    let errors: Vec<_> = unknown
+        .map(|(place, name)| no_metric(root.index(place), name))
+        .collect();
+    if errors.is_empty() {
+        Ok(names)
+    } else {
+        Err(errors)
+    }
+}
+
+/// The name of a figure that may be called as reports do: `read latency p99`. An unknown one stays as it is.
+fn name(text: &str) -> String {
+    match text.parse::<short::Figure>() {
+        Ok(figure) => figure.name().to_owned(),
+        Err(_) => text.to_owned(),
+    }
+}
+
+/// Removes the oracles from a plan, but still reports their figures.
+pub(super) fn leave_out(plan: &mut Table) {
+    let Some(Toml::Array(oracles)) = plan.remove(ORACLE) else {
+        return;
+    };
+    let mut metrics: Vec<Toml> = Vec::new();
+    for metric in oracles.iter().filter_map(|oracle| oracle.get("metric")) {
+        if !metrics.contains(metric) {
+            metrics.push(metric.clone());
+        }
+    }
+    if !metrics.is_empty() {
+        plan.entry(REPORT).or_insert(Toml::Array(metrics));
+    }
+}
+
+/// The value of a key, checked by a schema; the default if the plan does not have the key.
+fn checked<T: DeserializeOwned + Default>(
+    draft: &Layers,
+    key: &str,
+    schema: &Value,
+) -> Result<T, Vec<PlanError>> {
+    let Some(value) = draft.table.get(key) else {
+        return Ok(T::default());
+    };
+    let unreadable = |error: serde_json::Error| {
+        vec![PlanError::new(Path::default().key(key), error.to_string())]
+    };
+    let value = serde_json::to_value(value).map_err(unreadable)?;
+    let whole = json!({ "type": "object", "properties": { key: schema } });
+    let errors = shape::check(&whole, &json!({ key: value }));
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    serde_json::from_value(value).map_err(unreadable)
+}
+
+fn no_metric(path: Path, name: &str) -> PlanError {
+    let names = Figure::all().map(|metric| metric.name);
+    let reason = format!("{path} is {name:?}, but no metric has that name");
+    // Reversed, so that the first of several names with the same beginning is suggested.
+    suggested(PlanError::new(path, reason), name, names.rev()).help(choices())
+}
+
+/// Refuses a metric of a phase that no run can have.
+fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Option<PlanError> {
+    let (_, phase) = metric.split_once(DURING)?;
+    let phase = phase.strip_prefix("after ").unwrap_or(phase);
+    let is_known = |name: &str| faults.contains(name) || name == "quiet";
+    // The second phase of a name is “cut (2)”, and the phase of two faults is “cut + crash”.
+    let (bare, number) = phase.rsplit_once(" (").unwrap_or((phase, ""));
+    let bare = match number.trim_end_matches(')').parse::<u32>() {
+        Ok(_) => bare,
+        Err(_) => phase,
+    };
+    if bare.split(" + ").all(is_known) {
+        return None;
+    }
+    let names: Vec<_> = faults.iter().map(String::as_str).collect();
+    let help = match names[..] {
+        [] => "the plan has no faults".to_owned(),
+        _ => format!(
+            "each phase is named after its active faults: {}",
+            names.join(", ")
+        ),
+    };
+    let reason = format!("{path} is about the phase {phase:?}, but no fault has that name");
+    let error = PlanError::new(path, reason).help(help);
+    Some(suggested(error, phase, names.into_iter()))
+}
+
+fn suggested<'a>(
+    error: PlanError,
+    name: &str,
+    choices: impl Iterator<Item = &'a str>,
+) -> PlanError {
+    match meant(name, choices) {
+        Some(choice) => error.label(format!("did you mean `{choice}`?")),
+        None => error,
+    }
+}
+
+fn expectation(path: &Path, oracle: &Oracle, metric: &Figure<'_>) -> Option<PlanError> {
+    let given = [
+        ("value", oracle.value),
+        ("at_least", oracle.at_least),
+        ("at_most", oracle.at_most),
+    ];
+    let given: Vec<_> = given
+        .into_iter()
+        .filter_map(|(key, bound)| Some((key, bound?)))
+        .collect();
+    match given[..] {
+        [] => {
+            let value = if oracle.goal { "" } else { "value, or " };
+            let reason = format!("{path} has no bound; write {value}at_least or at_most or both");
+            return Some(PlanError::new(path.clone(), reason).label("something is missing here"));
+        }
+        [("value", _), (other, _), ..] => {
+            let reason = format!("{path} has both value and {other}; leave one of them out");
+            return Some(PlanError::new(path.key(other), reason).of_key());
+        }
+        [(_, least), (_, most)] if least > most => {
+            let reason = format!("{path}.at_most is {most}, but {path}.at_least is {least}");
+            return Some(PlanError::new(path.key("at_most"), reason));
+        }
+        _ => {}
+    }
+    let (least, most) = metric.unit.bounds();
+    let (key, bound) = given
+        .into_iter()
+        .find(|(_, bound)| !(least..=most).contains(bound))?;
+    let range = if most.is_finite() {
+        format!("from {least} to {most}")
+    } else {
+        format!("{least} or more")
+    };
+    let reason = format!("{path}.{key} is {bound}, but {} is {range}", metric.name);
+    let error = PlanError::new(path.key(key), reason);
+    Some(match metric.unit {
+        Unit::Share => error.label("37% is 0.37"),
+        _ => error,
+    })
+}
+
+fn cell(path: &Path, oracle: &Oracle, cells: &[&str]) -> Option<PlanError> {
+    let choices = format!("choose one of: {}", cells.join(", "));
+    match &oracle.cell {
+        None if cells.len() < 2 => None,
+        None => {
+            let reason = format!("{path}.cell is missing");
+            let error = PlanError::new(path.clone(), reason).label("which cell?");
+            Some(error.help(choices))
+        }
+        Some(label) if cells.contains(&label.as_str()) => None,
+        Some(label) if cells.is_empty() => {
+            let reason = format!("{path}.cell is {label:?}, but the plan has only one cell");
+            Some(PlanError::new(path.key("cell"), reason).label("leave it out"))
+        }
+        Some(label) => {
+            let reason = format!("{path}.cell is {label:?}, but no cell has that name");
+            let choices = format!("{choices}; or drop all expectations with --set 'oracle=[]'");
+            let error = PlanError::new(path.key("cell"), reason).help(choices);
+            Some(suggested(error, label, cells.iter().copied()))
+        }
+    }
+}
+
+pub(super) fn schema() -> Value {
+    let mut schema = goals();
+    schema["description"] =
+        json!("What theory predicts for a metric. The report says whether it holds.");
+    let keys = &mut schema["items"]["properties"];
+    keys["cell"] = text("The label of a cell. Absent if there is only one.");
+    keys["value"] =
+        number("The expected value: the metric's 95% interval over seeds must contain it.");
+    keys["formula"] = text("Where the expectation comes from.");
+    keys["ablated"] = json!({
+        "type": "boolean",
+        "description": "Whether this cell removes the anomaly's cause.",
+    });
+    schema
+}
+
+pub(super) fn goals() -> Value {
+    json!({
+        "type": "array",
+        "description": "A goal for a metric. A run that misses it ends with exit code 9.",
+        "items": {
+            "type": "object",
+            "properties": {
+                "cell": text("The label of a cell. If absent, the goal applies to every cell."),
+                "metric": figures(),
+                "at_least": number("The metric's whole interval must be at or above this value."),
+                "at_most": number("The metric's whole interval must be at or below this value."),
+            },
+            "required": ["metric"],
+            "additionalProperties": false,
+        },
+    })
+}
+
+pub(super) fn reports() -> Value {
+    json!({
+        "type": "array",
+        "description": "The metrics that a sweep compares in its verdict and its plot.",
+        "items": figures(),
+    })
+}
+
+fn figures() -> Value {
+    let metric =
+        |metric: &Figure<'_>| json!({ "const": metric.name, "description": metric.about() });
+    let mut names: Vec<_> = Figure::all().map(metric).collect();
+    let labels: Vec<_> = Figure::all().map(Figure::about).collect();
+    names.push(json!({ "enum": labels, "description": "a metric, as reports call it" }));
+    let age = format!("^({FRESH_AT}|{FRESH_AFTER})[0-9.]+ ?(ns|us|ms|s|m|h)$").replace('_', "[_ ]");
+    names.push(json!({ "type": "string", "pattern": age, "description": "fresh at any age" }));
+    let phase = format!("^.+{DURING}.+$");
+    names.push(
+        json!({ "type": "string", "pattern": phase, "description": "a metric of one phase" }),
+    );
+    json!({ "description": "The figure.", "anyOf": names })
+}
+
+fn number(about: &str) -> Value {
+    json!({ "type": "number", "description": about })
+}
+
+fn text(about: &str) -> Value {
+    json!({ "type": "string", "description": about })
+}
+
+pub(super) const GOAL: &str = "goal";
+pub(super) const ORACLE: &str = "oracle";
+pub(super) const REPORT: &str = "report";

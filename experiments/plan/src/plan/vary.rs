@@ -1,0 +1,494 @@
+//! What a plan varies: `[vary]` has axes with cases. Each combination of cases is a cell, which runs with each seed.
+
+mod check;
+
+use super::draft::{ASIDE, Draft};
+use super::oracle::{self, GOAL, ORACLE, REPORT};
+use super::{Plan, carrier, text, to_toml};
+use anyhow::Context as _;
+use check::{alike, contradiction};
+use serde::Deserialize;
+use tidemark_metrics::oracle::Oracle;
+use tidemark_support::diagnostic::error::{PlanError, PlanErrors};
+use tidemark_support::diagnostic::path::Path;
+use tidemark_sweep::sweep as observed;
+use tidemark_sweep::sweep::SweepFacts;
+use toml::{Table, Value as Toml};
+
+/// All cells of a plan, each of them checked.
+#[derive(Clone, Debug)]
+pub struct Sweep {
+    /// The plan's short name.
+    pub name: String,
+    /// The back-ends that carry out the cells, in words.
+    pub backend: String,
+    /// The plan without its `[vary]`.
+    pub plan: Plan,
+    /// The axes and their cases, in the order of the plan.
+    pub axes: Vec<observed::Axis>,
+    /// The seeds that every cell runs with.
+    pub seeds: Vec<u64>,
+    /// Every combination of cases; the last axis changes fastest.
+    pub cells: Vec<Cell>,
+    /// The oracles and goals of the plan.
+    pub oracles: Vec<Oracle>,
+    /// The figures that the sweep is about, if the plan names them.
+    pub report: Vec<String>,
+    /// Whether the last axis is the back-end.
+    pub by_backend: bool,
+    /// The keys `vary`, `goal` and `oracle`, as written in the plan.
+    aside: Table,
+    /// The value of `backend`, as written in a plan.
+    pub(super) carriers: Toml,
+}
+
+/// One combination of cases.
+#[derive(Clone, Debug)]
+pub struct Cell {
+    /// The index of its case on each axis.
+    pub cases: Vec<usize>,
+    /// The names of its cases, joined by ` · `.
+    pub label: String,
+    /// Its name in paths.
+    pub slug: String,
+    /// Its name for `--cell`; `None` if the plan varies nothing.
+    pub own: Option<String>,
+    /// The back-end that carries it out, or `predict`.
+    pub backend: String,
+    /// The plan with the changes of its cases.
+    pub plan: Plan,
+}
+
+impl Sweep {
+    /// Whether the plan has a `[vary]`.
+    #[must_use]
+    pub fn varies(&self) -> bool {
+        self.aside.contains_key(VARY)
+    }
+
+    /// The description of the sweep that the observer needs.
+    #[must_use]
+    pub fn facts(&self) -> SweepFacts {
+        let cells = self.cells.iter().map(|cell| observed::Cell {
+            label: cell.label.clone(),
+            slug: cell.slug.clone(),
+            cases: cell.cases.clone(),
+        });
+        SweepFacts {
+            plan: self.name.clone(),
+            question: self.plan.question.clone(),
+            backend: self.backend.clone(),
+            axes: self.axes.clone(),
+            seeds: self.seeds.clone(),
+            cells: cells.collect(),
+            oracles: self.oracles.clone(),
+            report: self.report.clone(),
+            independent: self.by_backend,
+            by_backend: self.by_backend,
+        }
+    }
+
+    /// The sweep as TOML: the plan with every default filled in, what it varies, and what is expected.
+    pub fn to_toml(&self) -> anyhow::Result<String> {
+        let (plan, aside) = (to_toml(&self.plan)?, toml::to_string_pretty(&self.aside)?);
+        let report = match self.report.as_slice() {
+            [] => String::new(),
+            names => format!("{REPORT} = {names:?}\n"),
+        };
+        let backend = &self.carriers;
+        Ok(format!("backend = {backend}\n{report}{plan}\n{aside}"))
+    }
+
+    /// Finds a cell by its label or by its name in paths.
+    pub fn cell(&self, name: &str) -> anyhow::Result<&Cell> {
+        let named = |cell: &&Cell| cell.label == name || cell.slug == name;
+        self.cells.iter().find(named).with_context(|| {
+            let cells: Vec<_> = self.cells.iter().map(|cell| cell.slug.as_str()).collect();
+            format!(
+                "{} has no cell {name:?}; choose one of: {}",
+                self.name,
+                cells.join(", ")
+            )
+        })
+    }
+}
+
+impl Cell {
+    /// The cell's plan with this seed.
+    #[must_use]
+    pub fn seeded(&self, seed: u64) -> Plan {
+        Plan {
+            seed,
+            ..self.plan.clone()
+        }
+    }
+}
+
+impl Draft {
+    /// The cells of the plan for a back-end. A plan that varies nothing has one cell without a name.
+    pub fn sweep(&self, backend: &str) -> anyhow::Result<Sweep> {
+        self.cells(backend, |_| true)
+    }
+
+    /// Only the cells that `is_asked_for` accepts by their names in paths. The back-end need not be able to run the others.
+    #[doc(hidden)]
+    pub fn cells(
+        &self,
+        backend: &str,
+        is_asked_for: impl Fn(&str) -> bool,
+    ) -> anyhow::Result<Sweep> {
+        let whole = &self.whole;
+        let report = oracle::report(whole).map_err(|errors| whole.locate(errors))?;
+        let vary = whole.table.get(VARY);
+        // The plan must also be valid without the changes of a cell: it is what the cells have in common.
+        let mut base = self.plan(backend)?;
+        if self.sets(VARY) {
+            // The plan's question is about what the plan itself varies.
+            base.question.clear();
+        }
+        let read = vary.map(|vary| read(vary, base.seed, self.changed_seed()));
+        let read = read
+            .transpose()
+            .map_err(|error| whole.locate(vec![error]))?;
+        let (axes, seeds) = read.unwrap_or_else(|| (Vec::new(), vec![base.seed]));
+        let count = axes.iter().map(|axis| axis.cases.len()).product();
+        let mut names: Vec<_> = (0..count)
+            .map(|number| Name::new(&axes, places(&axes, number)))
+            .collect();
+        if vary.is_none() {
+            names = vec![Name::default()];
+        }
+        let asked = names.iter().filter(|name| is_asked_for(&name.slug));
+        let cells = asked.map(|name| match axes.as_slice() {
+            [] => Ok(name.cell(backend, base.clone())),
+            axes => self.cell(backend, axes, name),
+        });
+        let mut cells = cells.collect::<Result<Vec<_>, _>>()?;
+        if let Some(error) = alike(&cells)? {
+            return Err(whole.locate(vec![error]).into());
+        }
+        let named = || names.iter().filter(|name| !name.label.is_empty());
+        let labels: Vec<_> = named().map(|name| name.label.as_str()).collect();
+        let faults = cells.iter().flat_map(|cell| text::faults(&cell.plan));
+        let faults = Some(faults.collect()).filter(|_| cells.len() == names.len());
+        let oracles = oracle::read(whole, &labels, faults.as_ref());
+        let oracles = oracles.map_err(|errors| whole.locate(errors))?;
+        let slugs: Vec<_> = named().map(|name| name.slug.as_str()).collect();
+        carrier::check(whole, &slugs).map_err(|error| whole.locate(vec![error]))?;
+        let mut aside = self.aside();
+        aside.retain(|key, _| [VARY, GOAL, ORACLE].contains(&key));
+        // All other axes are the same in every cell, so there is nothing to compare.
+        let varies = |place: &usize| {
+            let mut others = cells.iter().skip(1);
+            others.any(|cell| cell.cases[*place] != cells[0].cases[*place])
+        };
+        let varying: Vec<_> = (0..axes.len()).filter(varies).collect();
+        for cell in &mut cells {
+            cell.cases = varying.iter().map(|place| cell.cases[*place]).collect();
+        }
+        let axes = varying.iter().map(|place| &axes[*place]);
+        let axes = axes.map(|axis| observed::Axis {
+            name: axis.name.clone(),
+            cases: axis.cases.iter().map(|case| case.label.clone()).collect(),
+        });
+        Ok(Sweep {
+            name: self.name.clone(),
+            backend: backend.to_owned(),
+            plan: base,
+            axes: axes.collect(),
+            seeds,
+            cells,
+            oracles,
+            report,
+            by_backend: false,
+            aside,
+            carriers: backend.into(),
+        })
+    }
+
+    fn changed_seed(&self) -> Option<&str> {
+        let change = self.changes.iter().find(|change| change.path == SEED)?;
+        Some(&change.source.text)
+    }
+
+    fn cell(&self, backend: &str, axes: &[Axis], name: &Name) -> Result<Cell, PlanErrors> {
+        let cases = axes.iter().zip(&name.cases);
+        let changes = cases.flat_map(|(axis, case)| &axis.cases[*case].changes);
+        let changes = changes
+            .map(|(place, path, value)| self.whole.written(place, path, value.clone()))
+            .collect::<Vec<_>>();
+        let part = format!("this is the cell “{}”", name.label);
+        let plan = self.changed(backend, &changes);
+        let plan = plan.map_err(|errors| errors.within(&part))?;
+        Ok(name.cell(backend, plan))
+    }
+}
+
+struct Axis {
+    name: String,
+    cases: Vec<Case>,
+}
+
+struct Case {
+    label: String,
+    /// Where the plan writes the change, the path that it changes, and the new value.
+    changes: Vec<(Path, String, Toml)>,
+}
+
+/// `seed = { from = 1, count = 20 }`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Seeds {
+    /// `None` for the plan's own seed.
+    from: Option<u64>,
+    count: u64,
+}
+
+fn read(vary: &Toml, own: u64, change: Option<&str>) -> Result<(Vec<Axis>, Vec<u64>), PlanError> {
+    let root = Path::default().key(VARY);
+    let Toml::Table(table) = vary else {
+        let reason = format!("vary is {vary}, but must be a table of axes");
+        return Err(PlanError::new(root, reason));
+    };
+    let (mut axes, mut seeds) = (Vec::new(), vec![own]);
+    for (name, value) in table {
+        let path = root.key(name);
+        if name == SEED {
+            seeds = listed(&path, value, own, change)?;
+        } else {
+            axes.extend(Axis::read(&path, name, value)?);
+        }
+    }
+    let combined = axes.iter().map(|axis| axis.cases.len());
+    let count = combined.fold(1, usize::saturating_mul);
+    let runs = count.saturating_mul(seeds.len());
+    if count > MOST_CELLS {
+        let reason = format!("vary has {count} combinations of cases; at most {MOST_CELLS}");
+        return Err(PlanError::new(root, reason));
+    }
+    if runs > MOST_RUNS {
+        let reason = format!(
+            "vary has {runs} runs, {count} combinations with {} seeds each; at most {MOST_RUNS}",
+            seeds.len()
+        );
+        return Err(PlanError::new(root, reason));
+    }
+    match contradiction(&axes) {
+        Some(error) => Err(error),
+        None => Ok((axes, seeds)),
+    }
+}
+
+impl Axis {
+    /// Parses `"a.path" = [values]`, or a name with a table of cases, each of which changes paths. `None` if all cases are dropped.
+    fn read(path: &Path, name: &str, value: &Toml) -> Result<Option<Self>, PlanError> {
+        let cases: Vec<Case> = match value {
+            Toml::Array(values) => {
+                let last = name.rsplit('.').next().unwrap_or(name);
+                let case = |(index, value): (usize, &Toml)| Case {
+                    label: match value {
+                        Toml::String(text) => format!("{last} = {text}"),
+                        other => format!("{last} = {other}"),
+                    },
+                    changes: vec![(path.index(index), name.to_owned(), value.clone())],
+                };
+                values.iter().enumerate().map(case).collect()
+            }
+            Toml::Table(cases) => {
+                // `false` drops a case of the plan that this one extends.
+                let kept = cases
+                    .iter()
+                    .filter(|(_, changes)| changes.as_bool() != Some(false));
+                let case =
+                    |(label, changes): (&String, &Toml)| Case::read(path, name, label, changes);
+                kept.map(case).collect::<Result<_, _>>()?
+            }
+            other => {
+                let advice = match name {
+                    "seeds" => format!("write seed = {{ count = {other} }}"),
+                    _ => format!(
+                        "if {name:?} is a setting, list its values; otherwise give a table of named cases"
+                    ),
+                };
+                let reason = format!("{path} is {other}; {advice}");
+                return Err(PlanError::new(path.clone(), reason));
+            }
+        };
+        if cases.is_empty() {
+            let is_dropped = value.as_table().is_some_and(|cases| !cases.is_empty());
+            let reason = format!("{path} has no cases");
+            return is_dropped
+                .then_some(None)
+                .ok_or_else(|| PlanError::new(path.clone(), reason));
+        }
+        for (place, changed, _) in cases.iter().flat_map(|case| &case.changes) {
+            let first = changed.split('.').next().unwrap_or(changed);
+            if first == SEED || ASIDE.contains(&first) {
+                let reason = format!(
+                    "{path} changes {changed}, which must be the same in every cell; seeds are listed \
+                     in vary.seed"
+                );
+                return Err(PlanError::new(place.clone(), reason));
+            }
+        }
+        Ok(Some(Self {
+            name: name.to_owned(),
+            cases,
+        }))
+    }
+}
+
+impl Case {
+    fn read(axis: &Path, name: &str, label: &str, changes: &Toml) -> Result<Self, PlanError> {
+        let inside = axis.key(label);
+        let reason = match changes {
+            Toml::Table(changes) => {
+                let change = |(path, value): (&String, &Toml)| {
+                    (inside.key(path), path.clone(), value.clone())
+                };
+                // These words say nothing without the name of the axis.
+                let is_bare = ["on", "off", "yes", "no", "true", "false"].contains(&label);
+                return Ok(Self {
+                    label: match is_bare {
+                        true => format!("{name} = {label}"),
+                        false => label.to_owned(),
+                    },
+                    changes: changes.iter().map(change).collect(),
+                });
+            }
+            Toml::Array(_) => format!(
+                "{inside} is a list, but a case is a table of changes; to vary a setting, put its name in quotes: \
+                 \"{name}.{label}\" = {changes}"
+            ),
+            other => format!(
+                "{inside} is {other}, but a case is a table of changes; write it like {label} = \
+                 {{ \"replication.r\" = 2 }}"
+            ),
+        };
+        Err(PlanError::new(inside, reason))
+    }
+}
+
+fn listed(
+    path: &Path,
+    value: &Toml,
+    own: u64,
+    change: Option<&str>,
+) -> Result<Vec<u64>, PlanError> {
+    let refuse = |reason: String| PlanError::new(path.clone(), reason);
+    let fixed = |seeds: Vec<u64>| match change {
+        Some(change) => Err(refuse(format!(
+            "{path} conflicts with --set {change}, because both set the seeds; change {path}, or remove its `from`"
+        ))),
+        None => Ok(seeds),
+    };
+    let seeds = if let Toml::Array(_) = value {
+        let seeds = Vec::<u64>::deserialize(value.clone());
+        fixed(seeds.map_err(|_| {
+            refuse(format!(
+                "{path} is {value}, but a seed is a whole number, 0 or more"
+            ))
+        })?)?
+    } else {
+        let Seeds { from, count } = Seeds::deserialize(value.clone()).map_err(|_| {
+            refuse(format!(
+                "{path} is {value}; choose {{ from = 1, count = 20 }}, {{ count = 20 }} or a list \
+                 of seeds"
+            ))
+        })?;
+        if count > MOST_RUNS as u64 {
+            let reason = format!("{path}.count is {count}; at most {MOST_RUNS}");
+            return Err(PlanError::new(path.key("count"), reason));
+        }
+        let first = from.unwrap_or(own);
+        let seeds = (first..first.saturating_add(count)).collect();
+        if from.is_some() { fixed(seeds)? } else { seeds }
+    };
+    if seeds.is_empty() {
+        return Err(refuse(format!(
+            "{path} is {value}: no seed, so nothing would run"
+        )));
+    }
+    let mut sorted = seeds.clone();
+    sorted.sort_unstable();
+    if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
+        return Err(refuse(format!(
+            "{path} has {} twice: the same run would count as two",
+            pair[0]
+        )));
+    }
+    Ok(seeds)
+}
+
+/// The case on each axis for the combination with this number.
+fn places(axes: &[Axis], mut number: usize) -> Vec<usize> {
+    let mut places: Vec<usize> = axes
+        .iter()
+        .rev()
+        .map(|axis| {
+            let place = number % axis.cases.len();
+            number /= axis.cases.len();
+            place
+        })
+        .collect();
+    places.reverse();
+    places
+}
+
+#[derive(Default)]
+struct Name {
+    cases: Vec<usize>,
+    label: String,
+    slug: String,
+}
+
+impl Name {
+    fn new(axes: &[Axis], cases: Vec<usize>) -> Self {
+        // An axis with one case tells no cells apart.
+        let is_single = |axis: &Axis| axis.cases.len() == 1;
+        let is_alone = axes.iter().all(is_single);
+        let labels = axes.iter().zip(&cases);
+        let labels: Vec<_> = labels
+            .filter(|(axis, _)| is_alone || !is_single(axis))
+            .map(|(axis, case)| axis.cases[*case].label.as_str())
+            .collect();
+        let label = if labels.is_empty() {
+            ALL.to_owned()
+        } else {
+            labels.join(" · ")
+        };
+        Self {
+            cases,
+            slug: slug(&label),
+            label,
+        }
+    }
+
+    fn cell(&self, backend: &str, plan: Plan) -> Cell {
+        let Self { cases, label, slug } = self;
+        Cell {
+            cases: cases.clone(),
+            label: label.clone(),
+            slug: slug.clone(),
+            own: Some(slug.clone()).filter(|slug| !slug.is_empty()),
+            backend: backend.to_owned(),
+            plan,
+        }
+    }
+}
+
+/// A label as used in paths: its letters and digits, with a hyphen for anything between them.
+pub(crate) fn slug(label: &str) -> String {
+    let words = label
+        .split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !word.is_empty());
+    words.collect::<Vec<_>>().join("-")
+}
+
+pub(super) const VARY: &str = "vary";
+pub(super) const SEED: &str = "seed";
+/// The name of the only cell if nothing but the seed varies.
+const ALL: &str = "all";
+const MOST_CELLS: usize = 256;
+/// The samples of all runs are in memory together.
+const MOST_RUNS: usize = 200_000;

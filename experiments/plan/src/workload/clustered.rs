@@ -1,0 +1,52 @@
+//! A few hot keys take most of the operations.
+
+use super::mix::Mix;
+use super::{Build, check_records, check_share};
+use crate::request::{Hotspot, Length};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
+
+pub(super) const ENTRY: Entry<Build> = Entry {
+    name: "clustered",
+    about: "a share of the operations goes to a few hot keys, the rest to the others: YCSB's \
+        hotspot",
+    promises: &[],
+    resolve: resolve::<ClusteredOptions>,
+    schema: schema::<ClusteredOptions>,
+    build: |options: &Options| {
+        let ClusteredOptions {
+            keys,
+            hot_keys: hot,
+            hot_share: share,
+            reads,
+            value_bytes,
+        } = parse(options)?;
+        check_records("keys", keys)?;
+        check_share("reads", reads)?;
+        check_share("hot_share", share)?;
+        if !(1..keys).contains(&hot) {
+            let reason =
+                format!("hot_keys is {hot}, but must be at least 1 and less than `keys` ({keys})");
+            return Err(OptionError::of("hot_keys", reason));
+        }
+        let popularity = Box::new(Hotspot { hot, share });
+        let mix = Mix::reads_and_updates(keys, popularity, reads, value_bytes);
+        Ok(Box::new(mix))
+    },
+};
+
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct ClusteredOptions {
+    /// Number of keys.
+    keys: u64,
+    /// How many keys are hot.
+    hot_keys: u64,
+    /// The share of arrivals on hot keys, 0 to 1.
+    hot_share: f64,
+    /// The share of operations that read, 0 to 1; the others write.
+    reads: f64,
+    /// Length of a value in bytes.
+    value_bytes: Length,
+}

@@ -1,0 +1,196 @@
+//! What clients ask: the seam of workloads. The clients themselves decide when they ask, and which node.
+
+mod clustered;
+mod conditional;
+mod increments;
+#[doc(hidden)]
+pub mod mix;
+mod script;
+mod uniform;
+mod visibility_probe;
+mod ycsb;
+mod zipf;
+
+pub use script::{Act, Deed, Script, Source, Step};
+
+use crate::request::{Length, MOST_RECORDS};
+use bytes::Bytes;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::path::Path;
+use std::time::Duration;
+use tidemark_node::config::Choice;
+use tidemark_proto::event::Kind;
+use tidemark_proto::registry::{Entry, OptionError, Options, find};
+use tidemark_proto::span::Span;
+
+/// Chooses what clients ask.
+pub trait Workload: Send {
+    /// The number of keys written before the load begins.
+    fn records(&self) -> u64 {
+        0
+    }
+
+    /// The keys written before the load begins.
+    fn preload(&self) -> Vec<Bytes> {
+        Vec::new()
+    }
+
+    /// What the next arrival asks; `None` if there are no arrivals, but a script.
+    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<Intent>;
+
+    /// The script that replaces arrivals.
+    fn script(&self) -> Option<&Script> {
+        None
+    }
+
+    /// How long an arrival begins before the operation that it measures.
+    fn lead(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// Whether every write is an increment, so that reads return totals.
+    fn counts(&self) -> bool {
+        false
+    }
+
+    /// The length of the final period without new operations from the load, and the keys that are read during it.
+    fn closing(&self) -> (Duration, Vec<Bytes>) {
+        (Duration::ZERO, Vec::new())
+    }
+
+    /// The options that must be shorter than the run.
+    fn times(&self) -> Vec<(&'static str, Span)> {
+        Vec::new()
+    }
+
+    /// The length of written values in bytes. A value is longer if the name of its operation needs more space.
+    fn value_bytes(&self) -> &Length;
+}
+
+/// What an arrival asks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Intent {
+    /// Read a key.
+    Read(Bytes),
+    /// Write a key, as `client.update` says.
+    Update(Bytes),
+    /// Delete a key, as `client.update` says.
+    Delete(Bytes),
+    /// Read a key, then write it with the context of the read.
+    ReadModifyWrite(Bytes),
+    /// Change a key depending on what it holds.
+    Change(Bytes, Change),
+    /// Write a new key.
+    Insert(Bytes),
+    /// Read several keys at once, each separately.
+    Scan(Vec<Bytes>),
+    /// Read keys that are adjacent in key order, with one scan.
+    Range(Vec<Bytes>),
+    /// Write a new key, write it again after the lead, and once that is acknowledged, wait and read it.
+    Probe {
+        /// The key.
+        key: Bytes,
+        /// How long to wait.
+        wait: Duration,
+    },
+}
+
+/// A write that depends on what its key holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Write a new value if the key still holds what the client read.
+    CompareAndSet,
+    /// Delete the key and return its value.
+    Take,
+    /// Make the key expire after this time.
+    Expire(Duration),
+    /// Add 1.
+    Increment(Increment),
+}
+
+impl Change {
+    /// How the history records it.
+    #[must_use]
+    pub fn kind(self) -> Kind {
+        match self {
+            Self::Take => Kind::Delete,
+            Self::CompareAndSet | Self::Expire(_) | Self::Increment(_) => Kind::Put,
+        }
+    }
+}
+
+/// How a client adds 1 to a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Increment {
+    /// It reads the key, and puts the highest total plus 1 with the context of that read.
+    Register,
+    /// It reads the key, and writes the highest total plus 1 if the key still holds that value. It does not try again.
+    CompareAndSet,
+    /// It asks the store to increment a PN-counter.
+    Counter,
+}
+
+/// Builds a workload from its options.
+pub type Build = fn(&Options) -> Result<Box<dyn Workload>, OptionError>;
+
+/// Every workload.
+pub const ENTRIES: &[Entry<Build>] = &[
+    uniform::ENTRY,
+    zipf::ENTRY,
+    clustered::ENTRY,
+    ycsb::ENTRY,
+    visibility_probe::ENTRY,
+    conditional::ENTRY,
+    increments::ENTRY,
+    script::ENTRY,
+];
+
+/// Builds the workload that a plan has chosen.
+#[doc(hidden)]
+pub fn of(workload: &Choice) -> Result<Box<dyn Workload>, OptionError> {
+    let entry = find("workload", ENTRIES, &workload.kind)
+        .map_err(|error| OptionError::of("kind", error.to_string()))?;
+    (entry.build)(&workload.options)
+}
+
+/// The settings in a workload's file that are ignored, one sentence each.
+#[must_use]
+pub fn unhonoured(workload: &Choice) -> Vec<&str> {
+    let listed = workload.options.get("unhonoured").and_then(Value::as_array);
+    listed
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+        .collect()
+}
+
+/// Resolves the path of a workload's file relative to the plan's folder.
+pub fn place_file(plan: &Path, table: &mut toml::Table) {
+    let workload = table
+        .get_mut("workload")
+        .and_then(toml::Value::as_table_mut);
+    if let Some(toml::Value::String(file)) = workload.and_then(|workload| workload.get_mut("file"))
+    {
+        *file = plan.with_file_name(&*file).to_string_lossy().into_owned();
+    }
+}
+
+fn check_records(name: &str, records: u64) -> Result<(), OptionError> {
+    if (1..=MOST_RECORDS).contains(&records) {
+        return Ok(());
+    }
+    let reason = format!("{name} is {records}, but must be from 1 to {MOST_RECORDS}");
+    Err(OptionError::of(name, reason))
+}
+
+fn check_share(name: &str, share: f64) -> Result<(), OptionError> {
+    if (0.0..=1.0).contains(&share) {
+        return Ok(());
+    }
+    let reason = format!("{name} is {share}, but a share is from 0 to 1");
+    Err(OptionError::of(name, reason))
+}

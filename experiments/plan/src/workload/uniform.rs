@@ -1,0 +1,57 @@
+//! All keys are equally popular.
+
+use super::mix::Mix;
+use super::{Build, check_records, check_share};
+use crate::request::{Length, Uniform};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
+
+pub(super) const ENTRY: Entry<Build> = Entry {
+    name: "uniform",
+    about: "all keys are equally popular",
+    promises: &[],
+    resolve: resolve::<UniformOptions>,
+    schema: schema::<UniformOptions>,
+    build: |options: &Options| {
+        let UniformOptions {
+            keys,
+            reads,
+            deletes,
+            value_bytes,
+        } = parse(options)?;
+        check_records("keys", keys)?;
+        check_share("reads", reads)?;
+        check_share("deletes", deletes)?;
+        if reads + deletes > 1.0 {
+            let reason = format!(
+                "deletes is {deletes}, but reads is {reads}, and together they are above 1; \
+                 choose at most {}",
+                1.0 - reads
+            );
+            return Err(OptionError::of("deletes", reason));
+        }
+        let shares = (reads, deletes);
+        let mix = Mix::reads_updates_and_deletes(keys, Box::new(Uniform), shares, value_bytes);
+        Ok(Box::new(mix))
+    },
+};
+
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct UniformOptions {
+    /// Number of keys. With few keys, most reads hit a recently written key.
+    keys: u64,
+    /// The share of operations that read, 0 to 1; the others write or delete.
+    reads: f64,
+    /// The share of operations that delete, 0 to 1.
+    #[serde(default, skip_serializing_if = "is_none")]
+    deletes: f64,
+    /// Length of a value in bytes.
+    value_bytes: Length,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
+fn is_none(share: &f64) -> bool {
+    *share == 0.0
+}

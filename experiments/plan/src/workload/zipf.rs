@@ -1,0 +1,51 @@
+//! Zipf's law: the i-th most popular key is requested in proportion to 1 / i^s.
+
+use super::mix::Mix;
+use super::{Build, check_records, check_share};
+use crate::request::{Length, Zipf};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
+
+pub(super) const ENTRY: Entry<Build> = Entry {
+    name: "zipf",
+    about: "the i-th most popular key is requested in proportion to 1 / i^s",
+    promises: &[],
+    resolve: resolve::<ZipfOptions>,
+    schema: schema::<ZipfOptions>,
+    build: |options: &Options| {
+        let ZipfOptions {
+            keys,
+            exponent,
+            reads,
+            value_bytes,
+        } = parse(options)?;
+        check_records("keys", keys)?;
+        check_share("reads", reads)?;
+        if !(exponent.is_finite() && exponent >= 0.0) {
+            let reason = format!("exponent is {exponent}; choose 0 or more");
+            return Err(OptionError::of("exponent", reason));
+        }
+        let popularity = Box::new(Zipf::new(keys, exponent));
+        let mix = Mix::reads_and_updates(keys, popularity, reads, value_bytes);
+        Ok(Box::new(mix))
+    },
+};
+
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct ZipfOptions {
+    /// Number of keys.
+    keys: u64,
+    /// The exponent s in 1 / i^s. 0 is uniform, 0.99 is YCSB's constant, and larger values concentrate the load on fewer keys.
+    #[serde(default = "ycsb")]
+    exponent: f64,
+    /// The share of operations that read, 0 to 1; the others write.
+    reads: f64,
+    /// Length of a value in bytes.
+    value_bytes: Length,
+}
+
+fn ycsb() -> f64 {
+    0.99
+}

@@ -1,0 +1,125 @@
+//! Measures how long real nodes are busy with a message: turns a run's history into a plan's table `sim.service`.
+//!
+//! The time runs from taking up a `Store` or a `Fetch` until the answer is handed to the link. It includes work on the rest
+//! of the batch, a sync if there is one, and the way to the link's thread. A simulated node handles one message after
+//! another for that long, whereas a real one overlaps them: under light load both are equally slow, but the simulated node
+//! saturates earlier.
+
+use crate::record::Folder;
+use anyhow::ensure;
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
+use std::time::Duration;
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_history::history::Events;
+use tidemark_proto::event::{Detail, Event};
+use tidemark_proto::message::Method;
+use tidemark_proto::span::Span;
+use tidemark_support::exit::{Class, Classed as _};
+
+/// Returns the table as text. The folder must have a run on real processes that kept every message.
+pub fn calibrate(path: &Path) -> anyhow::Result<String> {
+    let (folder, record) = Folder::open(path).class(Class::File)?;
+    ensure!(
+        record.backend == "real",
+        "{} ran on the back-end {:?}, so its service times come from the plan; to measure them, choose a run on \"real\"",
+        path.display(),
+        record.backend
+    );
+    ensure!(
+        record.plan.events == Detail::All,
+        "{} did not keep every message; run the plan again with --set events=all",
+        path.display()
+    );
+    let mut times = times(&folder, &record)?;
+    ensure!(
+        times.len() >= FEWEST,
+        "{} has {} responses between nodes, but at least {FEWEST} are needed",
+        path.display(),
+        times.len()
+    );
+    times.sort_unstable();
+    Ok(table(&times, &path.display().to_string()))
+}
+
+fn times(folder: &Folder, record: &RunRecord) -> anyhow::Result<Vec<Duration>> {
+    let mut taken = BTreeMap::new();
+    let mut times = Vec::new();
+    for event in Events::new(folder.history(record)?)? {
+        match event? {
+            Event::Received {
+                at,
+                operation,
+                from,
+                to,
+                method: method @ (Method::Store | Method::Fetch),
+            } => {
+                taken.insert((to, from, operation, method), at);
+            }
+            Event::Sent {
+                at,
+                operation,
+                from,
+                to,
+                method,
+                ..
+            } => {
+                let asked = match method {
+                    Method::StoreReply => Method::Store,
+                    Method::FetchReply => Method::Fetch,
+                    _ => continue,
+                };
+                let since = taken.remove(&(from, to, operation, asked));
+                times.extend(since.and_then(|since| at.checked_sub(since)));
+            }
+            _ => {}
+        }
+    }
+    Ok(times)
+}
+
+/// The sorted times as a mixture of uniform distributions between their quantiles.
+fn table(times: &[Duration], run: &str) -> String {
+    let quantile = |q: f64| times[(q * (times.len() - 1) as f64).round() as usize];
+    let mut text = format!(
+        "# from {} responses in {run}: the time from receiving a message to sending its \
+         response\n[sim]\nservice = {{ mixture = [\n",
+        times.len()
+    );
+    for [from, to] in CUTS.array_windows() {
+        writeln!(
+            text,
+            "    {{ weight = {:.2}, uniform = {{ from = \"{}\", to = \"{}\" }} }},",
+            to - from,
+            Span(quantile(*from)),
+            Span(quantile(*to))
+        )
+        .expect("memory takes every write");
+    }
+    text + "] }\n"
+}
+
+/// The quantiles between which times are assumed to be uniform.
+const CUTS: [f64; 8] = [0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0];
+const FEWEST: usize = 100;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_netfuzz::Distribution;
+
+    /// If this fails, a plan refuses the table, or the table differs from the run.
+    #[test]
+    fn a_plan_takes_the_table_and_has_the_quantiles_of_the_run() {
+        let times: Vec<_> = (1..=1_001).map(Duration::from_micros).collect();
+        let text = table(&times, "a run");
+        let table: toml::Table = toml::from_str(&text).unwrap();
+        let service = serde_json::to_value(&table["sim"]["service"]).unwrap();
+        let service: Distribution = serde_json::from_value(service).unwrap();
+        for (p, us) in [(0.05, 51), (0.5, 501), (0.9, 901), (1.0, 1_001)] {
+            let found = service.quantile(p).as_secs_f64() * 1e6;
+            assert!((found - f64::from(us)).abs() < 1.0, "{p}: {found} us");
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! The result of a check in words.
+
+use super::Checked;
+use std::fmt::Write as _;
+use tidemark_checker::checker::causal::CausalReport;
+use tidemark_checker::checker::{Doubt, KeyReport, Unscored, Verdict};
+use tidemark_checker::recording::{Recorded, Times};
+use tidemark_proto::event::Outcome;
+use tidemark_report::table::table;
+use tidemark_stats::words::{count, counted};
+
+impl Checked {
+    /// The verdict in words, with the evidence against it.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let mut text = String::new();
+        let keys = &self.report.keys;
+        let mut say = |line: String| {
+            text.push_str(&line);
+            text.push('\n');
+        };
+        say(format!(
+            "{}: {} on {}, read as {}, checked as {}",
+            self.path.display(),
+            counted(self.recording.operations.len() as u64, "operations"),
+            counted(keys.len() as u64, "keys"),
+            self.format.name,
+            self.model.entry().name,
+        ));
+        say(self.verdict());
+        if let Some(causal) = &self.causal {
+            self.tell_causal(causal, &mut say);
+        }
+        let worth = keys
+            .iter()
+            .filter(|(_, report)| report.linearizable != Verdict::True);
+        for (key, report) in worth.clone().take(KEYS_TOLD) {
+            self.tell(key, report, &mut say);
+        }
+        match worth.count() {
+            told if told > KEYS_TOLD => say(format!(
+                "… and {} more keys; --json has them all",
+                told - KEYS_TOLD
+            )),
+            _ => {}
+        }
+        let metrics = self.metrics.iter().map(|row| {
+            let interval = row.low.zip(row.high);
+            let interval = interval.map(|(low, high)| format!("[{low:.6}, {high:.6}]"));
+            [
+                row.metric.clone(),
+                format!("{:.6}", row.value.unwrap_or_default()),
+                interval.unwrap_or_default(),
+                row.count.to_string(),
+            ]
+        });
+        if !self.metrics.is_empty() {
+            let metrics = table(["metric", "value", "95%", "of"], metrics);
+            text += &format!("\n{}", metrics.text());
+        }
+        text
+    }
+
+    fn verdict(&self) -> String {
+        let (mut bad, mut unjudged, mut unknown) = (0, 0, 0);
+        for key in self.report.keys.values() {
+            match key.linearizable {
+                Verdict::True => {}
+                Verdict::False => bad += 1,
+                Verdict::Unknown(Doubt::Siblings(_)) => unjudged += 1,
+                Verdict::Unknown(_) => unknown += 1,
+            }
+        }
+        let keys = self.report.keys.len();
+        let (word, rest) = match self.report.valid {
+            Verdict::True => return "valid    every key is linearizable".to_owned(),
+            Verdict::False => ("invalid", ""),
+            // Time ran out before any key was found.
+            Verdict::Unknown(doubt) if keys == 0 => return format!("unknown  {doubt}"),
+            Verdict::Unknown(_) if unjudged + unknown == keys => ("unknown", ""),
+            Verdict::Unknown(_) => ("unknown", "; all others are linearizable"),
+        };
+        let counts = [
+            (bad, "not linearizable"),
+            (unjudged, "not judged, because reads returned siblings"),
+            (unknown, "unknown"),
+        ];
+        let counts = counts.into_iter().filter(|(count, _)| *count > 0);
+        let counts = counts.map(|(count, what)| format!("{count} of {keys} keys {what}"));
+        format!("{word}  {}{rest}", counts.collect::<Vec<_>>().join("; "))
+    }
+
+    /// Reports which kinds of causal consistency hold, and the operations of the first violation.
+    fn tell_causal(&self, causal: &CausalReport, say: &mut impl FnMut(String)) {
+        let verdicts = causal
+            .kinds()
+            .map(|(name, consistency)| match consistency.verdict {
+                Verdict::True => format!("{name} yes"),
+                Verdict::False => format!("{name} no"),
+                Verdict::Unknown(doubt) => format!("{name} unknown: {doubt}"),
+            });
+        say(match causal.cc.verdict {
+            Verdict::Unknown(doubt) => format!("causal   unknown: {doubt}"),
+            Verdict::True | Verdict::False => format!("causal   {}", verdicts.join(", ")),
+        });
+        let mut violations = causal.kinds().into_iter();
+        let violation = violations.find_map(|(_, consistency)| consistency.violation.as_ref());
+        if let Some(violation) = violation {
+            say(format!("         {}:", violation.pattern.name()));
+            for index in violation.witness.iter().take(OPERATIONS_TOLD) {
+                let key = &self.recording.operations[*index].key;
+                say(format!("           {key} {}", self.operation(*index)));
+            }
+        }
+    }
+
+    fn tell(&self, key: &str, report: &KeyReport, say: &mut impl FnMut(String)) {
+        say(String::new());
+        let key = match key {
+            "" => String::new(),
+            key => format!("key {key}: "),
+        };
+        match (report.linearizable, report.failing) {
+            (Verdict::Unknown(doubt), _) => say(format!("{key}unknown: {doubt}")),
+            (_, Some(failing)) => {
+                say(format!(
+                    "{key}no linearizable order includes this operation:"
+                ));
+                say(format!("  {}", self.operation(failing)));
+            }
+            (_, None) => say(format!("{key}not linearizable")),
+        }
+        if !report.prefix.is_empty() {
+            let operations = count(report.prefix.len() as u64);
+            say(format!(
+                "  the longest linearizable prefix has length {operations} and ends with"
+            ));
+        }
+        let begin = report.prefix.len().saturating_sub(OPERATIONS_TOLD);
+        for index in &report.prefix[begin..] {
+            say(format!("    {}", self.operation(*index)));
+        }
+        let mut scores = Vec::new();
+        if let (Some(gamma), Some(delta)) = (report.gamma, report.delta) {
+            scores.push(format!("Γ {}, Δ {}", ms(gamma), ms(delta)));
+        }
+        if let Some(k) = report.k {
+            scores.push(format!("k {k}"));
+        }
+        if let Some(unscored) = report.unscored {
+            scores.push(self.unscored(unscored));
+        }
+        say(format!("  {}", scores.join("; ")));
+    }
+
+    fn operation(&self, index: usize) -> String {
+        told(&self.recording.operations[index], self.recording.times)
+    }
+
+    pub(super) fn unscored(&self, unscored: Unscored) -> String {
+        match unscored {
+            Unscored::NoRegister => "the staleness scores Γ, Δ and k are defined for registers only".to_owned(),
+            Unscored::ValuesRepeat => {
+                "no staleness scores (Γ, Δ, k): a value was written twice, or equals the initial value".to_owned()
+            }
+            Unscored::Impossible(read) => format!(
+                "no staleness scores (Γ, Δ, k): this read returned a value that was never written (if it is the initial value, pass it as --initial): {}",
+                self.operation(read)
+            ),
+            Unscored::NoTimes => "no staleness scores in time (Γ, Δ): the file has no timestamps".to_owned(),
+            Unscored::Doubt(doubt) => format!("no staleness scores (Γ, Δ, k): {doubt}"),
+        }
+    }
+}
+
+/// An operation in one line.
+pub fn told(operation: &Recorded, times: Times) -> String {
+    let call = &operation.call;
+    let mut text = match &operation.name {
+        // It begins with the client.
+        Some(name) => format!("{name:<12} {call}"),
+        None => {
+            let place = format!("line {}", operation.line);
+            format!("{place:<12} process {:<5} {call}", operation.process)
+        }
+    };
+    if times == Times::Nanoseconds {
+        let (start, end) = (operation.start, operation.end);
+        write!(text, "  from {}", ms(start)).expect("memory takes every write");
+        match operation.outcome {
+            Outcome::Unknown => text.push_str(", outcome unknown"),
+            Outcome::Ok | Outcome::Failed => {
+                write!(text, " to {}", ms(end)).expect("memory takes every write");
+            }
+        }
+    } else if operation.outcome == Outcome::Unknown {
+        text.push_str("  (unknown whether it took effect)");
+    }
+    text
+}
+
+fn ms(nanoseconds: u64) -> String {
+    match nanoseconds {
+        1..1_000 => format!("{nanoseconds} ns"),
+        _ => format!("{:.3} ms", nanoseconds as f64 / 1e6),
+    }
+}
+
+const KEYS_TOLD: usize = 5;
+const OPERATIONS_TOLD: usize = 5;

@@ -1,0 +1,391 @@
+//! Compares stored results: each against the first, cell by cell.
+//!
+//! Results that share at least two seeds are compared seed by seed, which cancels out the effect of the seed. All others are
+//! compared as independent samples. A single run contributes its own confidence intervals.
+
+mod limit;
+
+pub use limit::{Limit, Limited};
+
+use crate::record::{Folder, SweepFolder, SweepRecord};
+use anyhow::{Context as _, bail, ensure};
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use tidemark_plan::plan::Figure;
+use tidemark_plan::plan::setting::is_setting;
+use tidemark_sweep::sweep::words::seeds;
+use tidemark_sweep::sweep::{Axis, Cell, Sample, Samples, SweepFacts, SweepFigures};
+use toml::{Table, Value};
+
+/// Several results side by side.
+#[derive(Debug, Serialize)]
+pub struct Comparison {
+    /// A short name for each result.
+    pub labels: Vec<String>,
+    /// The folder of each result.
+    pub folders: Vec<PathBuf>,
+    /// The plan keys that differ, with each result's value; `None` if its plan does not have the key.
+    pub plans: BTreeMap<String, Vec<Option<String>>>,
+    /// Whether all runs have exactly the same figures.
+    pub is_identical: bool,
+    /// The figures, as one sweep over the results for each cell that all of them have.
+    pub cells: Vec<SweepFigures>,
+}
+
+/// A run or a sweep, reduced to what is compared.
+struct Stored {
+    folder: PathBuf,
+    name: String,
+    backend: String,
+    /// The plan's keys with their values, without the seeds.
+    plan: BTreeMap<String, String>,
+    about: Vec<String>,
+    /// Each cell with its runs by seed. A run has one cell without a name.
+    cells: Vec<(String, BTreeMap<u64, Sample>)>,
+}
+
+impl Comparison {
+    /// Compares two or more results by the figures in `report`, or else those of the first result that names any, and by all
+    /// figures with a limit.
+    pub fn of(folders: &[PathBuf], report: &[Figure], limits: &[Limit]) -> anyhow::Result<Self> {
+        let all = folders.iter().map(|folder| Stored::read(folder));
+        let all = without_sweeps(all.collect::<anyhow::Result<Vec<_>>>()?);
+        let mut places = BTreeSet::new();
+        for folder in folders {
+            let is_new = places.insert(folder.canonicalize()?);
+            ensure!(is_new, "{} is given twice", folder.display());
+        }
+        let plans = differing(&all);
+        let labels = labels(&all, &plans);
+        let names = report.iter().map(|figure| figure.name().to_owned());
+        let mut about: Vec<String> = names.collect();
+        if about.is_empty() {
+            let mut named = all.iter().map(|stored| &stored.about);
+            let first = named.find(|about| !about.is_empty());
+            about.extend(first.into_iter().flatten().cloned());
+        }
+        if about.is_empty() && !limits.is_empty() {
+            about.extend(HEADLINES.map(str::to_owned));
+        }
+        let limited = limits.iter().map(Limit::figure);
+        let limited: Vec<_> = limited.filter(|name| !about.contains(name)).collect();
+        about.extend(limited.into_iter().cloned());
+        let common = common(&all)?;
+        let mut pairs = common.iter().flat_map(|(_, samples)| samples.windows(2));
+        let is_identical = pairs.all(|pair| pair[0] == pair[1]);
+        let cells = common.into_iter().map(|(cell, samples)| {
+            let title = all.iter().map(|stored| stored.name.as_str());
+            let title: BTreeSet<_> = title.collect();
+            let mut title = title.into_iter().collect::<Vec<_>>().join(" and ");
+            if !cell.is_empty() {
+                title = format!("{title} · {cell}");
+            }
+            let facts = facts(title, &all, &labels, &about, &samples)?;
+            let mut figures = SweepFigures::new(facts, &samples);
+            if plans.is_empty() || !plans.keys().all(|path| is_setting(path)) {
+                figures.prices.clear();
+            }
+            Ok(figures)
+        });
+        Ok(Self {
+            cells: cells.collect::<anyhow::Result<_>>()?,
+            folders: all.iter().map(|stored| stored.folder.clone()).collect(),
+            labels,
+            plans,
+            is_identical,
+        })
+    }
+}
+
+impl Stored {
+    fn read(path: &Path) -> anyhow::Result<Self> {
+        let folder = path.to_owned();
+        if let Some((sweep, record)) = SweepFolder::open(path) {
+            let samples = sweep.stored(&record)?;
+            let cells = record.sweep.cells.iter().map(|cell| cell.label.clone());
+            return Ok(Self {
+                about: asked(&record),
+                cells: cells.zip(samples).collect(),
+                name: record.sweep.plan,
+                backend: record.sweep.backend,
+                plan: keys(&record.manifest.plan_toml)?,
+                folder,
+            });
+        }
+        let (run, record) = Folder::open(path)?;
+        let sample = run.sample(&record)?;
+        // Only a sweep knows its plan's `report`. Its runs are in `runs/` in its folder.
+        let place = folder.canonicalize()?;
+        let sweep = place.ancestors().nth(2).and_then(SweepFolder::open);
+        let oracles = record.oracles.into_iter();
+        Ok(Self {
+            about: match sweep {
+                Some((_, sweep)) => asked(&sweep),
+                None => oracles.map(|oracle| oracle.metric).collect(),
+            },
+            cells: vec![(String::new(), BTreeMap::from([(record.plan.seed, sample)]))],
+            name: record.name,
+            backend: record.backend,
+            plan: keys(&record.manifest.plan_toml)?,
+            folder,
+        })
+    }
+
+    fn seeds(&self) -> Vec<u64> {
+        let seeds = self.cells.iter().flat_map(|(_, runs)| runs.keys().copied());
+        seeds.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+}
+
+/// The figures that a sweep is about.
+fn asked(record: &SweepRecord) -> Vec<String> {
+    let figures = record.sweep.asked().into_iter();
+    figures.map(|figure| figure.name.to_owned()).collect()
+}
+
+/// Leaves out sweeps of several cells if at least two other results remain. `results/quickstart/*` can name both.
+fn without_sweeps(all: Vec<Stored>) -> Vec<Stored> {
+    let (single, sweeps): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|stored| stored.cells.len() == 1);
+    if single.len() < 2 {
+        return single.into_iter().chain(sweeps).collect();
+    }
+    for sweep in sweeps {
+        let folder = sweep.folder.display();
+        eprintln!(
+            "tidemark: leaving out {folder}: it is a sweep with several cells, and the others are single runs or cells"
+        );
+    }
+    single
+}
+
+/// Every key of a plan with its value, except for the question, the back-end and the seeds.
+fn keys(plan: &str) -> anyhow::Result<BTreeMap<String, String>> {
+    let mut table: Table = plan.parse().context("the plan in manifest.json")?;
+    for aside in ["backend", "question", "seed"] {
+        table.remove(aside);
+    }
+    if let Some(Value::Table(vary)) = table.get_mut("vary") {
+        vary.remove("seed");
+    }
+    let mut keys = BTreeMap::new();
+    flatten("", &Value::Table(table), &mut keys);
+    Ok(keys)
+}
+
+fn flatten(path: &str, value: &Value, keys: &mut BTreeMap<String, String>) {
+    match value {
+        Value::Table(table) => {
+            for (key, value) in table {
+                let dot = if path.is_empty() { "" } else { "." };
+                flatten(&format!("{path}{dot}{key}"), value, keys);
+            }
+        }
+        Value::Array(items) if items.iter().any(Value::is_table) => {
+            for (place, item) in items.iter().enumerate() {
+                flatten(&format!("{path}[{place}]"), item, keys);
+            }
+        }
+        Value::String(text) => drop(keys.insert(path.to_owned(), text.clone())),
+        other => drop(keys.insert(path.to_owned(), other.to_string())),
+    }
+}
+
+/// The keys in which the plans differ. The back-end counts as a key.
+fn differing(all: &[Stored]) -> BTreeMap<String, Vec<Option<String>>> {
+    let names: BTreeSet<_> = all.iter().flat_map(|stored| stored.plan.keys()).collect();
+    let plans = names.into_iter().map(|name| {
+        let values = all.iter().map(|stored| stored.plan.get(name).cloned());
+        (name.clone(), values.collect::<Vec<_>>())
+    });
+    let backends = all.iter().map(|stored| Some(stored.backend.clone()));
+    let backends = ("backend".to_owned(), backends.collect());
+    let differs = |(_, values): &(String, Vec<_>)| values.windows(2).any(|pair| pair[0] != pair[1]);
+    plans.chain([backends]).filter(differs).collect()
+}
+
+/// A label for each result, as short as possible: the settings that differ, its name, its seeds, or else its folder.
+fn labels(all: &[Stored], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<String> {
+    let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
+    let name = |key: &String| {
+        let alike = plans.keys().filter(|other| last(other) == last(key));
+        if alike.count() == 1 {
+            last(key)
+        } else {
+            key.clone()
+        }
+    };
+    let by_plan = |place: usize| {
+        let settings = plans.iter().map(|(key, values)| {
+            let value = values[place].as_deref().unwrap_or("none");
+            format!("{} = {value}", name(key))
+        });
+        settings.collect::<Vec<_>>().join(", ")
+    };
+    let places = 0..all.len();
+    let by_plan: Vec<_> = places.map(by_plan).collect();
+    let by_seeds: Vec<_> = all.iter().map(|stored| seeds(&stored.seeds())).collect();
+    let tell_apart = |labels: &Vec<String>| {
+        let different: BTreeSet<_> = labels.iter().collect();
+        different.len() == all.len() && labels.iter().all(|label| label.chars().count() <= LONGEST)
+    };
+    let by_name = all.iter().map(|stored| stored.name.clone()).collect();
+    // If the plans differ, seeds say little.
+    let by_seeds = if plans.is_empty() {
+        by_seeds
+    } else {
+        Vec::new()
+    };
+    // For results of one plan, one setting that differs everywhere is enough: all others are listed above the figures.
+    let by_setting = plans.iter().map(|(key, values)| {
+        let values = values
+            .iter()
+            .map(|value| value.as_deref().unwrap_or("none"));
+        values
+            .map(|value| format!("{} = {value}", name(key)))
+            .collect()
+    });
+    let choices = [by_plan, by_name].into_iter().chain(by_setting);
+    let choices = choices.chain([by_seeds]);
+    choices
+        .into_iter()
+        .find(tell_apart)
+        .unwrap_or_else(|| by_folder(all))
+}
+
+/// The folders without their common prefix.
+fn by_folder(all: &[Stored]) -> Vec<String> {
+    let parts = |stored: &Stored| stored.folder.iter().map(PathBuf::from).collect::<Vec<_>>();
+    let all: Vec<_> = all.iter().map(parts).collect();
+    let is_common = |place: &usize| {
+        let mut parts = all.iter().map(|parts| parts.get(*place));
+        let first = parts.next().flatten();
+        first.is_some() && parts.all(|part| part == first)
+    };
+    let common = (0..).take_while(is_common).count();
+    let own = all
+        .iter()
+        .map(|parts| parts[common..].iter().collect::<PathBuf>());
+    own.map(|folder| folder.display().to_string()).collect()
+}
+
+/// The cells that all results have, each with its runs in every result. If every result has one cell, their names may differ.
+fn common(all: &[Stored]) -> anyhow::Result<Vec<(String, Samples)>> {
+    if all.iter().all(|stored| stored.cells.len() == 1) {
+        let samples = all.iter().map(|stored| stored.cells[0].1.clone());
+        return Ok(vec![(String::new(), samples.collect())]);
+    }
+    let names = all[0].cells.iter().map(|(name, _)| name);
+    let cells = names.filter_map(|name| {
+        let of = |stored: &Stored| {
+            let mut cells = stored.cells.iter();
+            cells
+                .find(|(other, _)| other == name)
+                .map(|(_, runs)| runs.clone())
+        };
+        let samples: Option<Vec<_>> = all.iter().map(of).collect();
+        Some((name.clone(), samples?))
+    });
+    let cells: Vec<_> = cells.collect();
+    if cells.is_empty() {
+        let listed = all.iter().map(|stored| {
+            let names: Vec<_> = stored
+                .cells
+                .iter()
+                .map(|(name, _)| format!("“{name}”"))
+                .collect();
+            format!("{} has {}", stored.folder.display(), names.join(", "))
+        });
+        let listed: Vec<_> = listed.collect();
+        bail!("the results have no cell in common: {}", listed.join("; "));
+    }
+    Ok(cells)
+}
+
+/// Describes the comparison as a sweep with the results as its only axis.
+fn facts(
+    plan: String,
+    all: &[Stored],
+    labels: &[String],
+    about: &[String],
+    samples: &[BTreeMap<u64, Sample>],
+) -> anyhow::Result<SweepFacts> {
+    for (stored, runs) in all.iter().zip(samples) {
+        ensure!(
+            !runs.is_empty(),
+            "{} has no complete run of {plan}",
+            stored.folder.display()
+        );
+    }
+    let backends: BTreeSet<_> = all.iter().map(|stored| stored.backend.as_str()).collect();
+    let seeds: BTreeSet<u64> = samples
+        .iter()
+        .flat_map(|runs| runs.keys().copied())
+        .collect();
+    let cells = labels.iter().enumerate().map(|(place, label)| Cell {
+        label: label.clone(),
+        slug: place.to_string(),
+        cases: vec![place],
+    });
+    Ok(SweepFacts {
+        plan,
+        question: String::new(),
+        backend: backends.into_iter().collect::<Vec<_>>().join(" and "),
+        axes: vec![Axis {
+            name: "result".to_owned(),
+            cases: labels.to_vec(),
+        }],
+        independent: true,
+        by_backend: false,
+        seeds: seeds.into_iter().collect(),
+        cells: cells.collect(),
+        oracles: Vec::new(),
+        report: about.to_vec(),
+    })
+}
+
+/// The longest label in characters, so that tables have room for it.
+const LONGEST: usize = 28;
+/// Figures to show beside those with a limit.
+const HEADLINES: [&str; 3] = ["stale", "availability", "latency_get_ok_p99_ms"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(plan: &str, seeds: &[u64]) -> Stored {
+        let runs = seeds.iter().map(|seed| (*seed, Sample::default()));
+        Stored {
+            folder: PathBuf::from(format!("results/{}", seeds[0])),
+            name: "mine".to_owned(),
+            backend: "sim".to_owned(),
+            plan: keys(plan).unwrap(),
+            about: Vec::new(),
+            cells: vec![(String::new(), runs.collect())],
+        }
+    }
+
+    #[test]
+    fn results_are_called_by_what_tells_them_apart() {
+        let called = |all: &[Stored]| labels(all, &differing(all));
+        let one = "seed = 1\n[replication]\nr = 1\nw = 1\n";
+        let two = "seed = 2\n[replication]\nr = 2\nw = 1\n";
+        let by_setting = [stored(one, &[1]), stored(two, &[2])];
+        assert_eq!(called(&by_setting), ["r = 1", "r = 2"]);
+        let by_seed = [stored(one, &[1, 2, 3]), stored(one, &[4])];
+        assert_eq!(called(&by_seed), ["3 seeds from 1 to 3", "seed 4"]);
+        let mut same = [stored(one, &[1]), stored(one, &[1])];
+        same[1].folder = PathBuf::from("results/other/9");
+        assert_eq!(called(&same), ["1", "other/9"]);
+        let many = "[[fault]]\nat = '1s'\n[[fault]]\nat = '2s'\n[client]\nrate = \
+            3\n[handover]\nrate = 4\n";
+        let other = [stored(many, &[1]), stored("", &[2])];
+        assert_eq!(called(&other), ["client.rate = 3", "client.rate = none"]);
+        let keys: Vec<_> = differing(&other).into_keys().collect();
+        assert_eq!(
+            keys,
+            ["client.rate", "fault[0].at", "fault[1].at", "handover.rate"]
+        );
+    }
+}

@@ -1,0 +1,226 @@
+//! Limits on how much a figure may change between results: `stale > +1pt`, `availability < -0.5pt`, `read latency p99 >
+//! +10%`.
+
+use super::Comparison;
+use std::fmt;
+use std::str::FromStr;
+use tidemark_metrics::figure;
+use tidemark_metrics::figure::Unit;
+use tidemark_metrics::oracle::Verdict;
+use tidemark_plan::plan::{Figure, value};
+use tidemark_sweep::sweep::{Difference, words};
+
+/// A change that fails a comparison.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Limit {
+    text: String,
+    figure: String,
+    /// Whether a change above the bound fails, rather than one below it.
+    is_upper: bool,
+    bound: Bound,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Bound {
+    /// A difference in the figure's own unit; for a share, 1 percentage point is 0.01.
+    Difference(f64),
+    /// A multiple of the first result's figure.
+    Ratio(f64),
+}
+
+/// A limit beside the change that was measured.
+pub struct Limited<'a> {
+    limit: &'a Limit,
+    title: &'a str,
+    change: &'a Difference,
+    /// Whether the change is within the limit.
+    pub verdict: Verdict,
+}
+
+impl Limit {
+    /// The name of the limited figure.
+    #[must_use]
+    pub fn figure(&self) -> &String {
+        &self.figure
+    }
+
+    /// Checks the limit for each result but the first, cell by cell.
+    pub fn check<'a>(&'a self, comparison: &'a Comparison) -> impl Iterator<Item = Limited<'a>> {
+        comparison.cells.iter().flat_map(move |cell| {
+            let changes = cell.differences.iter();
+            let changes = changes.filter(|found| found.difference.metric == self.figure);
+            changes.map(move |change| Limited {
+                limit: self,
+                title: &cell.facts.plan,
+                change,
+                verdict: self.judge(change),
+            })
+        })
+    }
+
+    /// A change fails if its whole 95% interval is beyond the limit, and passes if none of it is.
+    fn judge(&self, change: &Difference) -> Verdict {
+        let (change, bound) = match (self.bound, &change.ratio) {
+            (Bound::Difference(bound), _) => (&change.difference, bound),
+            (Bound::Ratio(bound), Some(ratio)) => (ratio, bound),
+            // One of the two figures is 0, so there is no ratio: any change exceeds any percentage.
+            (Bound::Ratio(_), None) => (&change.difference, 0.0),
+        };
+        let Some((low, high)) = change.low.zip(change.high) else {
+            return Verdict::Unknown;
+        };
+        let (best, worst, bound) = if self.is_upper {
+            (low, high, bound)
+        } else {
+            (-high, -low, -bound)
+        };
+        match () {
+            () if best > bound => Verdict::Fails,
+            () if worst <= bound => Verdict::Holds,
+            () => Verdict::Unknown,
+        }
+    }
+}
+
+impl FromStr for Limit {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let sign = text.find(['>', '<']);
+        let Some((name, bound)) = sign.map(|place| (&text[..place], text[place + 1..].trim()))
+        else {
+            return Err(format!("{text:?} has neither > nor <; {LIKE}"));
+        };
+        let figure: Figure = name.parse()?;
+        let unit = figure::Figure::named(figure.name()).map_or(Unit::Share, |figure| figure.unit);
+        let read = || {
+            let (factor, size) = match bound.strip_prefix('+') {
+                Some(size) => (1.0, size),
+                None => (-1.0, bound.strip_prefix(['-', '−'])?),
+            };
+            if let Some(percent) = size.strip_suffix('%') {
+                let percent: f64 = percent.trim().parse().ok()?;
+                return Some(Bound::Ratio(1.0 + factor * percent / 100.0));
+            }
+            let points = size
+                .strip_suffix("pt")
+                .filter(|_| matches!(unit, Unit::Share | Unit::Points));
+            let size = match points {
+                Some(points) => value(&format!("{}%", points.trim()), unit),
+                None => value(size, unit),
+            };
+            Some(Bound::Difference(factor * size?))
+        };
+        let bound = read().ok_or_else(|| {
+            let name = figure.name();
+            format!("{bound:?} is not a valid change in {name}; {LIKE}")
+        })?;
+        Ok(Self {
+            text: text.trim().to_owned(),
+            figure: figure.name().to_owned(),
+            is_upper: text.contains('>'),
+            bound,
+        })
+    }
+}
+
+impl fmt::Display for Limited<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (mark, verdict) = match self.verdict {
+            Verdict::Holds => ("✓", "is kept"),
+            Verdict::Fails => ("✗", "is broken"),
+            Verdict::Unknown => ("?", "cannot be judged"),
+        };
+        let Limit {
+            text,
+            figure,
+            bound,
+            ..
+        } = self.limit;
+        let about = figure::Figure::named(figure).map_or_else(String::new, |it| it.about());
+        let change = match bound {
+            Bound::Difference(_) => {
+                format!("{about} {}", words::difference(&self.change.difference))
+            }
+            Bound::Ratio(_) => words::phrase(self.change),
+        };
+        let (title, case) = (self.title, &self.change.case);
+        write!(f, "{mark} {text} {verdict}: {title}, “{case}”: {change}")
+    }
+}
+
+const LIKE: &str = "write a limit like 'stale > +1pt', 'latency_get_ok_p99_ms > +5ms' or 'read \
+    latency p99 > +10%'";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_metrics::estimate::Estimate;
+
+    /// If this fails, CI fails by chance, or lets a regression pass.
+    #[test]
+    fn a_limit_is_broken_if_the_whole_interval_is_beyond_it() {
+        let estimate = |low: f64, high: f64| Estimate {
+            metric: "stale".to_owned(),
+            value: Some(f64::midpoint(low, high)),
+            low: Some(low),
+            high: Some(high),
+            seeds: 20,
+            runs: 20,
+            count: 20_000,
+        };
+        let change = |difference, ratio| Difference {
+            axis: "result".to_owned(),
+            case: "b".to_owned(),
+            against: "a".to_owned(),
+            among: None,
+            difference,
+            equivalence: None,
+            ratio: Some(ratio),
+        };
+        let found = change(estimate(0.015, 0.025), estimate(1.05, 1.25));
+        for (limit, expected) in [
+            ("stale > +1pt", Verdict::Fails),
+            ("stale > +2pt", Verdict::Unknown),
+            ("stale reads > +3pt", Verdict::Holds),
+            ("stale > +30%", Verdict::Holds),
+            ("stale > +4%", Verdict::Fails),
+            ("stale < -1pt", Verdict::Holds),
+            ("stale < +2.6pt", Verdict::Fails),
+        ] {
+            let limit: Limit = limit.parse().unwrap();
+            assert_eq!(limit.judge(&found), expected, "{limit:?}");
+        }
+        // The first result's figure is 0.
+        let mut new = change(estimate(0.01, 0.02), estimate(1.0, 1.0));
+        new.ratio = None;
+        let limit: Limit = "stale > +50%".parse().unwrap();
+        assert_eq!(limit.judge(&new), Verdict::Fails);
+        let unsure = Estimate {
+            low: None,
+            ..estimate(0.1, 0.2)
+        };
+        let limit: Limit = "stale > +1pt".parse().unwrap();
+        assert_eq!(
+            limit.judge(&change(unsure.clone(), unsure)),
+            Verdict::Unknown
+        );
+    }
+
+    #[test]
+    fn a_limit_that_cannot_be_read_says_how_to_write_one() {
+        for (text, part) in [
+            ("stale +1pt", "neither > nor <"),
+            ("stale > 1pt", "\"1pt\" is not a valid change in stale"),
+            ("stal > +1pt", "did you mean stale?"),
+            (
+                "latency_get_ok_p99_ms > +5",
+                "is not a valid change in latency_get_ok_p99_ms",
+            ),
+            ("stale > +1ms", "is not a valid change in stale"),
+        ] {
+            let error = text.parse::<Limit>().unwrap_err();
+            assert!(error.contains(part), "{text}: {error}");
+        }
+    }
+}

@@ -1,0 +1,451 @@
+//! Reads the latencies that `--latency` names: percentiles, distributions, files, runs and published fits.
+
+use crate::prediction::legs::latencies;
+use crate::record::Folder;
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::Path;
+use tidemark_netfuzz::Distribution;
+use tidemark_plan::plan::samples::{LONGEST_MS, Table, read_files};
+use tidemark_predict::predict::{Latencies, Legs, Trip};
+use tidemark_proto::span::Span;
+use tidemark_stats::words::{counted, milliseconds};
+use tidemark_support::diagnostic::path::Path as PlanPath;
+use tidemark_support::exit::{Class, Classed as _};
+
+/// Latencies between coordinator and replica.
+#[derive(Debug)]
+pub struct Fit {
+    /// The distribution for each leg.
+    pub legs: Legs,
+    /// Where extrapolation begins; `None` if no latency was given as percentiles.
+    pub known: Option<Known>,
+    /// What was read from files, with a line for each column.
+    pub files: String,
+}
+
+/// The highest given percentile. Figures above these times are extrapolated.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Known {
+    /// 0 to 100; the lowest one if parts have different ones.
+    pub percent: f64,
+    /// Round trip of a read, in milliseconds.
+    pub read_ms: f64,
+    /// Round trip of a write, in milliseconds.
+    pub write_ms: f64,
+    /// One way of a write to a replica, in milliseconds.
+    pub w_ms: f64,
+}
+
+#[derive(Clone, Debug)]
+struct Given {
+    latencies: Latencies,
+    /// The highest given percentile, 0 to 100, and its time in milliseconds.
+    highest: Option<(f64, f64)>,
+}
+
+/// Reads latencies: one text for all of them, or one for each part, which begins with the part's name.
+///
+/// # Errors
+/// A text names no latencies, or a part is missing or given twice (class `Usage`), or a file cannot be read (class `File`).
+pub fn fit(texts: &[String]) -> anyhow::Result<Fit> {
+    for text in texts {
+        if let Some(legs) = whole(text)? {
+            let is_alone = texts.len() == 1;
+            let (known, files) = (None, String::new());
+            return is_alone
+                .then_some(Fit { legs, known, files })
+                .with_context(|| {
+                    format!("{text} sets the latencies of all parts; use it on its own")
+                })
+                .class(Class::Usage);
+        }
+    }
+    let (mut parts, mut files) = (BTreeMap::new(), String::new());
+    for text in texts {
+        let named = text.split_once(':');
+        let named = named.filter(|(name, _)| PARTS.iter().any(|(part, _)| part == name));
+        let (part, text) = named.unwrap_or(("", text));
+        let given = match text.strip_prefix("file:") {
+            Some(file) => {
+                let (columns, read) = columns(file)?;
+                files += &read;
+                columns
+            }
+            None => vec![(String::new(), distribution(text)?)],
+        };
+        for (column, given) in given {
+            let part = if part.is_empty() {
+                column
+            } else {
+                part.to_owned()
+            };
+            let twice = parts.insert(part.clone(), given).is_some();
+            let part = if part.is_empty() {
+                "the latency"
+            } else {
+                &part
+            };
+            (!twice)
+                .then_some(())
+                .with_context(|| format!("{part} is given twice; give it once"))
+                .class(Class::Usage)?;
+        }
+    }
+    let (legs, known) = assembled(parts).class(Class::Usage)?;
+    Ok(Fit { legs, known, files })
+}
+
+/// Reads latencies that come as a whole: published ones, exponential ones, and those that a run measured.
+fn whole(text: &str) -> anyhow::Result<Option<Legs>> {
+    if let Some(published) = PUBLISHED.iter().find(|published| published.name == text) {
+        return published.legs().map(Some);
+    }
+    match text.split_once(':') {
+        Some(("exp", means)) => exponentials(text, means).class(Class::Usage).map(Some),
+        Some(("run", path)) => measured(Path::new(path)).map(Some),
+        _ => Ok(None),
+    }
+}
+
+fn exponentials(text: &str, means: &str) -> anyhow::Result<Legs> {
+    let means = means.split_once(',').and_then(|(w, ars)| {
+        let means = [w, ars].map(|mean| mean.trim().parse().ok());
+        Some((means[0]?, means[1]?))
+    });
+    let is_mean = |mean: &f64| (0.0..=LONGEST_MS).contains(mean);
+    let means = means.filter(|(w, ars)| is_mean(w) && is_mean(ars));
+    let (w, ars) = means.with_context(|| {
+        format!(
+            "the latency is {text:?}, but exp takes two means from 0 to {LONGEST_MS} \
+             milliseconds, one for writes (W) and one for acknowledgements, reads and responses (A, R and S), like exp:10,1"
+        )
+    })?;
+    Ok(Legs::exponential(w, ars))
+}
+
+fn measured(path: &Path) -> anyhow::Result<Legs> {
+    let figures = Folder::open(path)
+        .and_then(|(folder, _)| folder.figures())
+        .class(Class::File)?;
+    let legs = figures.legs.known().and_then(|legs| Legs::measured(legs));
+    let none = || {
+        format!(
+            "{} did not measure latencies between nodes; run the plan again with --set events=all",
+            path.display()
+        )
+    };
+    legs.with_context(none).class(Class::Usage)
+}
+
+/// Reads the latencies of a file, by part, and says what it read. The path may end in a colon and the name of a column.
+fn columns(text: &str) -> anyhow::Result<(Vec<(String, Given)>, String)> {
+    let named = text.rsplit_once(':');
+    let named = named.filter(|_| !Path::new(text).exists());
+    let (path, column) = named.map_or((text, None), |(path, column)| (path, Some(column)));
+    let file = File::open(path)
+        .with_context(|| path.to_owned())
+        .class(Class::File)?;
+    let read = || {
+        let located = |error| anyhow!("{path}:{error}");
+        let table = Table::read(file).map_err(located)?;
+        let (mut columns, mut said) = (Vec::new(), String::new());
+        for (place, part) in chosen(path, &table.names, column)? {
+            let mut samples = table.column(place).map_err(located)?;
+            let latencies = Latencies::samples(&samples).context("a column has no latencies")?;
+            let highest = None;
+            columns.push((part, Given { latencies, highest }));
+            samples.sort_unstable_by(f64::total_cmp);
+            let [p50, p99] = [50, 99].map(|percent| {
+                let rank = (samples.len() * percent).div_ceil(100);
+                milliseconds(samples[rank - 1])
+            });
+            let count = counted(samples.len() as u64, "values");
+            let of = match table.names[place].as_str() {
+                "" => String::new(),
+                name => format!(" of {name}"),
+            };
+            said += &format!("{path}: {count}{of}, p50 {p50}, p99 {p99}\n");
+        }
+        anyhow::Ok((columns, said))
+    };
+    read().class(Class::Usage)
+}
+
+/// The places of the columns to read, each with its part, which is empty for the whole round trip.
+fn chosen(
+    path: &str,
+    names: &[String],
+    column: Option<&str>,
+) -> anyhow::Result<Vec<(usize, String)>> {
+    let is_part = |name: &str| PARTS.iter().any(|(part, _)| *part == name);
+    match (column, names) {
+        (Some(column), _) => {
+            let place = names.iter().position(|name| name == column);
+            let choices = || {
+                let names = names.join(", ");
+                format!("{path} has no column {column:?}; choose one of: {names}")
+            };
+            let part = if is_part(column) { column } else { "" };
+            Ok(vec![(place.with_context(choices)?, part.to_owned())])
+        }
+        // The only column may have any name.
+        (None, [name]) if !is_part(name) => Ok(vec![(0, String::new())]),
+        (None, _) => {
+            if let Some(unknown) = names.iter().find(|name| !is_part(name)) {
+                let last = &names[names.len() - 1];
+                bail!(
+                    "{path}:1: unknown column {unknown:?}; to read one column, use file:{path}:{last}. For separate write and \
+                     read columns, use --latency write:file:{path}:COLUMN --latency read:file:{path}:COLUMN. Or rename the columns to: {}",
+                    parts_explained()
+                );
+            }
+            Ok(names.iter().cloned().enumerate().collect())
+        }
+    }
+}
+
+/// Parses percentiles, a constant time, or a distribution as a plan writes it.
+fn distribution(text: &str) -> anyhow::Result<Given> {
+    let is_percentiles =
+        text.starts_with('p') && text[1..].starts_with(|c: char| c.is_ascii_digit());
+    let written = if is_percentiles {
+        let pairs = text.split(',').map(|pair| {
+            let (name, time) = pair.split_once('=')?;
+            // Dashboards show times like "950 µs".
+            let time = time.replace(' ', "").replace(['µ', 'μ'], "u");
+            Some((name.trim().to_owned(), json!(time)))
+        });
+        let percentiles: Option<Map<_, _>> = pairs.collect();
+        percentiles.map(|percentiles| json!({ "percentiles": percentiles }))
+    } else if text.parse::<Span>().is_ok() {
+        Some(json!({ "constant": text }))
+    } else {
+        toml::from_str(text).ok().map(Value::Object)
+    };
+    let read = |mut written: Value| {
+        let mut errors = Vec::new();
+        read_files(&mut written, &PlanPath::default(), &mut errors);
+        if let Some(error) = errors.first() {
+            bail!("{error}");
+        }
+        let distribution: Distribution = serde_json::from_value(written)?;
+        Ok(Given {
+            latencies: latencies(&distribution),
+            highest: distribution
+                .highest_percentile()
+                .map(|(percent, at)| (percent, at.as_f64() / 1e6)),
+        })
+    };
+    written
+        .with_context(|| unknown(text))
+        .and_then(|written| read(written).with_context(|| format!("the latency is {text:?}")))
+        .class(Class::Usage)
+}
+
+fn assembled(mut parts: BTreeMap<String, Given>) -> anyhow::Result<(Legs, Option<Known>)> {
+    if let Some(all) = parts.remove("") {
+        ensure!(
+            parts.is_empty(),
+            "give either one overall latency or one for each part, not both; {}",
+            parts_explained()
+        );
+        parts.insert("read".to_owned(), all.clone());
+        parts.insert("write".to_owned(), all);
+    }
+    let (write, write_known) = trip(&mut parts, "write", ["w", "a"])?;
+    let (read, read_known) = trip(&mut parts, "read", ["r", "s"])?;
+    let percents = [write_known, read_known].into_iter().flatten();
+    let round_ms = |known: Option<Highest>| known.map_or(f64::INFINITY, |known| known.round_ms);
+    let known = percents
+        .map(|known| known.percent)
+        .reduce(f64::min)
+        .map(|percent| Known {
+            percent,
+            read_ms: round_ms(read_known),
+            write_ms: round_ms(write_known),
+            w_ms: write_known.map_or(f64::INFINITY, |known| known.there_ms),
+        });
+    let legs = Legs {
+        write,
+        read,
+        abroad_ms: 0.0,
+    };
+    Ok((legs, known))
+}
+
+#[derive(Clone, Copy)]
+struct Highest {
+    percent: f64,
+    there_ms: f64,
+    round_ms: f64,
+}
+
+fn trip(
+    parts: &mut BTreeMap<String, Given>,
+    round: &str,
+    [there, back]: [&str; 2],
+) -> anyhow::Result<(Trip, Option<Highest>)> {
+    match (parts.remove(round), parts.remove(there), parts.remove(back)) {
+        (Some(both), None, None) => {
+            let highest = both.highest.map(|(percent, ms)| Highest {
+                percent,
+                there_ms: ms / 2.0,
+                round_ms: ms,
+            });
+            Ok((Trip::Round(both.latencies), highest))
+        }
+        (None, Some(one), Some(other)) => {
+            let both = [one.highest, other.highest];
+            let percent = both.iter().flatten().map(|(percent, _)| *percent);
+            let highest = percent.reduce(f64::min).map(|percent| Highest {
+                percent,
+                there_ms: one.highest.map_or(f64::INFINITY, |(_, ms)| ms),
+                round_ms: both.iter().flatten().map(|(_, ms)| ms).sum(),
+            });
+            Ok((Trip::Legs(one.latencies, other.latencies), highest))
+        }
+        _ => bail!(
+            "give either the round-trip latency ({round}) or both one-way latencies ({there} and {back}); {}",
+            parts_explained()
+        ),
+    }
+}
+
+fn parts_explained() -> String {
+    let parts = PARTS.map(|(part, about)| format!("{part}: {about}"));
+    format!("the parts are {}", parts.join("; "))
+}
+
+fn unknown(text: &str) -> String {
+    let forms = FORMS.iter().map(|(form, _)| *form);
+    let names = PUBLISHED.iter().map(|published| published.name);
+    let choices: Vec<_> = forms.chain(names).collect();
+    format!("unknown latency {text:?}; choose {}", choices.join(", "))
+}
+
+/// The help text for `--latency`.
+#[must_use]
+pub fn choices() -> String {
+    let published = PUBLISHED
+        .iter()
+        .map(|published| (published.name, published.about));
+    let line = |(name, about): (&str, &str)| format!("\n  {name:<20}{about}");
+    let [forms, parts] = [
+        FORMS
+            .iter()
+            .copied()
+            .chain(published)
+            .map(line)
+            .collect::<String>(),
+        PARTS.iter().copied().map(line).collect(),
+    ];
+    format!(
+        "Latencies:{forms}\n\n\
+        To set parts of the round trip separately: --latency write:p50=2ms,p99=40ms --latency read:p50=1ms,p99=5ms\n\
+        A file's columns have the same names as the parts:{parts}"
+    )
+}
+
+struct Published {
+    name: &'static str,
+    about: &'static str,
+    /// The distribution of W, as a plan writes it.
+    w: &'static str,
+    /// The distribution of A, R and S.
+    ars: &'static str,
+    /// One-way delay between sites, in milliseconds.
+    abroad_ms: f64,
+}
+
+impl Published {
+    fn legs(&self) -> anyhow::Result<Legs> {
+        let read = |text| anyhow::Ok(latencies(&toml::from_str(text)?));
+        Ok(Legs {
+            abroad_ms: self.abroad_ms,
+            ..Legs::alike(read(self.w)?, read(self.ars)?)
+        })
+    }
+}
+
+/// Reference: Bailis et al., Probabilistically bounded staleness for practical partial quorums, VLDB 2012, table 3.
+const PUBLISHED: [Published; 5] = [
+    Published {
+        name: "lnkd-ssd",
+        about: "LinkedIn's Voldemort on solid-state disks",
+        w: NETWORK,
+        ars: NETWORK,
+        abroad_ms: 0.0,
+    },
+    Published {
+        name: "lnkd-disk",
+        about: "LinkedIn's Voldemort on spinning disks",
+        w: DISK,
+        ars: NETWORK,
+        abroad_ms: 0.0,
+    },
+    Published {
+        name: "ymmr",
+        about: "Yammer's Riak, as printed in the PBS paper",
+        w: "mixture = [{ weight = 0.939, pareto = { scale = '3ms', shape = 3.35 } }, { weight = \
+            0.061, exponential = '357.142857ms' }]",
+        ars: RIAK,
+        abroad_ms: 0.0,
+    },
+    Published {
+        name: "ymmr-code",
+        about: "Yammer's Riak, as in the paper's code and its results",
+        w: "mixture = [{ weight = 0.939, pareto = { scale = '3ms', shape = 3.5 } }, { weight = \
+            0.061, exponential = '357.142857ms' }]",
+        ars: RIAK,
+        abroad_ms: 0.0,
+    },
+    Published {
+        name: "wan",
+        about: "lnkd-disk with each replica at its own site, 75 ms one way between sites",
+        w: DISK,
+        ars: NETWORK,
+        abroad_ms: 75.0,
+    },
+];
+const NETWORK: &str = "mixture = [{ weight = 0.9122, pareto = { scale = '235us', shape = 10 } }, \
+    { weight = 0.0878, exponential = '602.41us' }]";
+const DISK: &str = "mixture = [{ weight = 0.38, pareto = { scale = '1.05ms', shape = 1.51 } }, { \
+    weight = 0.62, exponential = '5464.481us' }]";
+const RIAK: &str = "mixture = [{ weight = 0.982, pareto = { scale = '1.5ms', shape = 3.8 } }, { \
+    weight = 0.018, exponential = '46.082949ms' }]";
+
+const FORMS: [(&str, &str); 6] = [
+    (
+        "p50=1ms,p99=20ms",
+        "percentiles of the round trip from a coordinator to a replica and back",
+    ),
+    (
+        "file:<csv>",
+        "measured round trips in milliseconds, one per line; or a column for each part",
+    ),
+    ("file:<csv>:<column>", "one column of a multi-column file"),
+    (
+        "run:<folder>",
+        "the latencies of a run that kept all its events",
+    ),
+    (
+        "exp:<W>,<A=R=S>",
+        "exponential one-way delays with these means, in milliseconds",
+    ),
+    (
+        "weibull={…}",
+        "a distribution of round-trip times, in the same syntax as a plan's `latency`",
+    ),
+];
+
+const PARTS: [(&str, &str); 6] = [
+    ("write", "a write to a replica and its acknowledgement back"),
+    ("read", "a read to a replica and its response back"),
+    ("w", "one way, a write to a replica"),
+    ("a", "one way, its acknowledgement back"),
+    ("r", "one way, a read to a replica"),
+    ("s", "one way, its response back"),
+];

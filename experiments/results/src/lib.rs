@@ -1,0 +1,13 @@
+//! The folders of runs and sweeps: it analyses their histories, verifies promises, renders reports, and compares results.
+//!
+//! It starts no process, and does not know which back-end left a history.
+//!
+//! Begin with [`record::Folder::analyse`].
+
+pub mod calibrate;
+pub mod check;
+pub mod compare;
+pub mod fit;
+pub mod prediction;
+pub mod record;
+pub mod ring;

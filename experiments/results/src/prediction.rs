@@ -1,0 +1,162 @@
+//! Compares a measured freshness curve with that of the WARS model, for plans that the model describes.
+
+mod assumptions;
+#[doc(hidden)]
+pub mod legs;
+
+pub use assumptions::broken;
+
+use anyhow::{Context as _, ensure};
+use assumptions::PROBE;
+use legs::plan_legs;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tidemark_metrics::figures::Figures;
+use tidemark_node::replication::quorum::ReadSet;
+use tidemark_plan::plan::Plan;
+use tidemark_predict::predict::{
+    Compared, Coordinator, Legs, Model, Prediction, Quorums, Trip, predict,
+};
+use tidemark_store::system::{OWN, build};
+use tidemark_sweep::overlay::reads_a_bin;
+
+/// The content of `prediction.json`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PredictionRecord {
+    /// N, R and W.
+    pub quorums: Quorums,
+    /// The prediction from the legs that the run measured, in its own time; `None` if it did not record messages.
+    pub from_measured_legs: Option<Beside>,
+    /// The prediction from the plan's legs.
+    pub from_plan_legs: Beside,
+}
+
+/// A measured curve beside a predicted one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Beside {
+    /// The largest difference in any bin.
+    pub distance: f64,
+    /// Bins with at least [so many](reads_a_bin) reads each.
+    pub bins: Vec<Compared>,
+}
+
+/// Compares a run with the model; `None` unless it has probes, gateways, reads that ask all replicas, and no repairs or
+/// faults.
+pub fn compare(plan: &Plan, figures: &Figures) -> anyhow::Result<Option<PredictionRecord>> {
+    let read_set = plan.quorums().map(|quorums| quorums.read_set);
+    let is_of_the_model = plan.workload.kind == "visibility-probe"
+        && read_set == Some(ReadSet::All)
+        && plan.cluster.gateways > 0
+        && plan.repair.is_empty()
+        && plan.fault.is_empty();
+    if !is_of_the_model || figures.freshness.curve.is_empty() {
+        return Ok(None);
+    }
+    let Ok(quorums) = quorums(plan) else {
+        return Ok(None);
+    };
+    let beside = |legs: Legs| {
+        let prediction = predict(&Model::new(legs), quorums, TRIALS, plan.seed);
+        let bins = prediction.beside(
+            &figures.freshness.curve,
+            reads_a_bin(&figures.freshness.curve),
+        );
+        Beside {
+            distance: bins.iter().map(Compared::distance).fold(0.0, f64::max),
+            bins,
+        }
+    };
+    let measured = figures.legs.known().and_then(|legs| Legs::measured(legs));
+    Ok(Some(PredictionRecord {
+        quorums,
+        from_measured_legs: measured.map(beside),
+        from_plan_legs: beside(plan_legs(plan)?),
+    }))
+}
+
+impl PredictionRecord {
+    /// The lines at the end of the summary in the terminal.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let line = |what: &str, beside: &Beside| {
+            let bins = beside.bins.len();
+            let least = beside
+                .bins
+                .iter()
+                .map(|bin| bin.reads)
+                .min()
+                .unwrap_or_default();
+            format!(
+                "WARS    largest gap between the predicted and the measured share of fresh reads, with {what}: {:.4} ({bins} bins of \
+                 {least} reads or more)\n",
+                beside.distance
+            )
+        };
+        let measured = self.from_measured_legs.as_ref();
+        let measured = measured
+            .map(|beside| line("measured latencies", beside))
+            .unwrap_or_default();
+        measured + &line("the plan's latencies", &self.from_plan_legs)
+    }
+}
+
+/// The model's prediction in the plan's own times, even if [`broken`] is not empty. Fails if N, R and W are not valid.
+pub fn plan_prediction(plan: &Plan) -> anyhow::Result<(Model, Prediction)> {
+    let quorums = quorums(plan)?;
+    let mut plan = plan.clone();
+    plan.time_scale = 1.0;
+    let (coordinator, read_set) = assumptions::shape(&plan);
+    let mut legs = plan_legs(&plan)?;
+    if coordinator == Coordinator::Primary {
+        // Replicas receive writes over a connection, in order.
+        let per_ms = writes_per_second(&plan) / 1e3;
+        legs.write = match legs.write {
+            Trip::Legs(there, back) => Trip::Legs(there.in_order(per_ms), back),
+            Trip::Round(both) => Trip::Round(both),
+        };
+    }
+    let model = Model {
+        legs,
+        coordinator,
+        read_set,
+        down: 0,
+    };
+    let prediction = predict(&model, quorums, OVERLAY_TRIALS, plan.seed);
+    Ok((model, prediction))
+}
+
+/// How many writes a plan's clients send in a second.
+fn writes_per_second(plan: &Plan) -> f64 {
+    let reads = plan.workload.options.get("reads").and_then(Value::as_f64);
+    let writes = match plan.workload.kind.as_str() {
+        // Each probe writes its key twice.
+        PROBE => 2.0,
+        _ => 1.0 - reads.unwrap_or(0.5),
+    };
+    plan.client.rate * writes
+}
+
+#[doc(hidden)]
+pub fn quorums(plan: &Plan) -> anyhow::Result<Quorums> {
+    if plan.system.kind != OWN {
+        let system = build(&plan.system)?;
+        let is_known = system.is_some_and(|system| system.acknowledges_at_once);
+        let kind = &plan.system.kind;
+        ensure!(
+            is_known && plan.cluster.gateways == 0,
+            "the model supports {kind} only with a single primary and asynchronous replication"
+        );
+        return Ok(Quorums { n: 1, r: 1, w: 1 });
+    }
+    let quorums = plan.quorums().context("its replication has no n, r or w")?;
+    let (n, r, w) = (quorums.n, quorums.r, quorums.w);
+    ensure!(
+        (1..=n).contains(&r) && (1..=n).contains(&w),
+        "r is {r} and w is {w}, but the model waits for 1 to {n} replicas"
+    );
+    Ok(Quorums { n, r, w })
+}
+
+const TRIALS: usize = 400_000;
+/// So many that the remaining random error is that of the measurement.
+const OVERLAY_TRIALS: usize = 2_000_000;

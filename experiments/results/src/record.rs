@@ -1,0 +1,207 @@
+//! A run's folder: `results/<plan>/<UTC time>-<seed>/`. Nothing else writes below `results/`.
+
+#[doc(hidden)]
+pub mod analysis;
+mod cluster;
+mod promises;
+mod recordings;
+mod report;
+mod shards;
+mod showdown;
+mod stored;
+#[doc(hidden)]
+pub mod sweep;
+mod unversioned;
+
+pub use cluster::{ClusterClaim, ClusterRecord};
+pub use shards::{Claim, Shards, ShardsRecord, Work};
+pub use showdown::ShowdownFolder;
+#[doc(hidden)]
+pub use stored::results;
+pub use stored::{Stored, point_latest};
+pub use sweep::{SweepFolder, SweepRecord};
+
+use anyhow::{Context as _, bail, ensure};
+use std::fs::{self, File};
+use std::io;
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use tidemark_harness::run_dir::{History, RunDir, RunRecord};
+use tidemark_history::history::FILES;
+use tidemark_history::manifest::Manifest;
+use tidemark_metrics::figures::Figures;
+use tidemark_metrics::hlog;
+use tidemark_metrics::oracle::Oracle;
+use tidemark_plan::plan::{Plan, to_toml};
+use tidemark_support::bundle;
+use tidemark_support::program::{program, quoted};
+use tidemark_sweep::overlay::Times;
+
+/// The folder of one run.
+#[derive(Clone, Debug)]
+pub struct Folder(RunDir);
+
+impl Deref for Folder {
+    type Target = RunDir;
+
+    fn deref(&self) -> &RunDir {
+        &self.0
+    }
+}
+
+impl Folder {
+    /// Creates the folder of a new run below `out`, and writes its manifest.
+    pub fn create(
+        out: &Path,
+        name: &str,
+        backend: &str,
+        plan: &Plan,
+        oracles: Vec<Oracle>,
+        replay: String,
+    ) -> anyhow::Result<(Self, RunRecord)> {
+        let started_utc = utc_now();
+        let path = fresh(&out.join(name), &started_utc, plan.seed)?;
+        let manifest = manifest(&path, started_utc, to_toml(plan)?, replay);
+        let record = RunRecord {
+            name: name.to_owned(),
+            backend: backend.to_owned(),
+            plan: plan.clone(),
+            history: History::Kept,
+            oracles,
+            manifest,
+        };
+        Ok((Self::begin(path, &record)?, record))
+    }
+
+    fn begin(path: PathBuf, record: &RunRecord) -> anyhow::Result<Self> {
+        let folder = Self::at(path);
+        folder.write_json("manifest.json", record)?;
+        Ok(folder)
+    }
+
+    fn at(path: PathBuf) -> Self {
+        Self(RunDir::at(path))
+    }
+
+    /// Opens the folder of an existing run, and reads its manifest.
+    pub fn open(path: &Path) -> anyhow::Result<(Self, RunRecord)> {
+        let folder = Self::at(path.to_owned());
+        if let Some((sweep, _)) = SweepFolder::open(path) {
+            let runs = sweep.path().join("runs");
+            bail!(
+                "{} is a sweep; name one of its runs, which are in {}",
+                path.display(),
+                runs.display()
+            );
+        }
+        let mut record: RunRecord = folder
+            .read_json("manifest.json")
+            .with_context(|| format!("{} is not the folder of a run", path.display()))?;
+        let format = record.manifest.format;
+        ensure!(
+            format <= FORMAT,
+            "{} has files of format {format}, but this version reads formats up to {FORMAT}; use \
+             a newer version",
+            path.display()
+        );
+        record.manifest.folder = path.display().to_string();
+        Ok((folder, record))
+    }
+
+    /// The folder's path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    /// The number of operations written so far.
+    pub fn operations(&self) -> anyhow::Result<u64> {
+        self.0.operations()
+    }
+
+    /// The figures, as last computed.
+    pub fn figures(&self) -> anyhow::Result<Figures> {
+        let path = self.path().display().to_string();
+        let advice = || {
+            let (program, folder) = (program(), quoted(&path));
+            format!(
+                "{path} has no figures computed by this version; to compute them, run {program} observe {folder}"
+            )
+        };
+        self.read_json("metrics.json").with_context(advice)
+    }
+
+    /// The histogram log, as last computed.
+    pub fn histograms(&self) -> anyhow::Result<String> {
+        self.read(hlog::FILE)
+    }
+
+    /// How long each operation took. The run's times were stretched by `scale`.
+    pub(crate) fn times(&self, figures: &Figures, scale: f64) -> anyhow::Result<Times> {
+        let path = self.path().join(FILES[0]);
+        let name = || path.display().to_string();
+        let table = File::open(&path).with_context(name)?;
+        Times::of(figures, table, scale).with_context(name)
+    }
+
+    /// Removes the run's history, and notes that in the manifest.
+    pub fn remove_history(&self, record: &RunRecord) -> anyhow::Result<()> {
+        let record = RunRecord {
+            history: History::Removed,
+            ..record.clone()
+        };
+        self.write_json("manifest.json", &record)?;
+        for name in FILES {
+            let path = self.path().join(name);
+            fs::remove_file(&path).with_context(|| path.display().to_string())?;
+        }
+        self.remove_recordings()?;
+        Ok(())
+    }
+}
+
+fn manifest(path: &Path, started_utc: String, plan_toml: String, replay: String) -> Manifest {
+    Manifest {
+        format: FORMAT,
+        plan_toml,
+        replay,
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        commit: bundle::commit().to_owned(),
+        started_utc,
+        folder: path.display().to_string(),
+    }
+}
+
+/// Creates a new folder. If another run started in the same second, the name gets a number.
+fn fresh(parent: &Path, started_utc: &str, seed: u64) -> anyhow::Result<PathBuf> {
+    fs::create_dir_all(parent).with_context(|| parent.display().to_string())?;
+    let stem = format!("{}-{seed}", started_utc.replace(':', "-"));
+    for number in 1..=MOST_PER_SECOND {
+        let path = match number {
+            1 => parent.join(&stem),
+            _ => parent.join(format!("{stem}.{number}")),
+        };
+        match fs::create_dir(&path) {
+            Ok(()) => return Ok(path),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error).with_context(|| path.display().to_string()),
+        }
+    }
+    bail!(
+        "{} already has {MOST_PER_SECOND} runs that started in the same second",
+        parent.display()
+    )
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a folder is named after the time of its making"
+)]
+fn utc_now() -> String {
+    humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
+}
+
+/// The version of the file formats. It rises when programs that read the old files would fail on the new ones.
+const FORMAT: u32 = 1;
+const MOST_PER_SECOND: u32 = 1_000;

@@ -1,0 +1,124 @@
+//! Computes everything that a run's report shows, and writes the tables.
+
+use super::Folder;
+use crate::prediction::{PredictionRecord, compare};
+use crate::ring::sides;
+use anyhow::Context as _;
+use std::fs::File;
+use std::time::Duration;
+use tidemark_harness::run_dir::{History, RunRecord};
+use tidemark_history::history::{Events, FILES};
+use tidemark_metrics::figures::Figures;
+use tidemark_metrics::observe::{Observed, RunFacts, observe_files};
+use tidemark_metrics::rows::rows;
+use tidemark_report::story::{Scene, scenes};
+use tidemark_report::timeline::Timeline;
+
+/// Everything that a run's report shows, except its promises.
+pub struct Analysis {
+    pub figures: Figures,
+    /// `None` if the model does not apply to the plan.
+    pub prediction: Option<PredictionRecord>,
+    pub(super) scenes: Vec<Scene>,
+    pub(super) timeline: Timeline,
+}
+
+impl Folder {
+    /// Computes every figure, and writes the tables, the plots and the report.
+    pub fn analyse(
+        &self,
+        record: &RunRecord,
+    ) -> anyhow::Result<(Figures, Option<PredictionRecord>)> {
+        let analysis = self.conclude(record, None)?;
+        Ok((analysis.figures, analysis.prediction))
+    }
+
+    pub(super) fn conclude(
+        &self,
+        record: &RunRecord,
+        observed: Option<Observed>,
+    ) -> anyhow::Result<Analysis> {
+        let analysis = self.analysis(record, observed)?;
+        self.render(record, &analysis, &self.verify(record)?)?;
+        Ok(analysis)
+    }
+
+    /// Analyses the run, and writes its tables. `observed` has the figures if they were computed during the run.
+    #[doc(hidden)]
+    pub fn analysis(
+        &self,
+        record: &RunRecord,
+        observed: Option<Observed>,
+    ) -> anyhow::Result<Analysis> {
+        let mut analysis = self.explain(record, self.compute(record, observed)?)?;
+        analysis.prediction = compare(&record.plan, &analysis.figures)?;
+        if let Some(prediction) = &analysis.prediction {
+            self.write_json("prediction.json", prediction)?;
+        }
+        Ok(analysis)
+    }
+
+    /// Computes every figure from the history, unless that was done during the run, and writes the tables.
+    pub(super) fn compute(
+        &self,
+        record: &RunRecord,
+        observed: Option<Observed>,
+    ) -> anyhow::Result<Figures> {
+        let Observed { figures, files } = match observed {
+            Some(observed) => observed,
+            None => self.observe(record)?,
+        };
+        if record.history == History::Kept {
+            self.write_recordings(record)?;
+        }
+        self.write_json("metrics.json", &figures)?;
+        self.write_csv("summary.csv", rows(&figures))?;
+        for (name, text) in files {
+            self.write(&name, text)?;
+        }
+        Ok(figures)
+    }
+
+    /// Adds examples of stale reads and the timeline of all operations to the figures.
+    pub(super) fn explain(&self, record: &RunRecord, figures: Figures) -> anyhow::Result<Analysis> {
+        let events = || anyhow::Ok(Events::new(self.history(record)?)?.map(|event| Ok(event?)));
+        let scenes = match figures.causes.known() {
+            Some(causes) if !causes.is_likely => scenes(causes, events)?,
+            _ => Vec::new(),
+        };
+        let open = |name| {
+            let path = self.path().join(name);
+            File::open(&path).with_context(|| path.display().to_string())
+        };
+        let length = Duration::from_secs_f64(figures.whole.until_s);
+        let timeline = Timeline::read(open(FILES[0])?, open("stale.csv")?, length)?;
+        Ok(Analysis {
+            figures,
+            prediction: None,
+            scenes,
+            timeline,
+        })
+    }
+
+    /// Computes every figure from the history, but writes nothing.
+    #[doc(hidden)]
+    pub fn observe(&self, record: &RunRecord) -> anyhow::Result<Observed> {
+        Ok(observe_files(&self.facts(record)?, self.history(record)?)?)
+    }
+
+    /// What the metrics need to know of the run besides its events.
+    #[doc(hidden)]
+    pub fn facts(&self, record: &RunRecord) -> anyhow::Result<RunFacts> {
+        Ok(RunFacts {
+            plan: record.name.clone(),
+            backend: record.backend.clone(),
+            seed: record.plan.seed,
+            time_scale: record.plan.time_scale,
+            detail: record.plan.events,
+            view: record.plan.view(),
+            corrections: self.corrections()?,
+            sides: sides(&record.plan)?,
+            oracles: record.oracles.clone(),
+        })
+    }
+}

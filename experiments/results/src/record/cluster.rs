@@ -1,0 +1,112 @@
+//! `cluster.json`, which says where a cluster for work by hand is.
+
+use anyhow::{Context as _, bail, ensure};
+use rustix::process::{Pid, test_kill_process};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs;
+use std::fs::File;
+use std::io::Write as _;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf, absolute};
+use tidemark_node::server::Protocol;
+use tidemark_proto::id::NodeId;
+use tidemark_support::program::program;
+
+/// The content of `cluster.json` while a cluster is up for work by hand.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterRecord {
+    /// The process that keeps it up.
+    pub pid: u32,
+    /// The address of its control service.
+    pub control: SocketAddr,
+    /// The run's folder.
+    pub folder: PathBuf,
+    /// The plan's short name.
+    pub plan: String,
+    /// The address of each node and gateway for clients.
+    pub nodes: BTreeMap<NodeId, String>,
+    /// The addresses of their front ends.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fronts: BTreeMap<Protocol, BTreeMap<NodeId, String>>,
+    /// The run's epoch on `CLOCK_MONOTONIC`, in nanoseconds.
+    pub epoch_ns: u64,
+}
+
+impl ClusterRecord {
+    /// Reads which cluster is up with its results in `out`.
+    pub fn read(out: &Path) -> anyhow::Result<Self> {
+        let path = out.join(CLUSTER);
+        let none = || {
+            let folder = absolute(out).unwrap_or_else(|_| out.to_owned());
+            format!(
+                "no cluster is up with its results in {}; start one with `{} cluster up quickstart`, or name the results folder of a \
+                 running one with --out",
+                folder.display(),
+                program()
+            )
+        };
+        let Ok(text) = fs::read_to_string(&path) else {
+            bail!(none());
+        };
+        ensure!(!text.is_empty(), "{}, or wait until it has started", none());
+        let record: Self =
+            serde_json::from_str(&text).with_context(|| path.display().to_string())?;
+        let lives = i32::try_from(record.pid).ok().and_then(Pid::from_raw);
+        ensure!(
+            lives.is_some_and(|pid| test_kill_process(pid).is_ok()),
+            none()
+        );
+        Ok(record)
+    }
+}
+
+/// The right to keep a cluster up with its results in a folder. Dropping it removes `cluster.json`.
+pub struct ClusterClaim {
+    path: PathBuf,
+    file: File,
+}
+
+impl ClusterClaim {
+    /// Claims the folder, unless a living process has done so.
+    pub fn take(out: &Path) -> anyhow::Result<Self> {
+        fs::create_dir_all(out).with_context(|| out.display().to_string())?;
+        let path = out.join(CLUSTER);
+        let mut options = File::options();
+        options.read(true).write(true).create(true).truncate(false);
+        let file = options
+            .open(&path)
+            .with_context(|| path.display().to_string())?;
+        // The process that keeps a cluster up holds this lock, and loses it even if killed.
+        if file.try_lock().is_err() {
+            let who = ClusterRecord::read(out)?;
+            bail!(
+                "a cluster of {} is already up, with its results in {}, run by process {}; \
+                 end it with `{} cluster down`, or give another folder with --out",
+                who.plan,
+                out.display(),
+                who.pid,
+                program()
+            );
+        }
+        file.set_len(0)?;
+        Ok(Self { path, file })
+    }
+
+    /// Writes where the cluster is.
+    pub fn say(&self, record: &ClusterRecord) -> anyhow::Result<()> {
+        let text = serde_json::to_string_pretty(record)? + "\n";
+        (&self.file)
+            .write_all(text.as_bytes())
+            .with_context(|| self.path.display().to_string())
+    }
+}
+
+impl Drop for ClusterClaim {
+    fn drop(&mut self) {
+        // The lock ends with the process, so a leftover file does no harm.
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+const CLUSTER: &str = "cluster.json";

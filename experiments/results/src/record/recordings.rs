@@ -1,0 +1,59 @@
+//! A run's operations in formats that other checkers read: `history.edn` and `history.jsonl`.
+
+use super::Folder;
+use anyhow::Context as _;
+use std::fs::{self, File};
+use std::io::BufWriter;
+use tidemark_checker::recording;
+use tidemark_checker::recording::Recording;
+use tidemark_checker::recording::format::RecordingError;
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_history::history::FILES;
+
+impl Folder {
+    /// The operations of the run, with those in flight at its end.
+    pub fn recording(&self, record: &RunRecord) -> anyhow::Result<Recording> {
+        let [returned, begun, ..] = self.history(record)?;
+        let mut run = recording::Run::default();
+        let at = |place: usize| {
+            move |error: RecordingError| {
+                let file = self.path().join(FILES[place]);
+                anyhow::anyhow!("{}:{error}", file.display())
+            }
+        };
+        run.returned(returned).map_err(at(0))?;
+        run.begun(begun).map_err(at(1))?;
+        Ok(run.recording())
+    }
+
+    /// Writes the operations in these formats, unless some rows cannot be read.
+    pub(super) fn write_recordings(&self, record: &RunRecord) -> anyhow::Result<()> {
+        // With rows missing, a checker would blame the store for errors that it did not make. The report counts such rows.
+        let Ok(recording) = self.recording(record) else {
+            return self.remove_recordings();
+        };
+        let create = |name| {
+            let path = self.path().join(name);
+            let file = File::create(&path).with_context(|| path.display().to_string())?;
+            anyhow::Ok(BufWriter::new(file))
+        };
+        recording::write_edn(&recording, create(RECORDINGS[0])?)?;
+        recording::write_jsonl(&recording, create(RECORDINGS[1])?)?;
+        Ok(())
+    }
+
+    /// The names of all files with a run's history, in any format.
+    pub(super) fn history_files() -> impl Iterator<Item = &'static str> {
+        FILES.into_iter().chain(RECORDINGS)
+    }
+
+    pub(super) fn remove_recordings(&self) -> anyhow::Result<()> {
+        let paths = RECORDINGS.map(|name| self.path().join(name));
+        for path in paths.iter().filter(|path| path.exists()) {
+            fs::remove_file(path).with_context(|| path.display().to_string())?;
+        }
+        Ok(())
+    }
+}
+
+const RECORDINGS: [&str; 2] = ["history.edn", "history.jsonl"];

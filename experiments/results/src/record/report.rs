@@ -1,0 +1,63 @@
+//! The report of a run, with its plots.
+
+use super::Folder;
+use super::analysis::Analysis;
+use anyhow::Context as _;
+use std::fs;
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_metrics::figures::Figures;
+use tidemark_report::plot::{CLOCK_DISTANCE_FILE, Plot, render, render_clock_distance};
+use tidemark_report::report::page_with_plots;
+use tidemark_report::report::promises::Promises;
+use tidemark_support::name::shortened;
+
+impl Folder {
+    /// Writes the report, and its plots as files of their own.
+    #[doc(hidden)]
+    pub fn render(
+        &self,
+        record: &RunRecord,
+        analysis: &Analysis,
+        promises: &Promises,
+    ) -> anyhow::Result<()> {
+        self.write_plots(&self.plots(&analysis.figures))?;
+        self.write_page(record, analysis, promises)
+    }
+
+    /// Writes only the HTML report.
+    pub(super) fn write_page(
+        &self,
+        record: &RunRecord,
+        analysis: &Analysis,
+        promises: &Promises,
+    ) -> anyhow::Result<()> {
+        let figures = &analysis.figures;
+        let page = page_with_plots(
+            figures,
+            &record.plan.question,
+            (&analysis.scenes, &analysis.timeline, &self.plots(figures)),
+            promises,
+            &record.manifest,
+        );
+        self.write("report.html", shortened(&page))
+    }
+
+    /// Draws the plots of a run. A run without vector clocks has no table of clock distances, and so no plot of them.
+    #[doc(hidden)]
+    pub fn plots(&self, figures: &Figures) -> Vec<Plot> {
+        let table = self.read(CLOCK_DISTANCE_FILE).unwrap_or_default();
+        let mut plots = render(figures);
+        plots.extend(render_clock_distance(figures, &table));
+        plots
+    }
+
+    pub(super) fn write_plots(&self, drawn: &[Plot]) -> anyhow::Result<()> {
+        let plots = self.path().join("plots");
+        fs::create_dir_all(&plots).with_context(|| plots.display().to_string())?;
+        for plot in drawn {
+            self.write(&format!("plots/{}.svg", plot.name), plot.svg())?;
+            self.write(&format!("plots/{}.png", plot.name), plot.png())?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,352 @@
+//! The folder that the shards of a sweep or a search share: `shards-<fingerprint>/`, beside the plan's other results.
+//!
+//! Each shard records its progress in `done/<i>-of-<n>/`, and writes no file that another shard writes. The folder may therefore be
+//! on a shared file system, or exist on several machines.
+
+use super::stored::entries;
+use super::sweep::run_of;
+use super::{Folder, SweepFolder};
+use anyhow::{Context as _, bail, ensure};
+use serde::{Deserialize, Serialize};
+use std::fs::{self, File, TryLockError};
+use std::io::{ErrorKind, Write as _};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use tidemark_fuzz::fuzz::Corpus;
+use tidemark_fuzz::fuzz::folder::SearchDir;
+use tidemark_harness::run_dir::RunDir;
+use tidemark_support::bundle;
+use tidemark_support::shard::{Complete, Shard};
+
+/// The folder of the shards of one sweep or search.
+#[derive(Clone, Debug)]
+pub struct Shards {
+    folder: Folder,
+    /// What they work on.
+    pub record: ShardsRecord,
+}
+
+/// The content of its `manifest.json`. You can pass the folder as a plan, like any result folder.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ShardsRecord {
+    /// The plan's short name.
+    pub name: String,
+    /// The plan, with every default filled in; empty if the search draws whole plans.
+    pub plan_toml: String,
+    /// Equal for shards of the same work that use the same version of the program.
+    pub fingerprint: String,
+    /// The number of runs or seeds.
+    pub total: u64,
+    /// The kind of work.
+    pub work: Work,
+}
+
+/// What shards work on.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Work {
+    /// A sweep, with the manifest that its merged folder gets.
+    Sweep(Box<super::SweepRecord>),
+    /// A search by `tidemark fuzz`.
+    Search {
+        /// Its first seed.
+        from: u64,
+    },
+}
+
+/// The right to work on a shard. It ends with the process.
+pub struct Claim {
+    #[doc(hidden)]
+    pub folder: Folder,
+    /// The numbers of the complete runs, one a line.
+    runs: File,
+}
+
+impl Shards {
+    /// The variable that tells a submitted shard which fingerprint its work must have.
+    #[doc(hidden)]
+    pub const FINGERPRINT: &str = "TIDEMARK_FINGERPRINT";
+
+    /// Opens the folder for this work below `out`, and creates it if this is the first shard.
+    pub fn join(out: &Path, record: ShardsRecord) -> anyhow::Result<Self> {
+        if let Ok(submitted) = std::env::var(Self::FINGERPRINT) {
+            ensure!(
+                submitted == record.fingerprint,
+                "this shard was submitted by another version of tidemark; this one was built from commit {:?}",
+                bundle::commit()
+            );
+        }
+        let path = out.join(record.place());
+        if !path.join(MANIFEST).exists() {
+            fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
+            // Other shards may start at the same moment, and must not read half a manifest.
+            let mut new = tempfile::Builder::new();
+            new.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
+            let mut new = new
+                .tempfile_in(&path)
+                .with_context(|| path.display().to_string())?;
+            new.write_all((serde_json::to_string_pretty(&record)? + "\n").as_bytes())?;
+            new.as_file().sync_all()?;
+            if let Err(failed) = new.persist_noclobber(path.join(MANIFEST))
+                && failed.error.kind() != ErrorKind::AlreadyExists
+            {
+                return Err(failed.error).with_context(|| path.display().to_string());
+            }
+        }
+        Self::open(&path)
+    }
+
+    /// Opens an existing folder.
+    pub fn open(path: &Path) -> anyhow::Result<Self> {
+        let folder = Folder::at(path.to_owned());
+        let record = folder.read_json(MANIFEST).with_context(|| {
+            let path = path.display();
+            format!("{path} is not a folder of shards; the name of one begins with shards-")
+        })?;
+        Ok(Self { folder, record })
+    }
+
+    /// The folder's path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Claims a shard, unless a living process has done so.
+    pub fn claim(&self, shard: Shard) -> anyhow::Result<Claim> {
+        self.allows(shard.count)?;
+        let path = self.path().join(DONE).join(shard.slug());
+        let name = || path.display().to_string();
+        fs::create_dir_all(&path).with_context(name)?;
+        let runs = File::options()
+            .append(true)
+            .create(true)
+            .open(path.join(RUNS));
+        let mut runs = runs.with_context(name)?;
+        // Some shared file systems have no locks.
+        if let Err(TryLockError::WouldBlock) = runs.try_lock() {
+            bail!(
+                "another process is running shard {shard} in {}",
+                self.path().display()
+            );
+        }
+        // Invalidates a partial last line, so that it is not read as a run's number.
+        runs.write_all(b"resumed\n").with_context(name)?;
+        let folder = Folder::at(path);
+        Ok(Claim { folder, runs })
+    }
+
+    /// Records the number of shards of a submission, before any of them has begun.
+    #[doc(hidden)]
+    pub fn split(&self, count: u32) -> anyhow::Result<()> {
+        let path = self
+            .path()
+            .join(DONE)
+            .join(Shard { index: 1, count }.slug());
+        fs::create_dir_all(&path).with_context(|| path.display().to_string())
+    }
+
+    /// The scheduler's id for the job that runs the shards, if one is recorded.
+    #[doc(hidden)]
+    pub fn job(&self) -> Option<String> {
+        let id = self.folder.read(JOB).ok()?;
+        Some(id.trim().to_owned()).filter(|id| !id.is_empty())
+    }
+
+    /// Records that id, or that there is none.
+    #[doc(hidden)]
+    pub fn set_job(&self, id: Option<&str>) -> anyhow::Result<()> {
+        self.folder.write(JOB, id.unwrap_or_default())
+    }
+
+    /// The folder's own copy of this program, so that a rebuild does not change shards that are waiting.
+    #[doc(hidden)]
+    pub fn program(&self) -> anyhow::Result<PathBuf> {
+        let path = std::path::absolute(self.path().join("tidemark"))?;
+        if !path.exists() {
+            let new = tempfile::tempdir_in(self.path())?;
+            let new = new.path().join("tidemark");
+            let own = std::env::current_exe()?;
+            fs::hard_link(&own, &new)
+                .or_else(|_| fs::copy(&own, &new).map(drop))
+                .and_then(|()| fs::rename(&new, &path))
+                .with_context(|| path.display().to_string())?;
+        }
+        Ok(path)
+    }
+
+    /// Fails if the work cannot be split into this many shards now. A sweep can be split anew, once its earlier shards have ended.
+    #[doc(hidden)]
+    pub fn allows(&self, count: u32) -> anyhow::Result<()> {
+        for other in self.splits()?.into_iter().filter(|it| it.count != count) {
+            let runs = File::open(self.path().join(DONE).join(other.slug()).join(RUNS));
+            let is_running =
+                runs.is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)));
+            let (path, earlier) = (self.path().display(), other.count);
+            ensure!(
+                !is_running && matches!(self.record.work, Work::Sweep(_)),
+                "{path} already uses {earlier} shards, not {count}; choose {earlier}"
+            );
+        }
+        Ok(())
+    }
+
+    /// The shards of a split that are not complete, or that have a damaged run.
+    #[doc(hidden)]
+    pub fn missing(&self, count: u32) -> anyhow::Result<Vec<Shard>> {
+        let (complete, folder) = (self.complete()?, SweepFolder::of(self));
+        let has_files = |mut numbers: Range<u64>| match &self.record.work {
+            Work::Sweep(record) => numbers.all(|number| {
+                let (cell, seed) = run_of(&record.sweep, number);
+                folder.sample(&record.sweep.cells[cell].slug, seed).is_ok()
+            }),
+            Work::Search { .. } => true,
+        };
+        let is_complete = |part| complete.covers(&part) && has_files(part);
+        Ok(Shard::all(count)
+            .filter(|shard| !is_complete(shard.part(self.record.total)))
+            .collect())
+    }
+
+    /// The runs or seeds that any shard has completed, numbered from 0.
+    pub fn complete(&self) -> anyhow::Result<Complete> {
+        let mut ranges = Vec::new();
+        for shard in self.begun()? {
+            if let Work::Search { from } = self.record.work {
+                let seeds = SearchDir(RunDir::clone(&shard)).corpus()?.seeds();
+                ranges.push(seeds.start.saturating_sub(from)..seeds.end.saturating_sub(from));
+                continue;
+            }
+            let text = shard.read(RUNS).unwrap_or_default();
+            let lines = text.split_inclusive('\n');
+            let numbers = lines.filter_map(|line| line.strip_suffix('\n')?.parse::<u64>().ok());
+            let numbers = numbers.filter(|number| *number < self.record.total);
+            ranges.extend(numbers.map(|number| number..number + 1));
+        }
+        Ok(ranges.into_iter().collect())
+    }
+
+    /// What each shard of a search has tried, and the plans that it found.
+    #[doc(hidden)]
+    pub fn searches(&self) -> anyhow::Result<Vec<(Corpus, Vec<PathBuf>)>> {
+        let search = |shard: Folder| {
+            let files = entries(shard.path())?.into_iter().map(|entry| entry.path());
+            let found = files.filter(|path| path.extension().is_some_and(|it| it == "toml"));
+            Ok((SearchDir(RunDir::clone(&shard)).corpus()?, found.collect()))
+        };
+        self.begun()?.into_iter().map(search).collect()
+    }
+
+    /// The shards that were begun, by the names of their folders.
+    #[doc(hidden)]
+    pub fn splits(&self) -> anyhow::Result<Vec<Shard>> {
+        let shard = |folder: Folder| {
+            folder
+                .path()
+                .file_name()?
+                .to_str()?
+                .replace("-of-", "/")
+                .parse()
+                .ok()
+        };
+        Ok(self.begun()?.into_iter().filter_map(shard).collect())
+    }
+
+    /// Adds the files of a tar archive that a command prints, unless the archive is incomplete.
+    #[doc(hidden)]
+    pub fn unpack(&self, archive: &mut Command) -> anyhow::Result<()> {
+        let incoming = tempfile::tempdir_in(self.path())?;
+        let mut packing = archive.stdout(Stdio::piped()).spawn()?;
+        let unpacked = Command::new("tar")
+            .args(["-x", "--no-same-owner", "-C"])
+            .arg(incoming.path())
+            .stdin(packing.stdout.take().context("it is piped")?)
+            .status();
+        let (packed, unpacked) = (packing.wait()?, unpacked.context("cannot run tar")?);
+        ensure!(
+            packed.success() && unpacked.success(),
+            "the archive is incomplete"
+        );
+        // A run counts as complete once it is listed in `done`, so that moves last.
+        for part in [RUNS, DONE] {
+            let (from, to) = (incoming.path().join(part), self.path().join(part));
+            let all = from.exists().then(|| entries(&from)).transpose()?;
+            for entry in all.into_iter().flatten() {
+                let path = to.join(entry.file_name());
+                remove(&path)?;
+                fs::create_dir_all(&to)
+                    .and_then(|()| fs::rename(entry.path(), &path))
+                    .with_context(|| path.display().to_string())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn begun(&self) -> anyhow::Result<Vec<Folder>> {
+        let done = self.path().join(DONE);
+        let all = done.exists().then(|| entries(&done)).transpose()?;
+        let all = all.into_iter().flatten();
+        Ok(all.map(|entry| Folder::at(entry.path())).collect())
+    }
+}
+
+impl ShardsRecord {
+    /// The path of the folder, relative to that of all results.
+    #[must_use]
+    pub fn place(&self) -> PathBuf {
+        let above = match self.work {
+            Work::Sweep(_) => PathBuf::new(),
+            Work::Search { .. } => PathBuf::from("fuzz"),
+        };
+        above
+            .join(&self.name)
+            .join(format!("shards-{}", self.fingerprint))
+    }
+
+    /// What `total` counts.
+    #[must_use]
+    pub fn unit(&self) -> &'static str {
+        match self.work {
+            Work::Sweep(_) => "runs",
+            Work::Search { .. } => "seeds",
+        }
+    }
+}
+
+impl Claim {
+    /// Records that a run is complete.
+    pub fn complete(&self, number: u64) -> anyhow::Result<()> {
+        let written = (&self.runs).write_all(format!("{number}\n").as_bytes());
+        written.with_context(|| self.folder.path().display().to_string())
+    }
+}
+
+/// Removes a folder, if it exists.
+pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            Err(error).with_context(|| path.display().to_string())
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// Copies a folder, with hard links where the file system allows them.
+pub(super) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(to).with_context(|| to.display().to_string())?;
+    for entry in entries(from)? {
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        match entry.file_type()?.is_dir() {
+            true => copy(&from, &to)?,
+            false if fs::hard_link(&from, &to).is_ok() => {}
+            false => drop(fs::copy(&from, &to).with_context(|| to.display().to_string())?),
+        }
+    }
+    Ok(())
+}
+
+const MANIFEST: &str = "manifest.json";
+const JOB: &str = "job-id";
+const DONE: &str = "done";
+const RUNS: &str = "runs";

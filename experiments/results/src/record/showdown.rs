@@ -1,0 +1,71 @@
+//! A showdown's folder, `results/showdown/<UTC time>-<seed>/`. It holds a sweep for each system and for each plan that tests a claim.
+
+use super::{Folder, SweepFolder, SweepRecord, fresh, manifest, utc_now};
+use anyhow::Context as _;
+use std::fs;
+use std::path::Path;
+use tidemark_harness::run_dir::History;
+use tidemark_history::manifest::Manifest;
+use tidemark_plan::plan::Sweep;
+use tidemark_report::report::{Links, showdown_markdown, showdown_page};
+use tidemark_report::showdown::Showdown;
+
+/// The folder of one showdown.
+#[derive(Clone, Debug)]
+pub struct ShowdownFolder {
+    folder: Folder,
+    /// Where the results came from, as shown in the report.
+    pub manifest: Manifest,
+}
+
+impl ShowdownFolder {
+    /// Creates the folder of a new showdown below `out`, and writes its manifest.
+    pub fn create(out: &Path, seed: u64, replay: String) -> anyhow::Result<Self> {
+        let started_utc = utc_now();
+        let path = fresh(&out.join("showdown"), &started_utc, seed)?;
+        // The showdown has no plan itself; each of its sweeps has one.
+        let manifest = manifest(&path, started_utc, String::new(), replay);
+        let folder = Folder::at(path);
+        folder.write_json("manifest.json", &manifest)?;
+        Ok(Self { folder, manifest })
+    }
+
+    /// The folder's path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Creates the folder of one of its sweeps, whose runs keep their reports but not their histories.
+    pub fn begin_sweep(
+        &self,
+        sweep: &Sweep,
+        replay: String,
+    ) -> anyhow::Result<(SweepFolder, SweepRecord)> {
+        let path = self.folder_for(&sweep.name)?.path().to_owned();
+        let mut record = SweepRecord::new(sweep, History::Removed, replay)?;
+        (record.has_run_reports, record.manifest.folder) = (true, path.display().to_string());
+        SweepFolder::begin(path, record)
+    }
+
+    /// Writes the reports and the table, and a compact copy that needs no other file.
+    pub fn write(&self, showdown: &Showdown) -> anyhow::Result<()> {
+        let Self { folder, manifest } = self;
+        let compact = self.folder_for("compact")?;
+        folder.write("report.html", showdown_page(showdown, manifest))?;
+        for (folder, name, links) in [
+            (folder, "report.md", Links::Runs),
+            (&compact, "README.md", Links::Sections),
+        ] {
+            folder.write(name, showdown_markdown(showdown, manifest, links))?;
+            folder.write_csv("matrix.csv", showdown.rows())?;
+        }
+        Ok(())
+    }
+
+    fn folder_for(&self, name: &str) -> anyhow::Result<Folder> {
+        let path = self.path().join(name);
+        fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
+        Ok(Folder::at(path))
+    }
+}

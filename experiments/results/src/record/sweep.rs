@@ -1,0 +1,351 @@
+//! A sweep's folder, `results/<plan>/<UTC time>-<seed>/`, with the folder of a run for each cell and seed below `runs/`.
+
+use super::shards::{copy, remove};
+use super::{Folder, Shards, fresh, manifest, utc_now};
+use crate::prediction::{broken, plan_prediction};
+use anyhow::Context as _;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use tidemark_harness::run_dir::{History, RunRecord};
+use tidemark_history::history::FILES;
+use tidemark_history::manifest::Manifest;
+use tidemark_metrics::hlog;
+use tidemark_metrics::observe::Observed;
+use tidemark_plan::plan::setting::varies_settings;
+use tidemark_plan::plan::{Cell, Plan, Sweep};
+use tidemark_report::plot::render_sweep;
+use tidemark_report::report::{sweep_markdown, sweep_page};
+use tidemark_sweep::overlay;
+use tidemark_sweep::overlay::{Overlay, PREDICT, Source};
+use tidemark_sweep::sweep::{Sample, Samples, SweepFacts, SweepFigures, rows};
+
+/// The folder of one sweep.
+#[derive(Clone, Debug)]
+pub struct SweepFolder(Folder);
+
+/// The content of its `manifest.json`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SweepRecord {
+    /// Its axes, cells, seeds and oracles.
+    pub sweep: SweepFacts,
+    /// Whether its runs keep their histories.
+    pub history: History,
+    /// Whether each run gets a report even if its history is removed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_run_reports: bool,
+    /// Its origin, as the report shows it.
+    #[serde(flatten)]
+    pub manifest: Manifest,
+}
+
+impl SweepRecord {
+    /// The manifest of a sweep that begins now, and has no folder yet.
+    pub fn new(sweep: &Sweep, history: History, replay: String) -> anyhow::Result<Self> {
+        Ok(Self {
+            sweep: sweep.facts(),
+            history,
+            has_run_reports: false,
+            manifest: manifest(Path::new(""), utc_now(), sweep.to_toml()?, replay),
+        })
+    }
+}
+
+impl SweepFolder {
+    /// Creates the folder of a new sweep below `out`, and writes its manifest.
+    pub fn create(
+        out: &Path,
+        sweep: &Sweep,
+        history: History,
+        replay: String,
+    ) -> anyhow::Result<(Self, SweepRecord)> {
+        Self::anew(out, SweepRecord::new(sweep, history, replay)?)
+    }
+
+    /// Creates the folder of a new sweep with this manifest.
+    pub fn anew(out: &Path, mut record: SweepRecord) -> anyhow::Result<(Self, SweepRecord)> {
+        let seed = record.sweep.seeds.first().copied().unwrap_or_default();
+        let path = fresh(
+            &out.join(&record.sweep.plan),
+            &record.manifest.started_utc,
+            seed,
+        )?;
+        record.manifest.folder = path.display().to_string();
+        Self::begin(path, record)
+    }
+
+    /// The folder of shards, which holds runs as that of a sweep does.
+    #[must_use]
+    pub fn of(shards: &Shards) -> Self {
+        Self(Folder::at(shards.path().to_owned()))
+    }
+
+    /// Copies a run from another folder of the same sweep. `replay` gives the command that repeats the run in a folder.
+    pub fn take_run(
+        &self,
+        from: &Self,
+        cell: &str,
+        seed: u64,
+        replay: &dyn Fn(&Path) -> String,
+    ) -> anyhow::Result<()> {
+        let path = self.run(cell, seed);
+        copy(&from.run(cell, seed), &path)?;
+        // The old command names the shards' folder, or a path inside a pod.
+        let (folder, mut run) = Folder::open(&path)?;
+        (run.manifest.folder, run.manifest.replay) = (path.display().to_string(), replay(&path));
+        fs::remove_file(path.join("manifest.json"))?;
+        folder.write_json("manifest.json", &run)
+    }
+
+    /// The sample of a run. Fails if its files are missing or damaged.
+    pub fn sample(&self, cell: &str, seed: u64) -> anyhow::Result<Sample> {
+        let (folder, run) = Folder::open(&self.run(cell, seed))?;
+        folder.sample(&run)
+    }
+
+    pub(super) fn begin(path: PathBuf, record: SweepRecord) -> anyhow::Result<(Self, SweepRecord)> {
+        let folder = Folder::at(path);
+        folder.write_json("manifest.json", &record)?;
+        Ok((Self(folder), record))
+    }
+
+    /// Opens the folder of an existing sweep, and reads its manifest; `None` if it is not a sweep's.
+    #[must_use]
+    pub fn open(path: &Path) -> Option<(Self, SweepRecord)> {
+        let folder = Folder::at(path.to_owned());
+        let mut record: SweepRecord = folder.read_json("manifest.json").ok()?;
+        record.manifest.folder = path.display().to_string();
+        Some((Self(folder), record))
+    }
+
+    /// The folder's path.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    /// The folder of its first run, if its runs keep no histories.
+    #[must_use]
+    pub fn first_removed(&self, record: &SweepRecord) -> Option<PathBuf> {
+        let (cell, seed) = (record.sweep.cells.first()?, record.sweep.seeds.first()?);
+        (record.history == History::Removed).then(|| self.run(&cell.slug, *seed))
+    }
+
+    /// Creates the folder of one of its runs.
+    pub fn begin_run(
+        &self,
+        record: &SweepRecord,
+        cell: &Cell,
+        seed: u64,
+        replay: String,
+    ) -> anyhow::Result<(Folder, RunRecord)> {
+        let plan = cell.seeded(seed);
+        let path = self.run(&cell.slug, seed);
+        // A shard that was killed may have left a part of it.
+        remove(&path)?;
+        fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
+        let run = RunRecord {
+            // As if the cell were run alone, since a repetition puts its results in a folder of this name.
+            name: format!("{}-{}", record.sweep.plan, cell.slug),
+            backend: cell.backend.clone(),
+            history: record.history,
+            oracles: record.sweep.oracles_of(&cell.label),
+            manifest: manifest(&path, utc_now(), super::to_toml(&plan)?, replay),
+            plan,
+        };
+        Ok((Folder::begin(path, &run)?, run))
+    }
+
+    /// Computes what the sweep needs of a complete run, then removes its history if asked to. The prediction is of `predicted`.
+    pub fn end_run(
+        &self,
+        record: &SweepRecord,
+        run: (&Folder, &RunRecord),
+        predicted: Option<&Plan>,
+    ) -> anyhow::Result<Sample> {
+        self.end_observed_run(record, run, None, predicted)
+    }
+
+    /// Like [`Self::end_run`], with the figures that were computed during the run, if any.
+    #[doc(hidden)]
+    pub fn end_observed_run(
+        &self,
+        record: &SweepRecord,
+        (folder, run): (&Folder, &RunRecord),
+        observed: Option<Observed>,
+        predicted: Option<&Plan>,
+    ) -> anyhow::Result<Sample> {
+        let figures = match run.history {
+            History::Kept => folder.conclude(run, observed)?.figures,
+            History::Removed => folder.compute(run, observed)?,
+        };
+        if record.sweep.by_backend && record.sweep.seeds.first() == Some(&run.plan.seed) {
+            let scale = run.plan.time_scale;
+            let times = folder.times(&figures, scale)?;
+            let prediction = predicted.map(plan_prediction).transpose()?;
+            let prediction = prediction.as_ref().map(|(_, prediction)| prediction);
+            let source = Source::measured((&figures, &times), scale, prediction);
+            folder.write_json(SOURCE, &source)?;
+        }
+        if run.history == History::Removed {
+            if record.has_run_reports {
+                let analysis = folder.explain(run, figures)?;
+                folder.write_page(run, &analysis, &folder.verify(run)?)?;
+            }
+            folder.remove_history(run)?;
+        }
+        folder.sample(run)
+    }
+
+    /// Predicts a cell. `real` is the plan for real processes, if they carry it out too.
+    pub fn predict(
+        &self,
+        record: &SweepRecord,
+        (cell, seed): (&Cell, u64),
+        real: Option<&Plan>,
+        replay: String,
+    ) -> anyhow::Result<Sample> {
+        let (folder, run) = self.begin_run(record, cell, seed, replay)?;
+        let (model, prediction) = plan_prediction(&run.plan)?;
+        if record.sweep.seeds.first() == Some(&seed) {
+            let broken = broken(&run.plan, (&model, &prediction), real);
+            folder.write_json(SOURCE, &Source::predicted(&prediction, broken))?;
+        }
+        folder.write(hlog::FILE, hlog::predicted(&prediction))?;
+        folder.sample(&run)
+    }
+
+    /// Removes a run that was interrupted.
+    pub fn drop_run(&self, folder: &Folder) -> anyhow::Result<()> {
+        remove(folder.path())
+    }
+
+    /// The samples of all complete runs. Where a history was kept, the figures are computed again.
+    pub fn samples(&self, record: &SweepRecord) -> anyhow::Result<Samples> {
+        self.each(record, |folder, run| {
+            if folder.path().join(FILES[0]).exists() {
+                folder.compute(run, None)?;
+            }
+            folder.sample(run)
+        })
+    }
+
+    /// The samples of all complete runs, as last computed.
+    pub fn stored(&self, record: &SweepRecord) -> anyhow::Result<Samples> {
+        self.each(record, Folder::sample)
+    }
+
+    fn each(
+        &self,
+        record: &SweepRecord,
+        read: impl Fn(&Folder, &RunRecord) -> anyhow::Result<Sample>,
+    ) -> anyhow::Result<Samples> {
+        let cells = record.sweep.cells.iter().map(|cell| {
+            let mut samples = BTreeMap::new();
+            for seed in &record.sweep.seeds {
+                let path = self.run(&cell.slug, *seed);
+                if path.join(hlog::FILE).exists() {
+                    let (folder, run) = Folder::open(&path)?;
+                    samples.insert(*seed, read(&folder, &run)?);
+                }
+            }
+            Ok(samples)
+        });
+        cells.collect()
+    }
+
+    /// Computes the figures of the sweep, and writes its tables, plots and reports.
+    pub fn analyse(&self, record: &SweepRecord, samples: &Samples) -> anyhow::Result<SweepFigures> {
+        let Self(folder) = self;
+        let mut figures = SweepFigures::new(record.sweep.clone(), samples);
+        figures.overlays = self.overlays(&record.sweep)?;
+        let plan = &record.manifest.plan_toml;
+        figures
+            .prices
+            .retain(|price| varies_settings(plan, &price.axis));
+        folder.write_csv("cells.csv", rows::runs(&record.sweep, samples))?;
+        folder.write_csv("summary.csv", rows::cells(&figures))?;
+        folder.write_csv("differences.csv", rows::differences(&figures))?;
+        folder.write_csv("oracles.csv", rows::oracles(&figures.oracles))?;
+        folder.write_json("metrics.json", &figures)?;
+        if record.sweep.by_backend {
+            folder.write_csv("overlay.csv", overlay::rows(&figures.overlays))?;
+            folder.write_csv("quantiles.csv", overlay::quantiles(&figures.overlays))?;
+        }
+        folder.write_plots(&render_sweep(&figures))?;
+        folder.write("report.md", sweep_markdown(&figures, &record.manifest))?;
+        folder.write("report.html", sweep_page(&figures, &record.manifest))?;
+        Ok(figures)
+    }
+
+    /// The complete results of each cell with the first seed, from all back-ends.
+    fn overlays(&self, sweep: &SweepFacts) -> anyhow::Result<Vec<Overlay>> {
+        let mut overlays: Vec<(&[usize], Overlay)> = Vec::new();
+        for cell in sweep.cells.iter().filter(|_| sweep.by_backend) {
+            let Some((_, cases)) = cell.cases.split_last() else {
+                continue;
+            };
+            let path = self.run(&cell.slug, sweep.seeds[0]);
+            if !path.join(SOURCE).exists() {
+                continue;
+            }
+            let source: Source = Folder::at(path).read_json(SOURCE)?;
+            if let Some((_, overlay)) = overlays.iter_mut().find(|(of, _)| *of == cases) {
+                overlay.sources.push(source);
+                continue;
+            }
+            let names = sweep.axes.iter().zip(cases);
+            let mut names: Vec<_> = names
+                .map(|(axis, case)| axis.cases[*case].as_str())
+                .collect();
+            let overlay = Overlay {
+                cell: names.join(" · "),
+                group: match names.len() {
+                    0 | 1 => String::new(),
+                    _ => names.remove(0).to_owned(),
+                },
+                case: names.join(" · "),
+                sources: vec![source],
+            };
+            overlays.push((cases, overlay));
+        }
+        Ok(overlays.into_iter().map(|(_, overlay)| overlay).collect())
+    }
+
+    fn run(&self, cell: &str, seed: u64) -> PathBuf {
+        self.path().join(Self::run_path(cell, seed))
+    }
+
+    /// The folder of a run, relative to that of its sweep.
+    #[doc(hidden)]
+    pub fn run_path(cell: &str, seed: u64) -> String {
+        format!("runs/{cell}-{seed}")
+    }
+}
+
+impl Folder {
+    /// What sweeps and comparisons need of a run, as last computed.
+    pub fn sample(&self, record: &RunRecord) -> anyhow::Result<Sample> {
+        let histograms = self.histograms()?;
+        let path = || self.path().join(hlog::FILE).display().to_string();
+        let sample = if record.backend == PREDICT {
+            Sample::predicted(&histograms)
+        } else if record.manifest.format == 0 {
+            Sample::of_rows(self.summary()?, &histograms, record.plan.time_scale)
+        } else {
+            Sample::new(&self.figures()?, &histograms, record.plan.time_scale)
+        };
+        sample.with_context(path)
+    }
+}
+
+/// The result of one back-end for a cell, to be shown beside those of others.
+const SOURCE: &str = "source.json";
+
+/// The cell and the seed of a run. Runs are numbered seed by seed, so that any stretch of them has about as many of every cell.
+#[must_use]
+pub fn run_of(sweep: &SweepFacts, number: u64) -> (usize, u64) {
+    let (number, cells) = (number as usize, sweep.cells.len());
+    (number % cells, sweep.seeds[number / cells])
+}

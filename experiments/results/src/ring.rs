@@ -1,0 +1,319 @@
+//! Measures how a plan's partitioner distributes keys, also after nodes join or leave and on the sides of a partition.
+
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use tidemark_metrics::observe::Side;
+use tidemark_metrics::ring::{Movement, NodeShares, RingFigures, Shares};
+use tidemark_netfuzz::Network;
+use tidemark_node::chance;
+use tidemark_node::config::{ConfigError, partitioner, partitioner_of};
+use tidemark_node::partitioner::{Change, Partitioner, Roster};
+use tidemark_node::replication::quorum::Quorums;
+use tidemark_plan::plan::Plan;
+use tidemark_plan::plan::client::Update;
+use tidemark_plan::request::{InsertOrder, RecordNames};
+use tidemark_plan::workload;
+use tidemark_plan::workload::Intent;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::registry::OptionError;
+
+/// The keys to distribute.
+#[derive(Clone, Debug)]
+pub struct Sample {
+    /// Names like YCSB's, which have nothing in common.
+    keys: Vec<Bytes>,
+    /// The keys of as many requests of the plan's workload.
+    asked: Vec<Bytes>,
+}
+
+impl Sample {
+    /// Returns `count` keys, and the keys of `count` requests of the plan's workload.
+    pub fn of(plan: &Plan, count: usize) -> Result<Self, OptionError> {
+        let names = RecordNames::Ycsb(InsertOrder::Hashed, 1);
+        let asked = requests(plan, count)?.into_iter();
+        Ok(Self {
+            keys: (0..count as u64).map(|number| names.key(number)).collect(),
+            asked: asked.map(|(key, _)| key).collect(),
+        })
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Ask {
+    Read,
+    Write,
+    /// It reads, and if that succeeds, it writes.
+    Both,
+}
+
+fn requests(plan: &Plan, count: usize) -> Result<Vec<(Bytes, Ask)>, OptionError> {
+    let mut workload = workload::of(&plan.workload)?;
+    let mut chance = chance::stream(plan.seed, "ring", NodeId::client(1));
+    let mut asked = Vec::with_capacity(count);
+    let update = match plan.client.update {
+        Update::ReadFirst => Ask::Both,
+        Update::Remembered | Update::Blind => Ask::Write,
+    };
+    if let Some(script) = workload.script() {
+        let partitioner = partitioner(&plan.config());
+        let partitioner = partitioner.map_err(|error| OptionError::new(error.to_string()))?;
+        let keys = script.keys(&*partitioner)?;
+        let keys = keys.iter().cycle().take(count).cloned();
+        asked.extend(keys.map(|key| (key, Ask::Both)));
+    }
+    while let Some(intent) = workload.next(&mut chance)
+        && asked.len() < count
+    {
+        match intent {
+            Intent::Scan(keys) | Intent::Range(keys) => {
+                asked.extend(keys.into_iter().map(|key| (key, Ask::Read)))
+            }
+            Intent::Read(key) | Intent::Change(key, _) => asked.push((key, Ask::Read)),
+            Intent::Update(key) => asked.push((key, update)),
+            Intent::Insert(key) | Intent::Delete(key) => asked.push((key, Ask::Write)),
+            Intent::ReadModifyWrite(key) | Intent::Probe { key, .. } => {
+                asked.push((key, Ask::Both));
+            }
+        }
+    }
+    asked.truncate(count);
+    Ok(asked)
+}
+
+/// The sides into which a plan's partitions split the nodes, with the share of operations that can succeed on each. An operation
+/// can succeed if its side reaches R or W of its key's N replicas; a write that follows a read needs both.
+pub fn sides(plan: &Plan) -> anyhow::Result<Vec<Side>> {
+    let network = Network::new(plan.seed, &plan.spec())?;
+    let splits = network.sides();
+    if splits.is_empty() {
+        return Ok(Vec::new());
+    }
+    let ring = partitioner_of(&plan.config(), &Roster::of(plan.nodes()))?;
+    let quorums = plan.quorums();
+    let requests = requests(plan, REQUESTS)?;
+    let mut lists = BTreeMap::new();
+    let mut expected = |reached: &[NodeId], Quorums { r, w, .. }: &Quorums| {
+        let (mut served, mut all) = (0, 0);
+        for (key, ask) in &requests {
+            let list = lists
+                .entry(key)
+                .or_insert_with(|| ring.preference(key, plan.replicas()));
+            let there = list.iter().filter(|node| reached.contains(node)).count();
+            let needs: &[usize] = match ask {
+                Ask::Read => &[*r],
+                Ask::Write => &[*w],
+                Ask::Both => &[*r, *r.max(w)],
+            };
+            served += needs.iter().filter(|need| there >= **need).count();
+            all += needs.len();
+        }
+        served as f64 / all as f64
+    };
+    let sides = splits.into_iter().map(|(fault, side)| Side {
+        fault: fault.to_owned(),
+        expected: quorums
+            .as_ref()
+            .map(|quorums| expected(&side.reached, quorums)),
+        nodes: side.nodes,
+    });
+    Ok(sides.collect())
+}
+
+/// Measures a plan's partitioner: with its nodes, after `join` more have joined, and after the last `leave` have left.
+pub fn measure(
+    name: &str,
+    plan: &Plan,
+    sample: &Sample,
+    (join, leave): (u16, u16),
+) -> Result<RingFigures, ConfigError> {
+    let config = plan.config();
+    let roster = Roster::of(plan.nodes());
+    let ring = partitioner_of(&config, &roster)?;
+    let nodes = shares(&*ring, &roster, plan.replicas(), sample);
+    let last = plan.cluster.nodes;
+    let change_to = |change: fn(NodeId) -> Change, who: &[NodeId], verb, ideal| {
+        let mut next = roster.clone();
+        next.extend(who.iter().copied().map(change));
+        let after = partitioner_of(&config, &next)?;
+        let (moved, copied) = moved(&*ring, &*after, plan.replicas(), &sample.keys);
+        Ok::<_, ConfigError>(Movement {
+            change: said(who, verb),
+            nodes: next.nodes().len(),
+            moved,
+            ideal,
+            copied,
+        })
+    };
+    let mut changes = Vec::new();
+    if join > 0 {
+        let joiners: Vec<_> = (last + 1..=last + join).map(NodeId::node).collect();
+        let ideal = f64::from(join) / f64::from(last + join);
+        changes.push(change_to(Change::Join, &joiners, "join", ideal)?);
+    }
+    if leave > 0 {
+        let leavers: Vec<_> = (last + 1 - leave..=last).map(NodeId::node).collect();
+        let ideal = f64::from(leave) / f64::from(last);
+        changes.push(change_to(Change::Leave, &leavers, "leave", ideal)?);
+    }
+    Ok(RingFigures {
+        plan: name.to_owned(),
+        kind: plan.partitioner.kind.clone(),
+        seed: plan.seed,
+        replicas: plan.replicas(),
+        keys: sample.keys.len(),
+        max_over_mean: RingFigures::max_over_mean(&nodes),
+        nodes,
+        changes,
+    })
+}
+
+fn shares(ring: &dyn Partitioner, roster: &Roster, n: usize, sample: &Sample) -> Vec<NodeShares> {
+    let mut first = Count::default();
+    let mut copies = Count::default();
+    let mut load = Count::default();
+    for key in &sample.keys {
+        let list = ring.preference(key, n);
+        first.add(&list[..list.len().min(1)]);
+        copies.add(&list);
+    }
+    for key in &sample.asked {
+        load.add(&ring.preference(key, n));
+    }
+    let shares = |node: &NodeId| NodeShares {
+        node: *node,
+        shares: Shares {
+            first: first.share(*node),
+            copies: copies.share(*node),
+            load: load.share(*node),
+        },
+    };
+    roster.nodes().iter().map(shares).collect()
+}
+
+/// The share of keys that get another first replica, and the share of copies that move to another node.
+fn moved(
+    before: &dyn Partitioner,
+    after: &dyn Partitioner,
+    n: usize,
+    keys: &[Bytes],
+) -> (f64, f64) {
+    let (mut moved, mut copied, mut copies) = (0, 0, 0);
+    for key in keys {
+        let (old, new) = (before.preference(key, n), after.preference(key, n));
+        moved += usize::from(old.first() != new.first());
+        copied += new.iter().filter(|node| !old.contains(node)).count();
+        copies += new.len();
+    }
+    let share = |part: usize, whole: usize| part as f64 / whole.max(1) as f64;
+    (share(moved, keys.len()), share(copied, copies))
+}
+
+/// `n6 joins`, `n6 and n7 join`, `n6 to n9 join`.
+fn said(who: &[NodeId], verb: &str) -> String {
+    match who {
+        [] => String::new(),
+        [one] => format!("{one} {verb}s"),
+        [one, other] => format!("{one} and {other} {verb}"),
+        [first, .., last] => format!("{first} to {last} {verb}"),
+    }
+}
+
+#[derive(Default)]
+struct Count {
+    nodes: BTreeMap<NodeId, u64>,
+    all: u64,
+}
+
+impl Count {
+    fn add(&mut self, nodes: &[NodeId]) {
+        for node in nodes {
+            *self.nodes.entry(*node).or_default() += 1;
+            self.all += 1;
+        }
+    }
+
+    fn share(&self, node: NodeId) -> f64 {
+        let own = self.nodes.get(&node).copied().unwrap_or(0);
+        own as f64 / self.all.max(1) as f64
+    }
+}
+
+/// Enough requests to make the error of this sample small beside the randomness of a run.
+const REQUESTS: usize = 100_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_plan::plan::load;
+
+    /// If this fails, a key counts for both sides or for neither, though one side has two of its three replicas.
+    #[test]
+    fn two_sides_share_all_keys_if_the_quorum_is_a_majority() {
+        for seed in 1..=5 {
+            let (_, plan) = load("split", "sim", &[format!("seed={seed}")]).unwrap();
+            let sides = sides(&plan).unwrap();
+            let told: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
+            assert_eq!(told, [2, 3]);
+            let shares = sides.iter().map(|side| side.expected.unwrap());
+            assert!((shares.sum::<f64>() - 1.0).abs() < 1e-9);
+            // The side of two nodes has two of a key's three replicas with probability 3/10, if all nodes are equally likely.
+            let few = sides[0].expected.unwrap();
+            assert!((0.1..0.5).contains(&few), "{few}");
+        }
+        let (_, alone) = load("quickstart", "sim", &[]).unwrap();
+        assert_eq!(sides(&alone).unwrap(), []);
+    }
+
+    /// If this fails, the report says nothing of the sides of a partition that chooses them itself.
+    #[test]
+    fn a_split_has_sides_and_its_bridge_reaches_every_key() {
+        let fault = "fault=[{ at = '5s', for = '5s', partition = { split = 'bridge' } }]";
+        let sets = [fault, "replication.w=3"].map(str::to_owned);
+        let (_, plan) = load("quickstart", "sim", &sets).unwrap();
+        let sides = sides(&plan).unwrap();
+        let told: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
+        assert_eq!(told, [2, 1, 2]);
+        assert_eq!(sides[1].expected, Some(1.0));
+        assert!(sides[0].expected < Some(1.0), "{sides:?}");
+    }
+
+    fn figures(kind: &str, changes: (u16, u16)) -> RingFigures {
+        let set = format!("partitioner.kind={kind}");
+        let (name, plan) = load("quickstart", "sim", &[set]).unwrap();
+        let sample = Sample::of(&plan, 10_000).unwrap();
+        measure(&name, &plan, &sample, changes).unwrap()
+    }
+
+    /// If this fails, shares are not relative to the total of all nodes.
+    #[test]
+    fn shares_sum_to_one_and_the_largest_is_told() {
+        let figures = figures("fixed-partitions", (0, 0));
+        for share in [
+            (|shares| shares.first) as fn(&Shares) -> f64,
+            |shares| shares.copies,
+            |shares| shares.load,
+        ] {
+            let shares = figures.nodes.iter().map(|node| share(&node.shares));
+            assert!((shares.clone().sum::<f64>() - 1.0).abs() < 1e-9);
+            let most = shares.fold(0.0, f64::max) * 5.0;
+            assert!((share(&figures.max_over_mean) - most).abs() < 1e-9);
+        }
+        assert_eq!(figures.changes, []);
+    }
+
+    /// If this fails, movement is compared with the wrong nodes or the wrong ideal.
+    #[test]
+    fn what_moves_is_near_the_ideal_where_it_should_be_and_is_not_where_it_should_not() {
+        let near = |share: f64, expected: f64| (share - expected).abs() < 0.03;
+        let even = figures("rendezvous", (3, 2)).changes;
+        let told: Vec<_> = even.iter().map(|c| (c.change.as_str(), c.nodes)).collect();
+        assert_eq!(told, [("n6 to n8 join", 8), ("n4 and n5 leave", 3)]);
+        assert_eq!((even[0].ideal, even[1].ideal), (3.0 / 8.0, 2.0 / 5.0));
+        for change in even {
+            assert!(near(change.moved, change.ideal), "{change:?}");
+            assert!(near(change.copied, change.ideal), "{change:?}");
+        }
+        let joined = &figures("digit-sum", (1, 0)).changes[0];
+        assert!(near(joined.moved, 5.0 / 6.0), "{joined:?}");
+    }
+}

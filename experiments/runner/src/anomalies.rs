@@ -1,0 +1,194 @@
+//! `tidemark anomalies`: runs each anomaly's plan in the simulator, with and without its cause, and checks it against theory.
+
+use crate::sweep;
+use crate::sweep::Jobs;
+use anyhow::ensure;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tidemark_harness::backend::{Progress, jobs};
+use tidemark_harness::run_dir::History;
+use tidemark_metrics::oracle::{Checked, Oracle, Verdict};
+use tidemark_plan::plan::{Cell, Draft, Sweep, builtin};
+use tidemark_proto::event::Milestone;
+use tidemark_results::record::SweepFolder;
+use tidemark_stats::words::none;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::{program, quoted};
+use tidemark_sweep::sweep::SweepFigures;
+use tidemark_sweep::sweep::words::{estimate, expected, verdict_of};
+
+/// How to run the anomalies' plans.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// Seeds per cell; `None` for the plan's own number.
+    pub seeds: Option<NonZeroUsize>,
+    /// The folder for results.
+    pub out: PathBuf,
+    /// Runs carried out at a time; `None` for one per core.
+    pub jobs: Option<NonZeroUsize>,
+}
+
+/// The names of the anomalies that have a plan.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    builtin().filter_map(|(name, _)| name.strip_prefix(FOLDER))
+}
+
+/// The plan's sweep for the simulator, with `seeds` in place of the plan's number of seeds.
+pub fn sweep(plan: &str, seeds: Option<NonZeroUsize>) -> anyhow::Result<Sweep> {
+    let sets = seeds.map(|count| format!("vary.seed.count={count}"));
+    let sweep = Draft::read(plan, sets.as_slice())?.sweep(BACKEND)?;
+    ensure!(
+        sweep.varies(),
+        "{plan} is not a sweep, so its results have no confidence interval"
+    );
+    Ok(sweep)
+}
+
+/// Runs a plan's sweep in the simulator and returns its figures; `None` if it was interrupted.
+pub fn carry_out(
+    plan: &str,
+    request: &Request,
+    progress: &Arc<Progress>,
+) -> anyhow::Result<Option<SweepFigures>> {
+    let sweep = sweep(plan, request.seeds)?;
+    let replay = format!("{} run {plan}", program());
+    let created = SweepFolder::create(&request.out, &sweep, History::Removed, replay.clone());
+    let (folder, record) = created.class(Class::File)?;
+    let own = |cell: &Cell, seed| format!("{replay} --cell {} --seed {seed}", quoted(&cell.slug));
+    let jobs = Jobs::simulated(jobs(BACKEND, request.jobs));
+    let (samples, ended) = sweep::carry_out(&sweep, (&folder, &record), jobs, progress, &own);
+    if ended? == Milestone::Interrupted {
+        return Ok(None);
+    }
+    folder
+        .analyse(&record, &samples)
+        .class(Class::File)
+        .map(Some)
+}
+
+/// A Markdown table with a row per oracle: what theory expects, what was measured, and what was measured without the cause.
+#[must_use]
+pub fn table(all: &[SweepFigures]) -> String {
+    let mut text = String::from(HEAD);
+    for figures in all {
+        let oracles: Vec<&Oracle> = figures.oracles.iter().map(|one| &one.oracle).collect();
+        for row in rows(&oracles) {
+            let figure = |place: usize| measured(&figures.oracles[place]);
+            let ablated = row.ablated.iter().map(|place| {
+                let cell = oracles[*place].cell.as_deref().unwrap_or_default();
+                format!("{cell}: {}", figure(*place))
+            });
+            text += &line(&[
+                row.anomaly(&figures.facts.plan),
+                expected(row.oracle),
+                row.measured.map_or_else(none, figure),
+                ablated.collect::<Vec<_>>().join("; "),
+            ]);
+            text.push('\n');
+        }
+    }
+    text
+}
+
+/// The beginnings of the table's rows: what is known before anything is measured.
+#[must_use]
+pub fn expectations(sweep: &Sweep) -> Vec<String> {
+    let oracles: Vec<&Oracle> = sweep.oracles.iter().collect();
+    let rows = rows(&oracles).into_iter();
+    rows.map(|row| line(&[row.anomaly(&sweep.name), expected(row.oracle)]))
+        .collect()
+}
+
+fn line(cells: &[String]) -> String {
+    let cells = cells.join("\0").replace('\u{a0}', " ").replace('|', "\\|");
+    format!("| {} |", cells.replace('\0', " | "))
+}
+
+/// A row of the table; oracles are named by their index.
+struct Row<'a> {
+    oracle: &'a Oracle,
+    /// `None` if theory expects something of this metric only without the cause.
+    measured: Option<usize>,
+    /// Oracles for the same metric without the cause.
+    ablated: Vec<usize>,
+}
+
+impl Row<'_> {
+    fn anomaly(&self, plan: &str) -> String {
+        let name = plan.strip_prefix(FOLDER).unwrap_or(plan);
+        match (&self.oracle.cell, self.measured) {
+            (Some(cell), Some(_)) => format!("{name} · {cell}"),
+            _ => name.to_owned(),
+        }
+    }
+}
+
+/// A row for each oracle of an anomaly, together with its metric's oracles without the cause; then a row for each that is
+/// left.
+fn rows<'a>(oracles: &[&'a Oracle]) -> Vec<Row<'a>> {
+    let places = |is_ablated: bool| {
+        let all = oracles.iter().copied().enumerate();
+        all.filter(move |(_, oracle)| oracle.ablated == is_ablated)
+    };
+    let mut rows: Vec<Row<'a>> = Vec::new();
+    for (place, oracle) in places(false) {
+        let same = places(true).filter(|(_, other)| other.metric == oracle.metric);
+        rows.push(Row {
+            oracle,
+            measured: Some(place),
+            ablated: same.map(|(place, _)| place).collect(),
+        });
+    }
+    for (place, oracle) in places(true) {
+        if rows.iter().all(|row| !row.ablated.contains(&place)) {
+            rows.push(Row {
+                oracle,
+                measured: None,
+                ablated: vec![place],
+            });
+        }
+    }
+    rows
+}
+
+/// What was measured, marked if the oracle does not hold.
+fn measured(checked: &Checked) -> String {
+    let figure = estimate(&checked.measured);
+    match checked.verdict {
+        Verdict::Holds => figure,
+        Verdict::Fails | Verdict::Unknown => format!("{figure} **{}**", verdict_of(checked)),
+    }
+}
+
+/// The prefix of the names of their plans.
+pub const FOLDER: &str = "anomalies/";
+const BACKEND: &str = "sim";
+const HEAD: &str =
+    "| anomaly | expected | measured | with the cause removed |\n|---|---|---|---|\n";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    /// If this fails, an ablation is listed beside the wrong anomaly, or an oracle that does not hold looks as if it did.
+    #[test]
+    fn an_ablation_stands_beside_the_anomaly_of_its_metric_and_what_does_not_hold_says_so() {
+        let sweep = sweep("anomalies/hint-overflow", None).unwrap();
+        let nothing = vec![BTreeMap::new(); sweep.cells.len()];
+        let table = table(&[SweepFigures::new(sweep.facts(), &nothing)]);
+        let rows: Vec<_> = table.lines().skip(2).collect();
+        for (row, expected) in rows.iter().zip(expectations(&sweep)) {
+            assert!(row.starts_with(&expected), "{row}");
+        }
+        let untold = "– **undecided**";
+        assert!(
+            rows[0].ends_with(&format!("| {untold} | room for all: {untold} |")),
+            "{table}"
+        );
+        let alone =
+            format!("| hint-overflow | hints kept = owed = 662 | – | room for all: {untold} |");
+        assert_eq!(rows.last(), Some(&alone.as_str()), "{table}");
+    }
+}

@@ -1,0 +1,120 @@
+//! The seam of back-ends, which carry out plans.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_harness::backend::{Run, Steering};
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_harness::run_dir::recorder::Recorder;
+use tidemark_metrics::observe::{Live, Observed};
+use tidemark_plan::plan::backends::{REAL, SIM};
+use tidemark_proto::event::Milestone;
+use tidemark_proto::registry::{Entry, Options, resolve, schema};
+use tidemark_real::programs::{Time, command_of};
+use tidemark_real::real::deploy::Hosts;
+use tidemark_real::{programs, real};
+use tidemark_results::record::Folder;
+use tidemark_sim::sim::{Pace, check_memory, simulate};
+
+/// A way of carrying out a plan.
+pub trait Backend {
+    /// Carries out a run and leaves its history in `folder`.
+    fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone>;
+
+    /// Like [`Backend::run`], but also returns the figures if it can compute them on the way.
+    #[doc(hidden)]
+    fn execute(&self, run: &Run, folder: &Folder, _record: &RunRecord) -> anyhow::Result<Executed> {
+        self.run(run, folder).map(Executed::from)
+    }
+}
+
+/// Builds a back-end from its options.
+pub type Build = fn(&Options) -> Box<dyn Backend>;
+
+/// Every back-end.
+pub const ENTRIES: &[Entry<Build>] = &[
+    entry(REAL, |_| Box::new(Real)),
+    entry(SIM, |_| Box::new(Simulator)),
+];
+
+/// How a run ended.
+pub struct Executed {
+    pub ended: Milestone,
+    /// `None` if the figures must be computed from the history.
+    pub observed: Option<Observed>,
+}
+
+impl From<Milestone> for Executed {
+    fn from(ended: Milestone) -> Self {
+        Self {
+            ended,
+            observed: None,
+        }
+    }
+}
+
+struct Real;
+
+impl Backend for Real {
+    fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
+        in_real_time(run, folder, None, &mut ())
+    }
+}
+
+/// Carries out a run on real processes. With `hosts`, the nodes run there.
+pub fn in_real_time(
+    run: &Run,
+    folder: &Folder,
+    hosts: Option<&Hosts>,
+    steering: &mut dyn Steering,
+) -> anyhow::Result<Milestone> {
+    match command_of(&run.plan)? {
+        Some(command) => programs::run(run, folder, &command, Time::Real, steering),
+        None => real::run(run, folder, hosts, steering),
+    }
+}
+
+struct Simulator;
+
+impl Backend for Simulator {
+    fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
+        in_virtual_time(run, folder, None).map(|executed| executed.ended)
+    }
+
+    fn execute(&self, run: &Run, folder: &Folder, record: &RunRecord) -> anyhow::Result<Executed> {
+        in_virtual_time(run, folder, Some(Live::new(folder.facts(record)?)))
+    }
+}
+
+/// Carries out a run in the simulator. `live` sees every event.
+fn in_virtual_time(run: &Run, folder: &Folder, mut live: Option<Live>) -> anyhow::Result<Executed> {
+    if let Some(command) = command_of(&run.plan)? {
+        return programs::run(run, folder, &command, Time::Virtual, &mut ()).map(Executed::from);
+    }
+    check_memory(&run.plan)?;
+    let mut recorder = Recorder::create(folder)?;
+    let ended = simulate(run, &mut Pace::default(), &mut |event| {
+        recorder.write(&event);
+        if let Some(live) = &mut live {
+            live.observe(event);
+        }
+    })?;
+    recorder.close()?;
+    let observed = live.and_then(Live::report);
+    Ok(Executed { ended, observed })
+}
+
+const fn entry((name, about): (&'static str, &'static str), build: Build) -> Entry<Build> {
+    Entry {
+        name,
+        about,
+        promises: &[],
+        resolve: resolve::<NoOptions>,
+        schema: schema::<NoOptions>,
+        build,
+    }
+}
+
+/// Back-ends have no options; the plan's table `sim` has the simulator's settings.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct NoOptions {}

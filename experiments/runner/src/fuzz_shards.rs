@@ -1,0 +1,89 @@
+//! `tidemark fuzz --shard`, and the merge of a search's shards.
+
+use anyhow::{Context as _, ensure};
+use std::path::{Path, PathBuf};
+use tidemark_fuzz::fuzz::corpus::Corpus;
+use tidemark_fuzz::fuzz::folder::SearchDir;
+use tidemark_fuzz::fuzz::hunt::{Found, Request, Subject, search};
+use tidemark_harness::backend::Progress;
+use tidemark_harness::run_dir::RunDir;
+use tidemark_results::record::{Shards, ShardsRecord, Work};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::shard::Shard;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The manifest of the shards of a search.
+#[doc(hidden)]
+pub fn sharded(request: &Request) -> anyhow::Result<ShardsRecord> {
+    let (subject, from) = (Subject::of(request)?, request.from.unwrap_or(FIRST));
+    let identity = format!(
+        "{} {} {from} {}",
+        subject.name, subject.identity, request.seeds
+    );
+    Ok(ShardsRecord {
+        name: subject.name,
+        plan_toml: subject.plan_toml,
+        fingerprint: format!("{:012x}", xxh3_64(identity.as_bytes()) >> 16),
+        total: request.seeds,
+        work: Work::Search { from },
+    })
+}
+
+/// Tries the seeds of a shard that are still missing. Returns all that the shard has tried, and what it found this time.
+pub fn hunt_shard(
+    request: &Request,
+    shard: Shard,
+    progress: &Progress,
+) -> anyhow::Result<(Shards, Corpus, Vec<Found>)> {
+    let shards = Shards::join(&request.out, sharded(request)?).class(Class::File)?;
+    let claim = shards.claim(shard).class(Class::File)?;
+    let folder = SearchDir(RunDir::clone(&claim.folder));
+    let corpus = folder.corpus().class(Class::File)?;
+    let (part, tried) = (shard.part(request.seeds), corpus.plans + corpus.refused);
+    let rest = Request {
+        from: Some(request.from.unwrap_or(FIRST) + part.start + tried),
+        seeds: (part.end - part.start).saturating_sub(tried),
+        ..request.clone()
+    };
+    let (corpus, found) = search(&rest, progress, Subject::of(request)?, (folder, corpus))?;
+    Ok((shards, corpus, found))
+}
+
+/// Joins complete shards, so that the search below `out` continues after them. Returns what they tried, and the plans that they found.
+pub fn merge(all: &[Shards], out: &Path) -> anyhow::Result<(Corpus, Vec<PathBuf>)> {
+    let searches = all.iter().map(Shards::searches);
+    let mut searches = searches.collect::<anyhow::Result<Vec<_>>>()?.concat();
+    searches.retain(|(corpus, _)| !corpus.seeds().is_empty());
+    searches.sort_by_key(|(corpus, _)| (corpus.seeds().start, u64::MAX - corpus.next));
+    // Copies of a folder may hold the same shard, or an earlier state of it.
+    searches.dedup_by(|later, kept| later.0.next <= kept.0.next);
+    ensure!(
+        searches
+            .windows(2)
+            .all(|pair| pair[0].0.next == pair[1].0.seeds().start),
+        "the number of shards differs between these folders, so some seeds would count twice"
+    );
+    let folder = SearchDir::open(out, &all[0].record.name)?;
+    let (mut corpus, mut found) = (Corpus::default(), Vec::new());
+    for (shard, plans) in searches {
+        corpus.absorb(shard);
+        for plan in plans {
+            let seed = plan
+                .file_stem()
+                .and_then(|stem| stem.to_str()?.parse().ok());
+            let text =
+                std::fs::read_to_string(&plan).with_context(|| plan.display().to_string())?;
+            found.extend(
+                seed.map(|seed| folder.write_found(seed, &text))
+                    .transpose()?,
+            );
+        }
+    }
+    if !folder.corpus()?.is_past(&corpus) {
+        folder.write_corpus(&corpus)?;
+    }
+    found.sort_by(Ord::cmp);
+    Ok((corpus, found))
+}
+
+const FIRST: u64 = 1;

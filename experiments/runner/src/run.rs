@@ -1,0 +1,477 @@
+//! `tidemark run`: loads a plan, has a back-end carry out its runs, and prints the figures.
+
+mod progress;
+mod shards;
+mod verdict;
+
+#[doc(hidden)]
+pub use progress::ctrlc;
+#[doc(hidden)]
+pub use progress::stopped_by_ctrlc;
+#[doc(hidden)]
+pub use shards::{merge, sharded};
+
+use crate::backends::{ENTRIES, Executed};
+use tidemark_harness::backend::Run;
+use tidemark_metrics::observe::Observed;
+use tidemark_metrics::oracle::Check;
+use tidemark_plan::plan::backends::PLANNED_FOR;
+use tidemark_results::record::analysis::Analysis;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::name::shortened;
+use tidemark_support::program::{program, quoted};
+use tidemark_support::terminal::print;
+
+use crate::sweep::{Jobs, carry_out};
+use anyhow::{Context as _, anyhow, bail};
+use indicatif::MultiProgress;
+use progress::Shown;
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tidemark_harness::backend::jobs;
+use tidemark_harness::run_dir::{History, RunRecord};
+use tidemark_metrics::oracle::{Oracle, RUNNING, with_verdict};
+use tidemark_plan::plan::{Carrier, Cell, Draft, Plan, Sweep};
+use tidemark_plan::workload::unhonoured;
+use tidemark_proto::event::Milestone;
+use tidemark_proto::registry::{Options, find};
+use tidemark_report::report::promises;
+use tidemark_report::style::Style;
+use tidemark_report::summary;
+use tidemark_results::prediction::quorums;
+use tidemark_results::record::{Folder, SweepFolder, SweepRecord, point_latest};
+use tidemark_support::shard::Shard;
+use tidemark_support::terminal::escaped;
+use tidemark_sweep::overlay::PREDICT;
+use tidemark_sweep::sweep::Samples;
+use verdict::{complete, equivalent, judged, passed};
+
+/// Options of `tidemark run`.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// A plan file, or the name of a built-in plan.
+    pub plan: String,
+    /// Back-ends named on the command line, or `predict`; if empty, the plan decides.
+    pub backends: Vec<String>,
+    /// Replaces the plan's seed.
+    pub seed: Option<u64>,
+    /// Changes to the plan, `key=value`.
+    pub sets: Vec<String>,
+    /// The folder for results.
+    pub out: PathBuf,
+    /// The only cell to run, if the plan varies something.
+    pub cell: Option<String>,
+    /// Whether to keep the histories of a sweep's runs.
+    pub history: History,
+    /// Simulated runs of a sweep at a time; `None` for one per core.
+    pub jobs: Option<NonZeroUsize>,
+    /// The only part of a sweep to run; `None` for all of it.
+    pub shard: Option<Shard>,
+    /// Whether to show the run in a browser, and take faults from there.
+    pub live: bool,
+    /// The file that lists the hosts for the nodes; `None` to run them on this machine.
+    pub hosts: Option<PathBuf>,
+    /// The format for the figures.
+    pub say: Say,
+}
+
+/// The format in which figures are printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Say {
+    /// For people.
+    Text,
+    /// As in `metrics.json`.
+    Json,
+}
+
+impl Say {
+    /// JSON if it is asked for.
+    #[must_use]
+    pub fn json(is_asked_for: bool) -> Self {
+        if is_asked_for { Self::Json } else { Self::Text }
+    }
+}
+
+/// Carries out a single run with `--live` or on other hosts. The last argument makes the run's folder.
+#[doc(hidden)]
+pub type Steered = fn(
+    &Request,
+    &Plan,
+    &dyn Fn() -> anyhow::Result<(Folder, RunRecord)>,
+) -> anyhow::Result<Milestone>;
+
+/// Runs a plan, with all its cells and seeds, and prints the result. Returns how it ended.
+#[doc(hidden)]
+pub fn run_with(request: &Request, steered: Steered) -> anyhow::Result<Milestone> {
+    if let Some(shard) = request.shard {
+        return shards::run(request, shard);
+    }
+    match planned(request)? {
+        Planned::One(one, backend) => run_single(request, *one, backend, steered),
+        Planned::Sweep(..) if request.live || request.hosts.is_some() => {
+            let plan = &request.plan;
+            Err(anyhow!("{plan} is a sweep, but only a single run can be watched or deployed; choose one with --cell")).class(Class::Usage)
+        }
+        Planned::Sweep(sweep, backends) => run_sweep(request, &backends, &sweep),
+    }
+}
+
+/// What a request asks for.
+enum Planned {
+    /// One run, and its back-end.
+    One(Box<One>, &'static str),
+    /// A sweep, and the back-ends that the command to repeat it names.
+    Sweep(Box<Sweep>, Vec<String>),
+}
+
+fn planned(request: &Request) -> anyhow::Result<Planned> {
+    let draft = Draft::read(&request.plan, &request.sets())?;
+    let named = request.backends.iter();
+    let mut carriers: Vec<_> = named.filter_map(|name| Carrier::whole(name)).collect();
+    if carriers.is_empty() {
+        carriers = draft.carriers()?;
+    }
+    let carrier = match carriers.as_slice() {
+        [] => DEFAULT_BACKEND,
+        [carrier] if !carrier.predicts() => carrier.name,
+        _ => {
+            let asked = (request.cell.as_deref(), request.seed);
+            let sweep = draft.beside(&carriers, asked)?;
+            return checked(sweep, request.backends.clone());
+        }
+    };
+    let backend = find("back-end", ENTRIES, carrier)?;
+    let sweep = draft.sweep(backend.name)?;
+    let one = match &request.cell {
+        None if sweep.varies() => {
+            return checked(sweep, vec![backend.name.to_owned()]);
+        }
+        None => One::whole(sweep),
+        // Several seeds make a sweep of a single cell.
+        Some(cell) if sweep.varies() && request.has_seeds() => {
+            let (label, slug) = (sweep.cell(cell)?.label.clone(), &sweep.cell(cell)?.slug);
+            let mut sweep = draft.cells(backend.name, |name| name == slug)?;
+            let is_of = |oracle: &Oracle| oracle.cell.as_ref().is_none_or(|of| *of == label);
+            sweep.oracles.retain(is_of);
+            return checked(sweep, vec![backend.name.to_owned()]);
+        }
+        Some(cell) if sweep.varies() => {
+            One::of(&sweep, cell, request.seed.unwrap_or(sweep.plan.seed))?
+        }
+        Some(cell) => bail!(
+            "{} has only one cell, which has no name: there is no cell {cell:?}",
+            request.plan
+        ),
+    };
+    Ok(Planned::One(Box::new(one), backend.name))
+}
+
+fn run_single(
+    request: &Request,
+    one: One,
+    backend: &str,
+    steered: Steered,
+) -> anyhow::Result<Milestone> {
+    let backend = find("back-end", ENTRIES, backend)?;
+    let One {
+        name,
+        plan,
+        oracles,
+        cell,
+    } = one;
+    say_unhonoured([&plan]);
+    let carrier = [backend.name.to_owned()];
+    let replayed = replay(request, &carrier, cell.as_deref(), Some(plan.seed));
+    let (out, backend_name) = (&request.out, backend.name);
+    let create = || {
+        Folder::create(
+            out,
+            &name,
+            backend_name,
+            &plan,
+            oracles.clone(),
+            replayed.clone(),
+        )
+        .class(Class::File)
+    };
+    if request.live || request.hosts.is_some() {
+        return steered(request, &plan, &create);
+    }
+    let backend = (backend.build)(&Options::new());
+    run_one(
+        &mut |run, folder, record| backend.execute(run, folder, record),
+        create()?,
+        out,
+        request.say,
+    )
+}
+
+/// Carries out a run, and leaves its history in its folder.
+pub(crate) type Execute<'a> =
+    &'a mut dyn FnMut(&Run, &Folder, &RunRecord) -> anyhow::Result<Executed>;
+
+/// Has a back-end carry out a run, with a progress line, and prints its figures.
+#[doc(hidden)]
+pub fn run_one(
+    execute: Execute<'_>,
+    (folder, record): (Folder, RunRecord),
+    out: &Path,
+    how: Say,
+) -> anyhow::Result<Milestone> {
+    let progress = stopped_by_ctrlc()?;
+    let run = Run {
+        plan: record.plan.clone().scaled(),
+        progress: Arc::clone(&progress),
+    };
+    let name = format!("{} · {}", record.name, record.backend);
+    let shown = Shown::start(&run.plan, name, progress, &MultiProgress::new());
+    let _running = folder.mark_running().class(Class::File)?;
+    let (ended, observed) = match execute(&run, &folder, &record) {
+        Ok(Executed { ended, observed }) => (Ok(ended), observed),
+        Err(error) => (Err(error), None),
+    };
+    shown.end();
+    // A run that could not start has no history, and so no figures.
+    if ended.is_err() && folder.operations().unwrap_or(0) == 0 {
+        return ended;
+    }
+    let cut = || {
+        format!(
+            "the run was cut short; {} has the partial results",
+            folder.path().display()
+        )
+    };
+    let ended = ended.with_context(cut);
+    point_latest(out, folder.path());
+    self::ended(ended, conclude(&folder, &record, observed, how))
+}
+
+/// How a run or a sweep ended: being interrupted comes before a missed goal.
+fn ended(ended: anyhow::Result<Milestone>, said: anyhow::Result<()>) -> anyhow::Result<Milestone> {
+    match ended? {
+        Milestone::Interrupted => Ok(Milestone::Interrupted),
+        milestone => said.map(|()| milestone),
+    }
+}
+
+struct One {
+    name: String,
+    plan: Plan,
+    oracles: Vec<Oracle>,
+    /// The cell's name in paths; `None` if the plan varies nothing.
+    cell: Option<String>,
+}
+
+impl One {
+    fn whole(sweep: Sweep) -> Self {
+        Self {
+            name: sweep.name,
+            plan: sweep.plan,
+            oracles: sweep.oracles,
+            cell: None,
+        }
+    }
+
+    fn of(sweep: &Sweep, slug: &str, seed: u64) -> anyhow::Result<Self> {
+        let cell = sweep.cell(slug)?;
+        Ok(Self {
+            name: format!("{}-{}", sweep.name, cell.slug),
+            plan: cell.seeded(seed),
+            oracles: sweep.facts().oracles_of(&cell.label),
+            cell: Some(cell.slug.clone()),
+        })
+    }
+}
+
+impl Request {
+    /// The manifest of its sweep.
+    fn record(&self, backends: &[String], sweep: &Sweep) -> anyhow::Result<SweepRecord> {
+        // People look at a single run per back-end as at an ordinary run, so its history is kept.
+        let history = match sweep.by_backend && sweep.axes.len() == 1 && sweep.seeds.len() == 1 {
+            true => History::Kept,
+            false => self.history,
+        };
+        let replayed = replay(self, backends, self.cell.as_deref(), self.seed);
+        SweepRecord::new(sweep, history, replayed)
+    }
+
+    /// The command that repeats one run of its sweep.
+    fn replay_of(&self, cell: &Cell, seed: u64) -> String {
+        let backend = std::slice::from_ref(&cell.backend);
+        replay(self, backend, cell.own.as_deref(), Some(seed))
+    }
+
+    /// Whether the command line asks for several seeds.
+    fn has_seeds(&self) -> bool {
+        self.sets.iter().any(|set| set.starts_with(SEEDS))
+    }
+
+    /// Changes to the plan; the seed is one of them, unless it chooses a cell's run.
+    fn sets(&self) -> Vec<String> {
+        let seed = self
+            .seed
+            .filter(|_| self.cell.is_none() || self.has_seeds());
+        let seed = seed.map(|seed| format!("seed={seed}"));
+        self.sets.iter().cloned().chain(seed).collect()
+    }
+}
+
+/// Refuses a sweep that cannot be carried out.
+fn checked(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<Planned> {
+    if sweep.cells.iter().any(|cell| cell.plan.check_promises) {
+        let error = anyhow!(
+            "check_promises is true, but sweeps and predictions cannot be checked; make a single run, or add --set check_promises=false"
+        );
+        return Err(error).class(Class::Plan);
+    }
+    for cell in sweep.cells.iter().filter(|cell| cell.backend == PREDICT) {
+        let cannot = || format!("{} cannot be predicted", sweep.name);
+        let told = quorums(&cell.plan).with_context(cannot);
+        told.class(Class::Plan)?;
+    }
+    Ok(Planned::Sweep(Box::new(sweep), backends))
+}
+
+/// Carries out a sweep and prints its figures.
+fn run_sweep(request: &Request, backends: &[String], sweep: &Sweep) -> anyhow::Result<Milestone> {
+    say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
+    let record = request.record(backends, sweep)?;
+    let (folder, record) = SweepFolder::anew(&request.out, record).class(Class::File)?;
+    point_latest(&request.out, folder.path());
+    let progress = stopped_by_ctrlc()?;
+    let jobs = Jobs::simulated(jobs(PLANNED_FOR, request.jobs));
+    let own = |cell: &Cell, seed| request.replay_of(cell, seed);
+    let (samples, ended) = carry_out(sweep, (&folder, &record), jobs, &progress, &own);
+    let said = say_sweep(&folder, &record, &samples, request.say);
+    let cut = || {
+        format!(
+            "the sweep was cut short; {} has the runs that were complete",
+            folder.path().display()
+        )
+    };
+    self::ended(ended.with_context(cut), said)
+}
+
+fn say_unhonoured<'a>(plans: impl IntoIterator<Item = &'a Plan>) {
+    let plans = plans.into_iter();
+    let notes: BTreeSet<_> = plans.flat_map(|plan| unhonoured(&plan.workload)).collect();
+    for note in notes {
+        let note = escaped(note);
+        eprintln!("tidemark: ignored settings in the workload file: {note}");
+    }
+}
+
+/// Recomputes the figures of a run or a sweep from its files, and prints them.
+pub fn observe(path: &Path, how: Say) -> anyhow::Result<()> {
+    if let Some((folder, record)) = SweepFolder::open(path) {
+        let samples = folder.samples(&record).class(Class::File)?;
+        return say_sweep(&folder, &record, &samples, how);
+    }
+    let (folder, record) = Folder::open(path).class(Class::File)?;
+    conclude(&folder, &record, None, how)
+}
+
+fn say_sweep(
+    folder: &SweepFolder,
+    record: &SweepRecord,
+    samples: &Samples,
+    how: Say,
+) -> anyhow::Result<()> {
+    let figures = folder.analyse(record, samples).class(Class::File)?;
+    print(&match how {
+        Say::Json => serde_json::to_string_pretty(&figures)? + "\n",
+        Say::Text => {
+            let style = style();
+            let oracles = summary::oracles(&figures.oracles, style);
+            summary::matrix(&figures, &record.manifest, style) + &oracles
+        }
+    })?;
+    judged(&figures.oracles)?;
+    equivalent(&figures)
+}
+
+/// What follows every single run: analyse, verify, render. `observed` has the figures if they were computed during the run.
+#[doc(hidden)]
+pub fn conclude(
+    folder: &Folder,
+    record: &RunRecord,
+    observed: Option<Observed>,
+    how: Say,
+) -> anyhow::Result<()> {
+    let analysis = folder.analysis(record, observed).class(Class::File)?;
+    let promises = folder.verify(record).class(Class::File)?;
+    folder
+        .render(record, &analysis, &promises)
+        .class(Class::File)?;
+    say(record, &analysis, &promises.checks, how)?;
+    let of = |verdict| with_verdict(&promises.checks, verdict);
+    passed(of, promises.checks.len(), "promises", "broken")?;
+    judged(&analysis.figures.oracles)?;
+    complete(&analysis.figures)
+}
+
+fn say(record: &RunRecord, analysis: &Analysis, checks: &[Check], how: Say) -> anyhow::Result<()> {
+    let (figures, prediction) = (&analysis.figures, analysis.prediction.as_ref());
+    print(&match how {
+        Say::Json => serde_json::to_string_pretty(&figures)? + "\n",
+        Say::Text => {
+            let prediction = prediction
+                .map(|prediction| prediction.text())
+                .unwrap_or_default();
+            let style = style();
+            let oracles = summary::oracles(&figures.oracles, style);
+            let text = if record.backend == RUNNING {
+                summary::measured(figures, &record.plan.question, &record.manifest, style)
+            } else {
+                summary::text(figures, &record.plan.question, &record.manifest, style)
+            };
+            shortened(&(text + &oracles + &prediction + &promises::text(checks)))
+        }
+    })
+}
+
+#[doc(hidden)]
+pub fn style() -> Style {
+    use std::io::IsTerminal as _;
+    let is_plain = !std::io::stdout().is_terminal() || std::env::var_os("NO_COLOR").is_some();
+    if is_plain {
+        Style::Plain
+    } else {
+        Style::Colour
+    }
+}
+
+/// The command that repeats a run, a cell of a sweep, or a whole sweep.
+fn replay(request: &Request, backends: &[String], cell: Option<&str>, seed: Option<u64>) -> String {
+    let mut words = match &request.hosts {
+        Some(hosts) => vec![
+            program(),
+            "deploy".to_owned(),
+            quoted(&hosts.to_string_lossy()),
+        ],
+        None => vec![program(), "run".to_owned()],
+    };
+    words.push(quoted(&request.plan));
+    if !backends.is_empty() && request.hosts.is_none() {
+        words.extend(["--backend".to_owned(), backends.join(",")]);
+    }
+    if let Some(cell) = cell {
+        words.extend(["--cell".to_owned(), quoted(cell)]);
+    }
+    if let Some(seed) = seed {
+        words.extend(["--seed".to_owned(), seed.to_string()]);
+    }
+    for set in &request.sets {
+        words.extend(["--set".to_owned(), quoted(set)]);
+    }
+    if request.live {
+        words.push(" # without the faults that were added by hand".to_owned());
+    }
+    words.join(" ")
+}
+
+#[doc(hidden)]
+pub const DEFAULT_BACKEND: &str = "real";
+const SEEDS: &str = "vary.seed";

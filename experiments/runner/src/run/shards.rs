@@ -1,0 +1,132 @@
+//! `tidemark run --shard`, and the merge of a sweep's shards.
+
+use super::{Planned, Request, Say, planned, say_sweep, say_unhonoured, stopped_by_ctrlc};
+use crate::sweep::{Jobs, carry_out_some, runs};
+use anyhow::{Context as _, anyhow};
+use std::collections::BTreeMap;
+use std::path::Path;
+use tidemark_harness::backend::jobs;
+use tidemark_plan::plan::backends::PLANNED_FOR;
+use tidemark_plan::plan::{Cell, Plan, Sweep, to_toml};
+use tidemark_proto::event::Milestone;
+use tidemark_results::record::sweep::run_of;
+use tidemark_results::record::{
+    Shards, ShardsRecord, SweepFolder, SweepRecord, Work, point_latest,
+};
+use tidemark_stats::words::{count, counted};
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::{program, quoted};
+use tidemark_support::shard::Shard;
+use tidemark_support::terminal::print;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The sweep that a request asks for, the sweep's manifest, and the shards' manifest.
+#[doc(hidden)]
+pub fn sharded(request: &Request) -> anyhow::Result<(Box<Sweep>, SweepRecord, ShardsRecord)> {
+    let Planned::Sweep(sweep, backends) = planned(request)? else {
+        let error = anyhow!(
+            "{} is a single run, which cannot be split; add --seeds or --vary",
+            request.plan
+        );
+        return Err(error).class(Class::Usage);
+    };
+    let record = request.record(&backends, &sweep)?;
+    let (version, commit) = (&record.manifest.version, &record.manifest.commit);
+    let mut identity = serde_json::to_string(&(version, commit, record.history, &record.sweep))?;
+    for cell in &sweep.cells {
+        // `--seeds` and `--vary` remove the question from the sweep's plan, but not from its cells.
+        identity += &to_toml(&Plan {
+            question: String::new(),
+            ..cell.plan.clone()
+        })?;
+    }
+    let shards = ShardsRecord {
+        name: sweep.name.clone(),
+        plan_toml: record.manifest.plan_toml.clone(),
+        fingerprint: format!("{:012x}", xxh3_64(identity.as_bytes()) >> 16),
+        total: runs(&record.sweep),
+        work: Work::Sweep(Box::new(record.clone())),
+    };
+    Ok((sweep, record, shards))
+}
+
+/// Carries out the runs of a shard that are not complete yet.
+pub(super) fn run(request: &Request, shard: Shard) -> anyhow::Result<Milestone> {
+    let (sweep, record, shards) = sharded(request)?;
+    say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
+    let shards = Shards::join(&request.out, shards).class(Class::File)?;
+    let claim = shards.claim(shard).class(Class::File)?;
+    let (folder, total) = (SweepFolder::of(&shards), shards.record.total);
+    let complete = shards.complete().class(Class::File)?;
+    // A machine that lost its power may have lost files of a run that it had completed.
+    let is_missing = |number: &u64| {
+        let (cell, seed) = run_of(&record.sweep, *number);
+        !complete.covers(&(*number..number + 1))
+            || folder.sample(&sweep.cells[cell].slug, seed).is_err()
+    };
+    let missing: Vec<u64> = shard.part(total).filter(is_missing).collect();
+    if !missing.is_empty() {
+        let ended = carry_out_some(
+            &sweep,
+            (&folder, &record),
+            (&missing, &|number, _| claim.complete(number)),
+            Jobs::simulated(jobs(PLANNED_FOR, request.jobs)),
+            &stopped_by_ctrlc()?,
+            &|cell: &Cell, seed| request.replay_of(cell, seed),
+        );
+        if ended? == Milestone::Interrupted {
+            eprintln!("shard {shard} was interrupted; repeat the command to resume it");
+            return Ok(Milestone::Interrupted);
+        }
+    }
+    let own = shard.part(total).count() as u64;
+    print(&format!(
+        "shard {shard} is complete: {} of the sweep's {}; {} were done earlier\nonce all shards are complete, run: {} merge {}\n",
+        count(own),
+        counted(total, "runs"),
+        count(own - missing.len() as u64),
+        program(),
+        quoted(&shards.path().to_string_lossy())
+    ))?;
+    Ok(Milestone::Ended)
+}
+
+/// Makes a sweep's folder below `out` from shards that together are complete, and prints its figures.
+#[doc(hidden)]
+pub fn merge(all: &[Shards], record: &SweepRecord, out: &Path, how: Say) -> anyhow::Result<()> {
+    let complete = all.iter().map(Shards::complete);
+    let complete = complete
+        .collect::<anyhow::Result<Vec<_>>>()
+        .class(Class::File)?;
+    let mut samples = vec![BTreeMap::new(); record.sweep.cells.len()];
+    let mut sources = Vec::new();
+    for number in 0..runs(&record.sweep) {
+        let (cell, seed) = run_of(&record.sweep, number);
+        let slug = &record.sweep.cells[cell].slug;
+        let copies = all
+            .iter()
+            .zip(&complete)
+            .filter(|(_, it)| it.covers(&(number..number + 1)));
+        let read = copies.map(|(shards, _)| {
+            let source = SweepFolder::of(shards);
+            source.sample(slug, seed).map(|sample| (source, sample))
+        });
+        let read = read
+            .reduce(|first, next| first.or(next))
+            .context("a run is missing")?;
+        let (source, sample) = read
+            .context("a run is damaged; rerun its shard, which skips complete runs")
+            .class(Class::File)?;
+        samples[cell].insert(seed, sample);
+        sources.push((source, slug, seed));
+    }
+    let (folder, record) = SweepFolder::anew(out, record.clone()).class(Class::File)?;
+    let replay = |run: &Path| format!("{} run {}", program(), quoted(&run.to_string_lossy()));
+    for (source, slug, seed) in sources {
+        folder
+            .take_run(&source, slug, seed, &replay)
+            .class(Class::File)?;
+    }
+    point_latest(out, folder.path());
+    say_sweep(&folder, &record, &samples, how)
+}

@@ -1,0 +1,363 @@
+//! What the authors of the original systems claimed, and how runs confirm or refute it.
+
+use super::{FAULTS, Request, Runs, SIM, SYSTEMS, Swept, named};
+use std::num::NonZeroUsize;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::Figure;
+use tidemark_metrics::oracle::{Oracle, Verdict};
+use tidemark_plan::plan::Plan;
+use tidemark_plan::plan::machine::strikes;
+use tidemark_report::showdown;
+use tidemark_report::showdown::Witness;
+use tidemark_report::table::{Table, table};
+use tidemark_stats::words::{count, counted, level};
+use tidemark_support::program::program;
+use tidemark_sweep::sweep::words::{estimate, value};
+
+/// A claim about a system.
+pub(super) struct Claim {
+    pub(super) system: &'static str,
+    text: &'static str,
+    pub(super) evidence: Evidence,
+}
+
+/// The runs that decide a claim.
+#[derive(Clone, Copy)]
+pub(super) enum Evidence {
+    /// The system's row of the matrix, which must be linearizable.
+    Matrix,
+    /// A built-in plan, and the function that judges its runs.
+    Plan(&'static str, fn(&Swept) -> Finding),
+}
+
+/// What the runs of a sweep say about a claim.
+pub(super) struct Finding {
+    verdict: Verdict,
+    reason: String,
+    table: Table,
+    /// The cell and seed of the run that best supports the verdict.
+    witness: Option<(usize, u64)>,
+}
+
+/// Judges every claim whose sweep is complete.
+pub(super) fn judged(request: &Request, done: &[Swept]) -> Vec<showdown::Claim> {
+    let judge = |claim: &Claim| {
+        let (name, judge): (_, fn(&Swept) -> Finding) = match claim.evidence {
+            Evidence::Matrix => (claim.system, linearizable),
+            Evidence::Plan(name, judge) => (name, judge),
+        };
+        let swept = named(done, name)?;
+        let finding = judge(swept);
+        let witness = finding.witness.map(|(cell, seed)| Witness {
+            name: format!("“{}” with seed {seed}", swept.sweep.cells[cell].label),
+            report: swept.report(cell, seed),
+            replay: claim.replay(request, swept, (cell, seed)),
+        });
+        Some(showdown::Claim {
+            text: claim.text.to_owned(),
+            verdict: finding.verdict,
+            reason: finding.reason,
+            table: finding.table,
+            witness,
+        })
+    };
+    CLAIMS.iter().filter_map(judge).collect()
+}
+
+impl Claim {
+    /// The command that repeats one of its runs.
+    fn replay(&self, request: &Request, swept: &Swept, (cell, seed): (usize, u64)) -> String {
+        let cell = &swept.sweep.cells[cell];
+        if let Evidence::Plan(plan, _) = self.evidence {
+            let (program, slug) = (program(), &cell.slug);
+            return format!("{program} run {plan} --backend {SIM} --cell {slug} --seed {seed}");
+        }
+        let system = SYSTEMS.iter().filter(|system| system.name == self.system);
+        let fault = FAULTS.iter().filter(|fault| fault.label == cell.label);
+        let runs = Runs {
+            seed,
+            seeds: NonZeroUsize::MIN,
+            ..request.runs
+        };
+        request.replay(&Vec::from_iter(system), &Vec::from_iter(fault), runs)
+    }
+}
+
+/// A single violation refutes strong consistency. The claim is confirmed only if no fault in the matrix causes a violation.
+fn linearizable(swept: &Swept) -> Finding {
+    let hits = |cell: usize, metric: &str| swept.counted(cell, metric).hits.unwrap_or(0);
+    // Report the simplest kind of violation, under the first fault that causes it.
+    let violation = VIOLATIONS.iter().find_map(|(metric, what)| {
+        let cell = swept.cells().find(|cell| hits(*cell, metric) > 0)?;
+        Some((cell, metric, what))
+    });
+    let is_violated = |cell: &usize| VIOLATIONS.iter().any(|(metric, _)| hits(*cell, metric) > 0);
+    let rows = swept.cells().map(|cell| {
+        let counts = VIOLATIONS.map(|(metric, _)| swept.counted(cell, metric).counts());
+        std::iter::once(swept.sweep.cells[cell].label.clone()).chain(counts)
+    });
+    let table = table(heads(&VIOLATIONS.map(|(metric, _)| metric)), rows);
+    let all = swept.sweep.cells.len();
+    if let Some((cell, metric, what)) = violation {
+        let reason = format!(
+            "In “{}”, {} {what}. Histories were not linearizable in {} of {}.",
+            swept.sweep.cells[cell].label,
+            swept.counted(cell, metric).counts(),
+            swept.cells().filter(is_violated).count(),
+            counted(all as u64, "conditions"),
+        );
+        return Finding {
+            verdict: Verdict::Fails,
+            reason,
+            table,
+            witness: swept.highest(cell, metric),
+        };
+    }
+    let observed = VIOLATIONS.map(|(metric, _)| {
+        let counts = swept.cells().map(|cell| swept.estimate(cell, metric).count);
+        counts.sum::<u64>()
+    });
+    let is_complete = all == FAULTS.len() && !observed.contains(&0);
+    let (verdict, caveat) = match is_complete {
+        true => (Verdict::Holds, "Runs cannot prove that it always holds."),
+        false => (Verdict::Unknown, "The other faults may still refute it."),
+    };
+    let [reads, writes, _] = observed.map(count);
+    let reason = format!(
+        "None of {reads} reads was stale, none of {writes} acknowledged writes was lost, and every history was linearizable, in {all} of {} \
+         conditions. {caveat}",
+        FAULTS.len()
+    );
+    let available = |cell: &usize| swept.estimate(*cell, "availability").value.unwrap_or(0.0);
+    let hardest = swept
+        .cells()
+        .min_by(|one, other| available(one).total_cmp(&available(other)));
+    Finding {
+        verdict,
+        reason,
+        table,
+        witness: hardest.map(|cell| (cell, swept.sweep.seeds[0])),
+    }
+}
+
+/// A store survives the loss of n/2 + 1 nodes if nearly all writes still succeed.
+fn survives_a_majority(swept: &Swept) -> Finding {
+    let figures = [WRITES, "reads_available"];
+    let rows = swept.cells().map(|cell| {
+        let estimates = figures.map(|metric| estimate(swept.estimate(cell, metric)));
+        std::iter::once(swept.sweep.cells[cell].label.clone()).chain(estimates)
+    });
+    let table = table(heads(&figures), rows);
+    let goal = Oracle {
+        metric: WRITES.to_owned(),
+        at_least: Some(SURVIVING),
+        goal: true,
+        ..Oracle::default()
+    };
+    let verdict = |cell: usize| goal.judge(swept.estimate(cell, WRITES));
+    let failed = |cell: usize| {
+        let strikes = strikes(&swept.sweep.cells[cell].plan).into_iter();
+        strikes.map(|strike| strike.nodes.len()).sum::<usize>()
+    };
+    let nodes = usize::from(swept.sweep.plan.cluster.nodes);
+    let claimed = swept.cells().find(|cell| failed(*cell) == nodes / 2 + 1);
+    let claimed = claimed.expect("the plan has a cell in which a majority fails");
+    let curve = swept.cells().map(|cell| {
+        let writes = value(swept.estimate(cell, WRITES));
+        format!("{writes} with {}", failed(cell))
+    });
+    let reason = format!(
+        "With {} of {nodes} nodes down, {} writes succeeded; the claim requires {}. Successful writes by number of failed nodes: {}.",
+        failed(claimed),
+        swept.counted(claimed, WRITES).counts(),
+        level(SURVIVING),
+        curve.collect::<Vec<_>>().join(", "),
+    );
+    Finding {
+        verdict: verdict(claimed),
+        reason,
+        table,
+        // If even the best run fails, all do.
+        witness: swept.highest(claimed, WRITES),
+    }
+}
+
+/// Compares the leader changes of Harpoon with those of Raft, in each network partition.
+fn steadier(swept: &Swept, is_rival: fn(&Plan) -> bool) -> Finding {
+    let cells = &swept.sweep.cells;
+    let faults = |cell: usize| serde_json::to_value(&cells[cell].plan.fault).ok();
+    let pairs = swept.cells().filter_map(|harpoon| {
+        let plan = &cells[harpoon].plan;
+        let is_pair =
+            |rival: &usize| is_rival(&cells[*rival].plan) && faults(*rival) == faults(harpoon);
+        let is_tested = plan.replication.kind == "harpoon" && !plan.fault.is_empty();
+        Some([swept.cells().find(is_pair).filter(|_| is_tested)?, harpoon])
+    });
+    let pairs: Vec<[usize; 2]> = pairs.collect();
+    let changes = |pair: &[usize; 2]| pair.map(|cell| swept.estimate(cell, CHANGES));
+    let verdict = fewer(&pairs.iter().map(changes).collect::<Vec<_>>());
+    let figures = [CHANGES, GOODPUT];
+    let rows = pairs.iter().flatten().map(|cell| {
+        let estimates = figures.map(|metric| estimate(swept.estimate(*cell, metric)));
+        std::iter::once(cells[*cell].label.clone()).chain(estimates)
+    });
+    let each = pairs.iter().map(|pair| {
+        let [rival, harpoon] = pair.map(|cell| cells[cell].label.split(" · "));
+        let partition = harpoon.filter(|case| rival.clone().any(|other| other == *case));
+        let partition = partition.collect::<Vec<_>>().join(" · ");
+        let [rival, harpoon] = changes(pair).map(value);
+        let [theirs, own] = pair.map(|cell| value(swept.estimate(cell, GOODPUT)));
+        format!("In “{partition}”: Harpoon {harpoon} and {own}, Raft {rival} and {theirs}.")
+    });
+    let reason = format!(
+        "Leader changes per minute and successful operations per second. {}",
+        each.collect::<Vec<_>>().join(" ")
+    );
+    // The witness comes from the pair with the widest gap: a Raft run if the claim holds, and a Harpoon run if it fails.
+    let side = usize::from(verdict == Verdict::Fails);
+    let gap = |pair: &[usize; 2]| {
+        let rates = changes(pair).map(|estimate| estimate.value.unwrap_or(0.0));
+        rates[side] - rates[1 - side]
+    };
+    let widest = pairs
+        .iter()
+        .max_by(|one, other| gap(one).total_cmp(&gap(other)));
+    Finding {
+        verdict,
+        reason,
+        table: table(heads(&figures), rows),
+        witness: widest.and_then(|pair| swept.highest(pair[side], CHANGES)),
+    }
+}
+
+/// Whether the second estimate is clearly lower than the first in at least one pair, and clearly higher in none.
+fn fewer(pairs: &[[&Estimate; 2]]) -> Verdict {
+    let is_below = |one: &Estimate, other: &Estimate| {
+        let ends = one.high.zip(other.low);
+        ends.is_some_and(|(high, low)| high < low)
+    };
+    // With a single seed there are no intervals.
+    let is_no_lower = |[first, second]: &[&Estimate; 2]| {
+        let ends = second.low.zip(first.high);
+        ends.is_some_and(|(low, high)| low >= high)
+    };
+    let is_lower = pairs.iter().any(|[first, second]| is_below(second, first));
+    let is_higher = pairs.iter().any(|[first, second]| is_below(first, second));
+    match (is_lower, is_higher) {
+        (true, false) => Verdict::Holds,
+        (_, true) => Verdict::Fails,
+        (false, false) if !pairs.is_empty() && pairs.iter().all(is_no_lower) => Verdict::Fails,
+        (false, false) => Verdict::Unknown,
+    }
+}
+
+/// Whether a plan's Raft has pre-vote; `None` if it has no Raft.
+fn pre_vote(plan: &Plan) -> Option<bool> {
+    let option = plan.replication.options.get("pre_vote")?;
+    option.as_bool().filter(|_| plan.replication.kind == "raft")
+}
+
+fn heads(metrics: &[&str]) -> Vec<String> {
+    let figures = metrics.iter().filter_map(|metric| Figure::named(metric));
+    let labels = figures.map(|figure| figure.about());
+    std::iter::once(String::new()).chain(labels).collect()
+}
+
+impl Swept {
+    fn cells(&self) -> std::ops::Range<usize> {
+        0..self.sweep.cells.len()
+    }
+
+    /// The cell, and the seed of its run with the highest value of `metric`.
+    fn highest(&self, cell: usize, metric: &str) -> Option<(usize, u64)> {
+        let figure = Figure::named(metric)?;
+        let runs = self.samples[cell].iter().rev();
+        let values = runs.filter_map(|(seed, run)| Some((*seed, run.value(&figure).0?)));
+        let (seed, _) = values.max_by(|(_, one), (_, other)| one.total_cmp(other))?;
+        Some((cell, seed))
+    }
+}
+
+pub(super) const CLAIMS: &[Claim] = &[
+    Claim {
+        system: "cassiopeia",
+        text: "Cassiopeia has “strong consistency”.",
+        evidence: Evidence::Matrix,
+    },
+    Claim {
+        system: "dht-node",
+        text: "The consistency of dht-node is “strong, quorum”.",
+        evidence: Evidence::Matrix,
+    },
+    Claim {
+        system: "go-fish",
+        text: "go-fish survives the loss of n/2 + 1 nodes.",
+        evidence: Evidence::Plan("failed-nodes", survives_a_majority),
+    },
+    Claim {
+        system: "rasputin",
+        text: "Rasputin is linearizable.",
+        evidence: Evidence::Matrix,
+    },
+    Claim {
+        system: "rasputin",
+        text: "Under a partial partition, Harpoon changes its leader less often than Raft.",
+        evidence: Evidence::Plan(PARTIAL, |swept| {
+            steadier(swept, |plan| pre_vote(plan) == Some(false))
+        }),
+    },
+    Claim {
+        system: "rasputin",
+        text: "Harpoon also changes its leader less often than Raft with pre-vote.",
+        evidence: Evidence::Plan(PARTIAL, |swept| {
+            steadier(swept, |plan| pre_vote(plan) == Some(true))
+        }),
+    },
+];
+/// Figures that are 0 in a linearizable store, each with what it counts.
+const VIOLATIONS: [(&str, &str); 3] = [
+    ("stale", "reads were stale"),
+    ("lost_writes", "acknowledged writes were lost"),
+    ("gamma_positive", "values were read out of order"),
+];
+const PARTIAL: &str = "partial-partitions";
+const WRITES: &str = "writes_available";
+const GOODPUT: &str = "goodput";
+const CHANGES: &str = "leader_changes_per_minute";
+/// The share of writes that must succeed. The rest allows for an election.
+const SURVIVING: f64 = 0.9;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn between(ends: Option<(f64, f64)>) -> Estimate {
+        Estimate {
+            metric: CHANGES.to_owned(),
+            value: Some(ends.map_or(1.0, |(low, high)| f64::midpoint(low, high))),
+            low: ends.map(|(low, _)| low),
+            high: ends.map(|(_, high)| high),
+            seeds: 5,
+            runs: 5,
+            count: 5,
+        }
+    }
+
+    /// If this fails, a claim is confirmed or refuted by a difference that may be chance.
+    #[test]
+    fn only_intervals_that_are_apart_confirm_a_claim() {
+        let ends = [(0.0, 0.0), (1.0, 5.0), (4.0, 9.0)];
+        let [never, some, often] = ends.map(|ends| between(Some(ends)));
+        let single = between(None);
+        for (pairs, expected) in [
+            (vec![[&often, &never], [&some, &often]], Verdict::Holds),
+            (vec![[&often, &never], [&never, &some]], Verdict::Fails),
+            (vec![[&never, &never]], Verdict::Fails),
+            (vec![[&never, &never], [&often, &some]], Verdict::Unknown),
+            (vec![[&single, &single]], Verdict::Unknown),
+            (vec![], Verdict::Unknown),
+        ] {
+            assert_eq!(fewer(&pairs), expected, "{pairs:?}");
+        }
+    }
+}

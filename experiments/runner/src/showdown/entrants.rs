@@ -1,0 +1,265 @@
+//! The systems and the faults of a showdown, and the sweep that runs one system under these faults.
+
+use std::fmt::Write as _;
+use std::num::NonZeroUsize;
+use std::time::Duration;
+use tidemark_plan::plan::{Draft, Plan, Sweep};
+use tidemark_proto::span::Span;
+use tidemark_store::system::{Nodes, build, installed};
+
+/// A system that takes part.
+#[derive(Debug)]
+pub struct System {
+    /// Its name on the command line and in reports.
+    pub name: &'static str,
+    /// How it replicates, in a few words.
+    pub(super) about: &'static str,
+    /// For another store, the plan overrides that select it; empty for a preset.
+    store: &'static [&'static str],
+}
+
+/// What goes wrong in one column of the matrix.
+#[derive(Debug)]
+pub struct Fault {
+    /// Its name on the command line.
+    pub name: &'static str,
+    /// Its name in reports.
+    pub(super) label: &'static str,
+    about: &'static str,
+    /// The keys of its `[[fault]]`, with `{time}` as a placeholder for its duration; empty if nothing goes wrong.
+    keys: &'static str,
+    extent: Extent,
+}
+
+/// The part of the measured time during which a fault is active.
+#[derive(Clone, Copy, Debug)]
+enum Extent {
+    Whole,
+    MiddleHalf,
+}
+
+/// The length of the runs, and their seeds.
+#[derive(Clone, Copy, Debug)]
+pub struct Runs {
+    /// The duration of each plan, including the warm-up.
+    pub duration: Span,
+    /// The first seed.
+    pub seed: u64,
+    /// The number of seeds.
+    pub seeds: NonZeroUsize,
+}
+
+impl System {
+    /// Whether it is a preset of Tidemark's own store, which either back-end can run.
+    #[must_use]
+    pub fn is_preset(&self) -> bool {
+        self.store.is_empty()
+    }
+
+    /// The sweep over the given faults that the system supports; `None` if it supports none. `backend` applies only to presets.
+    pub(super) fn sweep(
+        &self,
+        faults: &[&Fault],
+        runs: Runs,
+        backend: &str,
+    ) -> anyhow::Result<Option<Sweep>> {
+        if self.is_preset() {
+            return self.under(faults, runs, backend).map(Some);
+        }
+        // Check the plan without faults first, so that any later error must be due to the fault.
+        self.under(&[], runs, REAL)?;
+        let is_possible = |fault: &&Fault| self.under(&[fault], runs, REAL).is_ok();
+        let possible: Vec<_> = faults.iter().copied().filter(is_possible).collect();
+        let sweep = (!possible.is_empty()).then(|| self.under(&possible, runs, REAL));
+        sweep.transpose()
+    }
+
+    fn under(&self, faults: &[&Fault], runs: Runs, backend: &str) -> anyhow::Result<Sweep> {
+        let Runs {
+            duration,
+            seed,
+            seeds,
+        } = runs;
+        // Finding lost writes needs arrival events. Other stores report none, so all their keys are read at the end instead.
+        let (base, events) = match self.is_preset() {
+            true => (format!("{PRESETS}{}", self.name), "arrivals"),
+            false => ("redis".to_owned(), "faults"),
+        };
+        let mut text = format!(
+            "extends = {base:?}\nevents = {events:?}\nduration = \"{duration}\"\nseed = {seed}\n{CONDITIONS}\n\
+             [vary]\nseed.count = {seeds}\n"
+        );
+        for fault in faults {
+            let (label, list) = (fault.label, fault.list(duration));
+            writeln!(text, "condition.{label:?} = {{ fault = {list} }}")?;
+        }
+        let sets: Vec<_> = self.store.iter().map(|set| (*set).to_owned()).collect();
+        Draft::inner(self.name, &text, &sets)?.sweep(backend)
+    }
+}
+
+impl Fault {
+    /// What happens, and when.
+    pub(super) fn about(&self, duration: Span) -> String {
+        let (at, length) = self.period(duration);
+        match self.extent {
+            Extent::Whole => self.about.to_owned(),
+            Extent::MiddleHalf => {
+                let [from, until] = [at.0, at.0 + length.0].map(|time| time.as_secs_f64());
+                format!("{}, from {from} s to {until} s", self.about)
+            }
+        }
+    }
+
+    /// The plan's list of faults.
+    fn list(&self, duration: Span) -> String {
+        if self.keys.is_empty() {
+            return "[]".to_owned();
+        }
+        let (at, length) = self.period(duration);
+        let keys = self.keys.replace("{time}", &format!("\"{length}\""));
+        format!("[{{ name = {:?}, at = \"{at}\", {keys} }}]", self.label)
+    }
+
+    /// When it begins, and how long it lasts.
+    fn period(&self, duration: Span) -> (Span, Span) {
+        let measured = duration.0.saturating_sub(WARMUP);
+        match self.extent {
+            Extent::Whole => (Span(WARMUP), Span(measured)),
+            Extent::MiddleHalf => (Span(WARMUP + measured / 4), Span(measured / 2)),
+        }
+    }
+}
+
+/// A note that the plan's store is not installed; `None` if the plan can run.
+pub(super) fn missing(plan: &Plan) -> anyhow::Result<Option<String>> {
+    let Some(Nodes::Servers(system)) = build(&plan.system)?.map(|store| store.nodes) else {
+        return Ok(None);
+    };
+    let (names, package) = system.program();
+    let is_missing = installed(&names, system.folders()).is_none();
+    Ok(is_missing.then(|| {
+        let kind = &plan.system.kind;
+        format!("Left out: {kind}, which is not installed (Debian package {package}).")
+    }))
+}
+
+/// The conditions that all systems share, in words.
+pub(super) fn conditions(plan: &Plan) -> String {
+    format!(
+        "Every system has {} nodes and gets {} operations per second for {} s, after a warm-up of {} s. Half of the operations are \
+         reads, and keys follow a Zipf distribution. A message between nodes takes 2 ms on average. Clients stay with their node, even if \
+         it fails, and do not retry, so losing one node costs a fifth of the operations while it lasts. Faults strike n1, which is the primary of Redis and Postgres; their reads go to the replicas, and they do not fail over. Figures \
+         cover the whole load, including the time before and after a fault.",
+        plan.cluster.nodes,
+        plan.client.rate,
+        (plan.duration.0 - plan.warmup.0).as_secs_f64(),
+        plan.warmup.0.as_secs_f64(),
+    )
+}
+
+const fn preset(name: &'static str, about: &'static str) -> System {
+    System {
+        name,
+        about,
+        store: &[],
+    }
+}
+
+/// The rows of the matrix.
+pub const SYSTEMS: &[System] = &[
+    preset("dynamo-course", "sloppy quorum, first replica leads"),
+    preset("cassiopeia", "W = 0, reads take a vote"),
+    preset("dht-node", "quorum, each replica's wall clock"),
+    preset("go-fish", "Raft per partition, reads anywhere"),
+    preset("rasputin", "Harpoon, reads under a lease"),
+    preset("dynamo-2007", "sloppy quorum, vector clocks"),
+    preset("riak", "sloppy quorum, dotted versions"),
+    preset("voldemort", "prefers 2 replicas, requires 1"),
+    preset("cassandra", "quorum, the last write wins"),
+    System {
+        name: "redis",
+        about: "asynchronous, no persistence",
+        store: &["system.kind=redis"],
+    },
+    System {
+        name: "etcd",
+        about: "Raft, linearizable reads",
+        store: &[
+            "system={ kind = 'etcd', reads = 'linearizable' }",
+            "client.route=sticky",
+        ],
+    },
+    System {
+        name: "postgres",
+        about: "asynchronous hot standbys",
+        store: &["system={ kind = 'postgres', commit = 'local' }"],
+    },
+];
+
+/// The columns of the matrix.
+pub const FAULTS: &[Fault] = &[
+    Fault {
+        name: "calm",
+        label: "calm",
+        about: "nothing goes wrong",
+        keys: "",
+        extent: Extent::Whole,
+    },
+    Fault {
+        name: "regions",
+        label: "cross-region",
+        about: "the nodes are in Virginia, Ireland and Oregon, with the latencies of AWS between them",
+        keys: "for = {time}, links = 'peers', regions = 'aws-21'",
+        extent: Extent::Whole,
+    },
+    Fault {
+        name: "loss",
+        label: "5% loss",
+        about: "5% of the messages between nodes are lost; real stores use TCP, which sends them again",
+        keys: "for = {time}, links = 'peers', loss = 0.05",
+        extent: Extent::Whole,
+    },
+    Fault {
+        name: "cut-off",
+        label: "one node cut off",
+        about: "n1 is cut off from the other nodes, but not from its clients",
+        keys: "for = {time}, partition = { isolate = 'n1' }",
+        extent: Extent::MiddleHalf,
+    },
+    Fault {
+        name: "bridge",
+        label: "bridge partition",
+        about: "n1 and n2 are cut off from n4 and n5, while n3 reaches all nodes",
+        keys: "for = {time}, partition = { split = 'bridge' }",
+        extent: Extent::MiddleHalf,
+    },
+    Fault {
+        name: "crash",
+        label: "crash and restart",
+        about: "n1 is down after a crash",
+        keys: "restart_after = {time}, crash = 'n1'",
+        extent: Extent::MiddleHalf,
+    },
+    Fault {
+        name: "clock",
+        label: "clock error",
+        about: "the wall clock of n1 is 1 s ahead",
+        keys: "for = {time}, clock = { node = 'n1', offset = '1s' }",
+        extent: Extent::MiddleHalf,
+    },
+    Fault {
+        name: "slow",
+        label: "slow node",
+        about: "messages between n1 and the other nodes take 100 ms longer",
+        keys: "for = {time}, links = ['n1 -> n*', 'n* -> n1'], latency = { constant = '100ms' }",
+        extent: Extent::MiddleHalf,
+    },
+];
+
+/// The prefix of the names of the presets' plans.
+pub const PRESETS: &str = "systems/";
+/// As in `conditions.toml`.
+pub(super) const WARMUP: Duration = Duration::from_secs(1);
+const CONDITIONS: &str = include_str!("conditions.toml");
+const REAL: &str = "real";

@@ -1,0 +1,296 @@
+//! `tidemark showdown`: runs every preset and every installed store under the same faults, and tests what the originals claimed.
+//!
+//! Each system is an ordinary sweep over the faults. Claims are judged by these sweeps, or by a built-in plan of their own.
+
+mod claims;
+mod entrants;
+
+pub use entrants::{FAULTS, Fault, PRESETS, Runs, SYSTEMS, System};
+
+use crate::run::style;
+use crate::sweep;
+use crate::sweep::Jobs;
+use anyhow::{Context as _, anyhow};
+use claims::{CLAIMS, Evidence};
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tidemark_harness::backend::{Progress, jobs};
+use tidemark_metrics::estimate::Estimate;
+use tidemark_plan::plan;
+use tidemark_plan::plan::cost::{duration, time};
+use tidemark_plan::plan::{Draft, Sweep};
+use tidemark_proto::event::Milestone;
+use tidemark_proto::span::Span;
+use tidemark_report::showdown::{Cell, Column, Counted, FIGURES, Row, Showdown};
+use tidemark_report::summary;
+use tidemark_results::record::{ShowdownFolder, SweepFolder, point_latest};
+use tidemark_stats::words::counted;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::{program, quoted};
+use tidemark_support::terminal::print;
+use tidemark_sweep::sweep::{Samples, SweepFigures};
+
+/// Options of `tidemark showdown`.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The rows of the matrix.
+    pub systems: Vec<&'static System>,
+    /// The columns of the matrix.
+    pub faults: Vec<&'static Fault>,
+    /// The length of the runs, and their seeds.
+    pub runs: Runs,
+    /// The back-end for presets.
+    pub backend: String,
+    /// Runs at a time; `None` for one simulated run per core, or a real one per two cores.
+    pub jobs: Option<NonZeroUsize>,
+    /// The folder for results.
+    pub out: PathBuf,
+}
+
+/// A sweep that was carried out.
+struct Swept {
+    sweep: Sweep,
+    figures: SweepFigures,
+    samples: Samples,
+}
+
+/// Runs a showdown and prints its result. If it is cut short, the result has the systems that were complete.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the report says how long the showdown took"
+)]
+pub fn run(request: &Request, progress: &Arc<Progress>) -> anyhow::Result<Milestone> {
+    let started = Instant::now();
+    let (sweeps, left_out) = request.sweeps()?;
+    let Some(first) = sweeps.first() else {
+        return Err(anyhow!("nothing can run. {}", left_out.join(" "))).class(Class::Usage);
+    };
+    let replay = request.replay(&request.systems, &request.faults, request.runs);
+    let folder = ShowdownFolder::create(&request.out, request.runs.seed, replay);
+    let folder = folder.class(Class::File)?;
+    point_latest(&request.out, folder.path());
+
+    let (mut done, mut ended) = (Vec::new(), Ok(Milestone::Ended));
+    for (place, sweep) in sweeps.iter().enumerate() {
+        eprintln!("showdown: {}", request.remaining(&sweeps[place..]));
+        match request.carry_out(sweep, &folder, progress) {
+            Ok(Some(swept)) => done.push(swept),
+            cut_short => {
+                let context = || format!("the showdown was cut short at {}", sweep.name);
+                ended = cut_short
+                    .map(|_| Milestone::Interrupted)
+                    .with_context(context);
+                break;
+            }
+        }
+    }
+    if done.is_empty() {
+        return ended;
+    }
+    let columns = request.faults.iter().map(|fault| Column {
+        name: fault.name,
+        label: fault.label,
+        about: fault.about(request.runs.duration),
+    });
+    let rows = request.systems.iter();
+    let rows = rows.filter_map(|system| Some(request.row(system, named(&done, system.name)?)));
+    let busy = done.iter().filter_map(Swept::busy);
+    let showdown = Showdown {
+        conditions: entrants::conditions(&first.plan),
+        seeds: first.seeds.clone(),
+        faults: columns.collect(),
+        systems: rows.collect(),
+        notes: left_out.into_iter().chain(busy).collect(),
+        claims: claims::judged(request, &done),
+        took: time(started.elapsed().as_secs_f64()),
+    };
+    folder.write(&showdown).class(Class::File)?;
+    print(&summary::showdown(&showdown, &folder.manifest, style()))?;
+    ended
+}
+
+impl Request {
+    /// The sweeps to carry out, and a sentence for each system that cannot take part.
+    fn sweeps(&self) -> anyhow::Result<(Vec<Sweep>, Vec<String>)> {
+        let least = Span(2 * entrants::WARMUP);
+        if self.runs.duration < least {
+            let duration = self.runs.duration;
+            let error = anyhow!("--duration is {duration}; choose {least} or more");
+            return Err(error).class(Class::Usage);
+        }
+        let (mut sweeps, mut left_out) = (Vec::new(), Vec::new());
+        for system in &self.systems {
+            let Some(sweep) = system.sweep(&self.faults, self.runs, &self.backend)? else {
+                let name = system.name;
+                left_out.push(format!(
+                    "Left out: {name}, which can have none of these faults."
+                ));
+                continue;
+            };
+            match entrants::missing(&sweep.plan)? {
+                Some(sentence) => left_out.push(sentence),
+                None => sweeps.push(sweep),
+            }
+        }
+        for claim in CLAIMS.iter().filter(|claim| self.has(claim.system)) {
+            let Evidence::Plan(plan, _) = claim.evidence else {
+                continue;
+            };
+            if sweeps.iter().all(|sweep| sweep.name != plan) {
+                let Runs { seed, seeds, .. } = self.runs;
+                let sets = [format!("vary.seed={{ from = {seed}, count = {seeds} }}")];
+                sweeps.push(Draft::read(plan, &sets)?.sweep(SIM)?);
+            }
+        }
+        Ok((sweeps, left_out))
+    }
+
+    fn has(&self, system: &str) -> bool {
+        self.systems.iter().any(|asked| asked.name == system)
+    }
+
+    fn jobs(&self) -> Jobs {
+        let simulated = jobs(SIM, self.jobs);
+        // On two cores, a second real cluster doubled etcd's p99, and a third made it ten times as long.
+        let real = self.jobs.map_or((simulated / 2).max(1), usize::from);
+        Jobs { simulated, real }
+    }
+
+    /// Says how many runs these sweeps have, and how long they will take.
+    fn remaining(&self, sweeps: &[Sweep]) -> String {
+        let Jobs { simulated, real } = self.jobs();
+        let runs = |sweep: &Sweep| sweep.cells.len() * sweep.seeds.len();
+        let seconds = sweeps.iter().map(|sweep| {
+            let plan = &sweep.plan;
+            if sweep.backend == SIM {
+                let plans: Vec<_> = sweep.cells.iter().map(|cell| &cell.plan).collect();
+                return duration(&plans, SIM, sweep.seeds.len(), simulated);
+            }
+            let each = plan.duration.0 + plan.settle.0 + START_AND_END;
+            each.as_secs_f64() * runs(sweep).div_ceil(real) as f64
+        });
+        let runs = counted(sweeps.iter().map(runs).sum::<usize>() as u64, "runs");
+        format!("{runs} to go, about {}", time(seconds.sum()))
+    }
+
+    /// Carries out a sweep and writes its reports; `None` if it was interrupted.
+    fn carry_out(
+        &self,
+        sweep: &Sweep,
+        folder: &ShowdownFolder,
+        progress: &Arc<Progress>,
+    ) -> anyhow::Result<Option<Swept>> {
+        // `tidemark run` accepts the folder of a run or a sweep in place of a plan.
+        let again =
+            |path: PathBuf| format!("{} run {}", program(), quoted(&path.to_string_lossy()));
+        let begun = folder.begin_sweep(sweep, again(folder.path().join(&sweep.name)));
+        let (folder, record) = begun.class(Class::File)?;
+        let own = |cell: &plan::Cell, seed| {
+            again(folder.path().join(SweepFolder::run_path(&cell.slug, seed)))
+        };
+        let (samples, ended) =
+            sweep::carry_out(sweep, (&folder, &record), self.jobs(), progress, &own);
+        if ended? == Milestone::Interrupted {
+            return Ok(None);
+        }
+        let figures = folder.analyse(&record, &samples).class(Class::File)?;
+        Ok(Some(Swept {
+            sweep: sweep.clone(),
+            figures,
+            samples,
+        }))
+    }
+
+    fn row(&self, system: &'static System, swept: &Swept) -> Row {
+        let cell = |fault: &&'static Fault| {
+            let place = swept.place(fault.label)?;
+            let seeds = swept.samples[place].keys();
+            let reports = seeds.map(|seed| (*seed, swept.report(place, *seed)));
+            Some(Cell {
+                figures: FIGURES.map(|(metric, _)| swept.counted(place, metric)),
+                reports: reports.collect(),
+                replay: self.replay(&[system], &[fault], self.runs),
+            })
+        };
+        Row {
+            name: system.name,
+            about: system.about,
+            backend: swept.sweep.backend.clone(),
+            report: format!("{}/report.html", system.name),
+            cells: self.faults.iter().map(cell).collect(),
+        }
+    }
+
+    /// The command that repeats a part of this showdown. It leaves out the options that have their default.
+    fn replay(&self, systems: &[&System], faults: &[&Fault], runs: Runs) -> String {
+        let systems: Vec<_> = systems.iter().map(|system| system.name).collect();
+        let faults: Vec<_> = faults.iter().map(|fault| fault.name).collect();
+        let options = [
+            (systems.len() < SYSTEMS.len()).then(|| format!(" --systems {}", systems.join(","))),
+            (faults.len() < FAULTS.len()).then(|| format!(" --faults {}", faults.join(","))),
+            (runs.seed != RUNS.seed).then(|| format!(" --seed {}", runs.seed)),
+            (runs.seeds != RUNS.seeds).then(|| format!(" --seeds {}", runs.seeds)),
+            (runs.duration != RUNS.duration).then(|| format!(" --duration {}", runs.duration)),
+            (self.backend != SIM).then(|| format!(" --backend {}", self.backend)),
+        ];
+        let options: String = options.into_iter().flatten().collect();
+        format!("{} showdown{options}", program())
+    }
+}
+
+impl Swept {
+    /// The index of the cell with this label.
+    fn place(&self, label: &str) -> Option<usize> {
+        let mut cells = self.sweep.cells.iter();
+        cells.position(|cell| cell.label == label)
+    }
+
+    fn estimate(&self, cell: usize, metric: &str) -> &Estimate {
+        let estimate = self.figures.figure(cell, metric);
+        estimate.expect("a sweep has every figure for every cell")
+    }
+
+    fn counted(&self, cell: usize, metric: &str) -> Counted {
+        Counted::new(self.estimate(cell, metric).clone(), &self.samples[cell])
+    }
+
+    /// A warning if real processes were slow or unavailable without any fault.
+    fn busy(&self) -> Option<String> {
+        let calm = self.place(FAULTS[0].label)?;
+        let value = |metric| self.estimate(calm, metric).value;
+        let is_well = value("availability")? >= 0.99
+            && value("latency_get_ok_p99_ms").is_some_and(|p99| p99 < CALM_P99_MS);
+        let name = &self.sweep.name;
+        (self.sweep.backend != SIM && !is_well).then(|| {
+            format!(
+                "The results for {name} are unreliable: it was slow or failed without any fault, probably because the machine was busy. \
+                 Run it again on an idle machine, or with --jobs 1."
+            )
+        })
+    }
+
+    /// The report of a run, relative to the showdown's folder.
+    fn report(&self, cell: usize, seed: u64) -> String {
+        let run = SweepFolder::run_path(&self.sweep.cells[cell].slug, seed);
+        format!("{}/{run}/report.html", self.sweep.name)
+    }
+}
+
+fn named<'a>(done: &'a [Swept], name: &str) -> Option<&'a Swept> {
+    done.iter().find(|swept| swept.sweep.name == name)
+}
+
+/// The default duration and seeds.
+pub const RUNS: Runs = Runs {
+    duration: Span(Duration::from_secs(10)),
+    seed: 1,
+    seeds: NonZeroUsize::new(5).expect("5 is not 0"),
+};
+/// The default back-end for presets.
+pub const SIM: &str = "sim";
+/// In calm conditions, operations take a few network delays of 2 ms. A p99 above this means that the machine is overloaded.
+const CALM_P99_MS: f64 = 100.0;
+/// The time to start a real cluster, and to analyse its run.
+const START_AND_END: Duration = Duration::from_secs(3);

@@ -1,0 +1,207 @@
+//! Runs shards as an Indexed Job on Kubernetes. They write to a shared volume, from which a pod sends the results back.
+
+use super::{Engine, Job, State, ask};
+use anyhow::Context as _;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::process::Command;
+use tidemark_support::bundle;
+
+pub struct Kubernetes {
+    /// A container image with this version of the program.
+    pub image: String,
+    /// Further options of `kubectl`.
+    pub options: Vec<String>,
+    /// An existing volume claim; `None` to create one.
+    pub claim: Option<String>,
+}
+
+impl Kubernetes {
+    fn kubectl(&self, words: &[&str]) -> Command {
+        let mut command = Command::new("kubectl");
+        command.args(&self.options).args(words);
+        command
+    }
+
+    /// The latest warning about the job, its pods or its volume, such as an image that cannot be pulled.
+    fn warning(&self, job: &Job) -> Option<String> {
+        let words = [
+            "get",
+            "events",
+            "--field-selector=type=Warning",
+            "--sort-by=.lastTimestamp",
+            "--output=json",
+        ];
+        let events: Value = serde_json::from_str(&ask(&mut self.kubectl(&words), "").ok()?).ok()?;
+        let is_own = |event: &&Value| {
+            event["involvedObject"]["name"]
+                .as_str()
+                .is_some_and(|name| name.starts_with(&job.name()))
+        };
+        let latest = events["items"].as_array()?.iter().rfind(is_own)?;
+        latest["message"].as_str().map(str::to_owned)
+    }
+
+    fn shown(&self, words: &str) -> String {
+        let options = self
+            .options
+            .iter()
+            .map(|it| tidemark_support::program::quoted(it) + " ");
+        format!("kubectl {}{words}", options.collect::<String>())
+    }
+}
+
+impl Engine for Kubernetes {
+    fn text(&self, job: &Job) -> anyhow::Result<String> {
+        let (name, record) = (job.name(), &job.shards.record);
+        let plan = json!({ "name": record.name, "plan_toml": record.plan_toml });
+        // Kubernetes counts from 0.
+        let command = job.command(
+            Path::new("tidemark"),
+            (Path::new("/plan"), Path::new(RESULTS)),
+            "$((JOB_COMPLETION_INDEX + 1))",
+        );
+        let template = match self.claim {
+            Some(_) => JOB.to_owned(),
+            None => format!("{VOLUME}---\n{JOB}"),
+        };
+        let values = [
+            ("NAME", json!(name)),
+            ("CLAIM", json!(self.claim.as_ref().unwrap_or(&name))),
+            ("IMAGE", json!(self.image)),
+            ("SHARDS", json!(job.count)),
+            ("CPUS", json!(job.cpus.to_string())),
+            ("COMMAND", json!(command)),
+            ("PLAN", json!(plan.to_string())),
+        ];
+        Ok(filled(&template, &values))
+    }
+
+    fn submit(&self, job: &Job, text: &str) -> anyhow::Result<()> {
+        // A job that is over cannot be restarted. Its volume stays, so complete shards end at once.
+        ask(
+            &mut self.kubectl(&["delete", "job", &job.name(), "--ignore-not-found"]),
+            "",
+        )?;
+        ask(&mut self.kubectl(&["apply", "--filename", "-"]), text).map(drop)
+    }
+
+    fn state(&self, job: &Job) -> anyhow::Result<State> {
+        let found = ask(
+            &mut self.kubectl(&[
+                "get",
+                "job",
+                &job.name(),
+                "--ignore-not-found",
+                "--output",
+                "json",
+            ]),
+            "",
+        )?;
+        if found.trim().is_empty() {
+            return Ok(State::Absent);
+        }
+        let found: Value = serde_json::from_str(&found).context("kubectl printed no JSON")?;
+        let status = &found["status"];
+        let is_end = |it: &Value| {
+            (it["type"] == "Complete" || it["type"] == "Failed") && it["status"] == "True"
+        };
+        let is_over = status["conditions"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(is_end);
+        let [done, running] =
+            ["succeeded", "ready"].map(|count| status[count].as_u64().unwrap_or(0));
+        if is_over {
+            return Ok(State::Over);
+        }
+        let warning = (running == 0).then(|| self.warning(job)).flatten();
+        let warning = warning
+            .map(|it| format!("; Kubernetes warns: {it}"))
+            .unwrap_or_default();
+        Ok(State::Running(format!(
+            "{done} of {} shards; {running} running{warning}",
+            job.count
+        )))
+    }
+
+    fn collect(&self, job: &Job) -> anyhow::Result<()> {
+        let (name, pod) = (job.name(), format!("pod/{}", job.name()));
+        let values = [
+            ("NAME", json!(name)),
+            ("CLAIM", json!(self.claim.as_ref().unwrap_or(&name))),
+            ("IMAGE", json!(self.image)),
+        ];
+        let remove = || {
+            ask(
+                &mut self.kubectl(&["delete", &pod, "--ignore-not-found"]),
+                "",
+            )
+        };
+        remove()?;
+        ask(
+            &mut self.kubectl(&["apply", "--filename", "-"]),
+            &filled(COLLECTOR, &values),
+        )?;
+        let ready = ask(
+            &mut self.kubectl(&["wait", &pod, "--for=condition=Ready", "--timeout=10m"]),
+            "",
+        );
+        let folder = Path::new(RESULTS).join(job.shards.record.place());
+        let archive = [
+            "exec",
+            &pod,
+            "--",
+            "tar",
+            "-c",
+            "-C",
+            &folder.to_string_lossy(),
+            ".",
+        ];
+        let unpacked = ready.and_then(|_| job.shards.unpack(&mut self.kubectl(&archive)));
+        remove()?;
+        unpacked.with_context(|| {
+            let (image, commit) = (&self.image, bundle::commit());
+            format!(
+                "cannot fetch the results; was {image} built from commit {commit}? See {}",
+                self.logs(job)
+            )
+        })?;
+        let rest = self.shown(&format!(
+            "delete job,configmap,pvc --selector tidemark={name}"
+        ));
+        if job.missing()?.is_empty() {
+            eprintln!("{name}: fetched the results; to free the cluster's copy, run: {rest}");
+        }
+        Ok(())
+    }
+
+    fn cancel(&self, job: &Job) -> String {
+        self.shown(&format!("delete job {}", job.name()))
+    }
+
+    fn logs(&self, job: &Job) -> String {
+        format!(
+            "`{}`",
+            self.shown(&format!("logs --selector job-name={}", job.name()))
+        )
+    }
+}
+
+/// Replaces each `$NAME` of a YAML template. JSON is valid YAML, so values need no further quoting.
+fn filled(template: &str, values: &[(&str, Value)]) -> String {
+    let mut parts = template.split('$');
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        let mut values = values.iter();
+        let found = values.find_map(|(name, value)| Some((value, part.strip_prefix(name)?)));
+        let (value, rest) = found.expect("the template names only known values");
+        format!("{text}{value}{rest}")
+    })
+}
+
+const RESULTS: &str = "/results";
+const JOB: &str = include_str!("job.yaml");
+const VOLUME: &str = include_str!("volume.yaml");
+const COLLECTOR: &str = include_str!("collector.yaml");

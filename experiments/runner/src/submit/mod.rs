@@ -1,0 +1,188 @@
+//! `tidemark submit`: has a scheduler run the shards of a sweep or a search, and waits for them.
+
+#![expect(clippy::disallowed_methods, reason = "a shell: it waits")]
+
+mod kubernetes;
+mod slurm;
+
+pub use kubernetes::Kubernetes;
+pub use slurm::Slurm;
+
+use anyhow::{Context as _, anyhow, ensure};
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use tidemark_harness::backend::Progress;
+use tidemark_proto::clock::Clock;
+use tidemark_results::record::Shards;
+use tidemark_stats::words::counted;
+use tidemark_support::exit::{Class, Classed as _};
+
+/// A scheduler.
+pub trait Engine {
+    /// What is submitted to it.
+    fn text(&self, job: &Job) -> anyhow::Result<String>;
+    /// Submits that text.
+    fn submit(&self, job: &Job, text: &str) -> anyhow::Result<()>;
+    /// How far the job has come.
+    fn state(&self, job: &Job) -> anyhow::Result<State>;
+    /// Brings the results of a job that is over into its folder.
+    fn collect(&self, job: &Job) -> anyhow::Result<()>;
+    /// The command that cancels the job.
+    fn cancel(&self, job: &Job) -> String;
+    /// Where to read what the shards printed.
+    fn logs(&self, job: &Job) -> String;
+}
+
+/// What a scheduler knows of a job.
+#[doc(hidden)]
+pub enum State {
+    /// It was never submitted, or the scheduler has forgotten it.
+    Absent,
+    /// Shards are waiting or running. The text says how many.
+    Running(String),
+    /// No shard will run any more.
+    Over,
+}
+
+/// The shards of one sweep or search.
+pub struct Job {
+    pub shards: Shards,
+    /// How many shards there are.
+    pub count: u32,
+    /// Cores for each shard.
+    pub cpus: u32,
+    /// The arguments of every shard, without `--shard`, `--jobs` and `--out`. [`PLAN`] stands for the folder that holds the plan.
+    pub words: Vec<String>,
+}
+
+impl Job {
+    /// Its name in the scheduler. The same work gets the same name, so a second submission finds the first.
+    fn name(&self) -> String {
+        format!("tidemark-{}", self.shards.record.fingerprint)
+    }
+
+    /// The shell command of one shard. `index` is a shell expression.
+    fn command(&self, program: &Path, (plan, out): (&Path, &Path), index: &str) -> String {
+        let quoted = |path: &Path| tidemark_support::program::quoted(&path.to_string_lossy());
+        let words = self.words.iter().map(|word| match word.as_str() {
+            PLAN => quoted(plan),
+            word => word.to_owned(),
+        });
+        let (words, count, cpus) = (words.collect::<Vec<_>>().join(" "), self.count, self.cpus);
+        let (program, out) = (quoted(program), quoted(out));
+        let (variable, fingerprint) = (Shards::FINGERPRINT, &self.shards.record.fingerprint);
+        format!(
+            "exec env {variable}={fingerprint} {program} {words} --shard \"{index}/{count}\" --jobs {cpus} --out {out}"
+        )
+    }
+
+    /// The shards that are not complete in its folder.
+    fn missing(&self) -> anyhow::Result<Vec<u32>> {
+        let missing = self.shards.missing(self.count)?.into_iter();
+        Ok(missing.map(|shard| shard.index).collect())
+    }
+
+    /// Submits the missing shards unless the job is already queued, and waits for it. Returns `false` if the wait was interrupted.
+    pub fn see_through(&self, engine: &dyn Engine, progress: &Progress) -> anyhow::Result<bool> {
+        let (name, mut missing) = (self.name(), self.missing()?.len() as u64);
+        if missing == 0 {
+            return Ok(true);
+        }
+        let state = engine.state(self)?;
+        // If the job left nothing to fetch, it is submitted again.
+        if matches!(state, State::Over) && engine.collect(self).is_ok() {
+            missing = self.missing()?.len() as u64;
+        }
+        if missing == 0 {
+            return Ok(true);
+        } else if let State::Running(_) = state {
+            let cancel = engine.cancel(self);
+            eprintln!(
+                "{name} was submitted earlier; to change its options, cancel it first: {cancel}"
+            );
+        } else {
+            engine.submit(self, &engine.text(self)?)?;
+            self.shards.split(self.count)?;
+            eprintln!("{name}: submitted {}", counted(missing, "shards"));
+        }
+        let (clock, mut said, mut failures) = (Clock::start(), String::new(), 0);
+        loop {
+            // Schedulers are shared, so a long job is asked about less often.
+            let due = clock.elapsed() + (clock.elapsed() / 50).clamp(SHORTEST_WAIT, LONGEST_WAIT);
+            while clock.elapsed() < due && !progress.is_stopped() {
+                std::thread::sleep(LOOK_EVERY);
+            }
+            if progress.is_stopped() {
+                let cancel = engine.cancel(self);
+                eprintln!(
+                    "{name} is still running; repeat the command to keep waiting, or cancel it with: {cancel}"
+                );
+                return Ok(false);
+            }
+            match engine.state(self) {
+                Ok(State::Absent | State::Over) => break,
+                Ok(State::Running(now)) => {
+                    if now != said {
+                        eprintln!("{name}: {now}");
+                    }
+                    (said, failures) = (now, 0);
+                }
+                Err(_) if failures < MOST_FAILURES => failures += 1,
+                Err(error) => return Err(error),
+            }
+        }
+        engine.collect(self)?;
+        let missing: Vec<_> = self.missing()?.iter().map(u32::to_string).collect();
+        if missing.is_empty() {
+            return Ok(true);
+        }
+        let (missing, logs) = (missing.join(", "), engine.logs(self));
+        Err(anyhow!("these shards did not finish: {missing}; see {logs}, and repeat the command to resume them")).class(Class::Process)
+    }
+}
+
+/// The number of shards for `total` runs that take `seconds` on the cores of one shard.
+pub fn shards_for(total: u64, seconds: f64) -> u32 {
+    let shards = (seconds / SHORTEST_SHARD.as_secs_f64()) as u64;
+    shards.min(total).clamp(1, MOST_SHARDS) as u32
+}
+
+/// Runs a scheduler's command with this input, and returns what it prints.
+fn ask(command: &mut Command, input: &str) -> anyhow::Result<String> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let asked = (|| {
+        let command = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = command
+            .spawn()
+            .with_context(|| format!("cannot run {name}; is it installed?"))?;
+        // If the command fails before it reads, its own error says more.
+        let _ = child
+            .stdin
+            .take()
+            .map(|mut stdin| stdin.write_all(input.as_bytes()));
+        let output = child.wait_with_output()?;
+        ensure!(
+            output.status.success(),
+            "{name} failed: {}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    })();
+    asked.class(Class::Cluster)
+}
+
+pub const PLAN: &str = "<plan>";
+/// Starting a task or a pod takes up to about 5 s, which is less than 2% of this.
+const SHORTEST_SHARD: Duration = Duration::from_secs(300);
+/// Slurm's default limit for a job array.
+const MOST_SHARDS: u64 = 1_000;
+/// The most status queries that may fail in a row.
+const MOST_FAILURES: u32 = 5;
+const SHORTEST_WAIT: Duration = Duration::from_secs(1);
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_millis(50);

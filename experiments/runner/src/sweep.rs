@@ -1,0 +1,224 @@
+//! Carries out a plan that varies something: every cell with every seed.
+//!
+//! Simulated runs use all cores, one thread per run; the results depend neither on the number of cores nor on the order. Real
+//! runs can disturb each other, so they run one after another, or in small groups that start together.
+
+use crate::backends::ENTRIES;
+use anyhow::bail;
+use indicatif::{HumanDuration, ProgressBar, ProgressStyle};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::thread;
+use std::time::Duration;
+use tidemark_harness::backend::{Progress, Run};
+use tidemark_plan::plan::{Cell, Plan, Sweep};
+use tidemark_proto::event::Milestone;
+use tidemark_proto::registry::{Options, find};
+use tidemark_results::record::sweep::run_of;
+use tidemark_results::record::{SweepFolder, SweepRecord};
+use tidemark_stats::words::counted;
+use tidemark_sweep::overlay::PREDICT;
+use tidemark_sweep::sweep::{Sample, Samples, SweepFacts};
+
+/// How many runs to carry out at a time.
+#[derive(Clone, Copy, Debug)]
+pub struct Jobs {
+    /// Simulated runs.
+    pub simulated: usize,
+    /// Runs on real processes. Use more than one only for a light load.
+    pub real: usize,
+}
+
+impl Jobs {
+    /// This many simulated runs at a time, and real ones one by one.
+    #[must_use]
+    pub fn simulated(simulated: usize) -> Self {
+        Self { simulated, real: 1 }
+    }
+}
+
+/// Carries out the runs of a sweep; returns the complete ones, and how the sweep ended. Simulated runs come first.
+///
+/// The first run that fails ends the sweep, as does a request to stop. Runs that are complete by then are kept.
+pub fn carry_out(
+    sweep: &Sweep,
+    (folder, record): (&SweepFolder, &SweepRecord),
+    jobs: Jobs,
+    progress: &Arc<Progress>,
+    replay: &(dyn Fn(&Cell, u64) -> String + Sync),
+) -> (Samples, anyhow::Result<Milestone>) {
+    let samples = Mutex::new(vec![BTreeMap::new(); sweep.cells.len()]);
+    let keep = |number, sample| {
+        let (cell, seed) = run_of(&record.sweep, number);
+        let mut samples = samples.lock().unwrap_or_else(PoisonError::into_inner);
+        samples[cell].insert(seed, sample);
+        Ok(())
+    };
+    let all: Vec<_> = (0..runs(&record.sweep)).collect();
+    let ended = carry_out_some(
+        sweep,
+        (folder, record),
+        (&all, &keep),
+        jobs,
+        progress,
+        replay,
+    );
+    (
+        samples.into_inner().unwrap_or_else(PoisonError::into_inner),
+        ended,
+    )
+}
+
+/// The number of a sweep's runs.
+#[must_use]
+pub fn runs(sweep: &SweepFacts) -> u64 {
+    (sweep.cells.len() * sweep.seeds.len()) as u64
+}
+
+/// Receives the number and the sample of each complete run.
+pub(crate) type Keep<'a> = &'a (dyn Fn(u64, Sample) -> anyhow::Result<()> + Sync);
+
+/// Carries out the runs with these numbers.
+pub(crate) fn carry_out_some(
+    sweep: &Sweep,
+    (folder, record): (&SweepFolder, &SweepRecord),
+    (numbers, keep): (&[u64], Keep<'_>),
+    jobs: Jobs,
+    progress: &Arc<Progress>,
+    replay: &(dyn Fn(&Cell, u64) -> String + Sync),
+) -> anyhow::Result<Milestone> {
+    let is_real = |number: &u64| sweep.cells[run_of(&record.sweep, *number).0].backend == REAL;
+    let (real, simulated): (Vec<_>, Vec<_>) = numbers.iter().copied().partition(is_real);
+    let shown = shown(sweep, numbers.len());
+    let failed = OnceLock::new();
+    let work = |numbers: &[u64], next: &AtomicUsize| {
+        while !progress.is_stopped() {
+            let Some(number) = numbers.get(next.fetch_add(1, Ordering::Relaxed)) else {
+                return;
+            };
+            let (cell, seed) = run_of(&record.sweep, *number);
+            let cell = &sweep.cells[cell];
+            let ran = run(
+                sweep,
+                cell,
+                seed,
+                (folder, record),
+                progress,
+                replay(cell, seed),
+            );
+            let kept = ran.and_then(|sample| sample.map_or(Ok(()), |sample| keep(*number, sample)));
+            if let Err(error) = kept {
+                failed.get_or_init(|| {
+                    error.context(format!("the cell “{}” with seed {seed}", cell.label))
+                });
+                progress.stop();
+            }
+            shown.inc(1);
+        }
+    };
+    let over = AtomicBool::new(false);
+    thread::scope(|scope| {
+        let watch = scope.spawn(|| {
+            let mut next_line = LINE_EVERY;
+            while !over.load(Ordering::Relaxed) {
+                shown.set_message(format!("{} operations", progress.read().1));
+                // Without a terminal, such as in CI, lines take the bar's place.
+                if shown.is_hidden() && shown.elapsed() >= next_line {
+                    next_line += LINE_EVERY;
+                    let (done, runs) = (shown.position(), shown.length().unwrap_or_default());
+                    let each = shown.elapsed().as_secs_f64() / done.max(1) as f64;
+                    let left = Duration::from_secs_f64(each * (runs - done) as f64);
+                    let left = match done {
+                        0 => String::new(),
+                        _ => format!(", about {} left", HumanDuration(left)),
+                    };
+                    eprintln!("{}: {done} of {runs} runs{left}", shown.prefix());
+                }
+                thread::park_timeout(SHOWN_EVERY);
+            }
+        });
+        let next = AtomicUsize::new(0);
+        thread::scope(|scope| {
+            for _ in 0..jobs.simulated.min(simulated.len()) {
+                scope.spawn(|| work(&simulated, &next));
+            }
+        });
+        // Starting a cluster takes far more CPU than running it, so none starts while another is being measured.
+        for group in real.chunks(jobs.real) {
+            let next = AtomicUsize::new(0);
+            thread::scope(|scope| {
+                for _ in group {
+                    scope.spawn(|| work(group, &next));
+                }
+            });
+        }
+        over.store(true, Ordering::Relaxed);
+        watch.thread().unpark();
+    });
+    shown.finish_and_clear();
+    match failed.into_inner() {
+        Some(error) => Err(error),
+        None if progress.is_stopped() => Ok(Milestone::Interrupted),
+        None => Ok(Milestone::Ended),
+    }
+}
+
+/// Carries out one run; returns `None` if it was asked to stop.
+fn run(
+    sweep: &Sweep,
+    cell: &Cell,
+    seed: u64,
+    (folder, record): (&SweepFolder, &SweepRecord),
+    progress: &Arc<Progress>,
+    replay: String,
+) -> anyhow::Result<Option<Sample>> {
+    let plan_of = |backend| sweep.counterpart(cell, backend).map(|cell| &cell.plan);
+    if cell.backend == PREDICT {
+        let predicted = folder.predict(record, (cell, seed), plan_of(REAL), replay);
+        return predicted.map(Some);
+    }
+    let backend = find("back-end", ENTRIES, &cell.backend)?;
+    let (place, own) = folder.begin_run(record, cell, seed, replay)?;
+    let run = Run {
+        plan: own.plan.clone().scaled(),
+        progress: Arc::clone(progress),
+    };
+    let executed = (backend.build)(&Options::new()).execute(&run, &place, &own)?;
+    match executed.ended {
+        Milestone::Ended => {
+            let predicted = plan_of(PREDICT).map(|plan| Plan {
+                seed,
+                ..plan.clone()
+            });
+            let ended = folder.end_observed_run(
+                record,
+                (&place, &own),
+                executed.observed,
+                predicted.as_ref(),
+            );
+            ended.map(Some)
+        }
+        Milestone::Interrupted => folder.drop_run(&place).map(|()| None),
+        other => bail!("it did not complete: it ended as {other:?}"),
+    }
+}
+
+fn shown(sweep: &Sweep, runs: usize) -> ProgressBar {
+    let bar = ProgressBar::new(runs as u64);
+    if let Ok(style) =
+        ProgressStyle::with_template("{prefix} {bar:40} {pos} of {len} runs · {eta} left · {msg}")
+    {
+        bar.set_style(style);
+    }
+    bar.set_prefix(format!("{} · {}", sweep.name, sweep.backend));
+    if bar.is_hidden() {
+        eprintln!("{}: {}", bar.prefix(), counted(runs as u64, "runs"));
+    }
+    bar.tick();
+    bar
+}
+
+const REAL: &str = "real";
+const SHOWN_EVERY: Duration = Duration::from_millis(250);
+const LINE_EVERY: Duration = Duration::from_secs(30);

@@ -1,0 +1,185 @@
+//! Sends messages over the simulated network, which may delay or lose them.
+
+use super::calls::OpenCall;
+use super::happening::Happening;
+use super::world::World;
+use bytes::Bytes;
+use prost::Message as _;
+use std::iter::repeat_n;
+use std::time::Duration;
+use tidemark_netfuzz::{Corruption, Fate, LaneId};
+use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Ticket};
+use tidemark_proto::event::{Detail, Event};
+use tidemark_proto::id::NodeId;
+use tidemark_proto::message::{Message, Method};
+use tidemark_proto::wire;
+use tidemark_store::call::intercepted;
+
+impl World<'_> {
+    pub(super) fn request(&mut self, attempt: u64, client: NodeId, node: NodeId, request: Request) {
+        let method = request.method();
+        let (lane, k) = self.lanes.next(&mut self.network, client, node, method);
+        let operation = request.operation;
+        self.note(Event::Sent {
+            at: self.now,
+            operation,
+            from: client,
+            to: node,
+            method,
+            k,
+        });
+        let content = || request.key.len() + value_size(&request.call);
+        let encoded = || request.clone().encode().map_or(0, |message| message.len());
+        let fate = self.fate(lane, k, 0, content, encoded);
+        if let Some(refusal) = intercepted(&fate) {
+            let reply = Box::new(Reply::Refused(refusal));
+            self.queue
+                .push(self.now, Happening::Answer { attempt, reply });
+            return;
+        }
+        let call = OpenCall {
+            attempt,
+            client,
+            node: self.lanes.member(node),
+            method,
+            k,
+        };
+        let requests = repeat_n(request, fate.copies.len());
+        for (copy, request) in fate.copies.iter().zip(requests) {
+            let happening = Happening::Ask {
+                call,
+                request: Box::new(request),
+                corruption: copy.corruption,
+            };
+            self.queue.push(self.now + copy.delay, happening);
+        }
+    }
+
+    pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: Message) {
+        let method = message.method();
+        let (lane, k) = self.lanes.next(&mut self.network, from, to, method);
+        let operation = message.operation();
+        self.note(Event::Sent {
+            at: self.now,
+            operation,
+            from,
+            to,
+            method,
+            k,
+        });
+        let (content, encoded) = (|| message.size(), || message.seal().encoded_len());
+        let fate = self.fate(lane, k, message.request(), content, encoded);
+        let to = self.lanes.member(to);
+        let messages = repeat_n(message, fate.copies.len());
+        for (copy, mut message) in fate.copies.iter().zip(messages) {
+            if let Some(corruption) = copy.corruption {
+                let mut envelope = message.seal();
+                let mut body = envelope.body.to_vec();
+                corruption.apply(&mut body);
+                envelope.body = body.into();
+                match Message::open(method, envelope) {
+                    Ok(read) => message = read,
+                    Err(corrupt) => {
+                        let node = self.machines[to].id;
+                        let at = self.now + copy.delay;
+                        let reason = corrupt.to_string().into();
+                        let refused = Event::Refused {
+                            at,
+                            node,
+                            operation,
+                            reason,
+                        };
+                        self.queue.push(at, Happening::Note(Box::new(refused)));
+                        continue;
+                    }
+                }
+            }
+            self.queue.push(
+                self.now + copy.delay,
+                Happening::Arrive { from, to, message },
+            );
+        }
+    }
+
+    pub(super) fn reply(&mut self, ticket: Ticket, reply: Reply) {
+        let Some(call) = self.calls.close(ticket) else {
+            return;
+        };
+        let node = self.machines[call.node].id;
+        let lane = self
+            .lanes
+            .response(&mut self.network, call.client, node, call.method);
+        let content = || match &reply {
+            Reply::Got(answer) | Reply::Written(answer) => {
+                answer.versions.iter().map(|v| v.value.len()).sum::<usize>() + answer.context.len()
+            }
+            Reply::Updated(_) | Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
+                reply.clone().encode().len()
+            }
+            Reply::Refused(refusal) => refusal.message.len(),
+        };
+        let fate = self.fate(lane, call.k, 0, content, || reply.clone().encode().len());
+        let (delay, reply) = match (intercepted(&fate), fate.copies.first()) {
+            (Some(refusal), _) => (Duration::ZERO, Reply::Refused(refusal)),
+            (None, Some(copy)) => (copy.delay, garbled(call.method, reply, copy.corruption)),
+            (None, None) => return,
+        };
+        let (attempt, reply) = (call.attempt, Box::new(reply));
+        self.queue
+            .push(self.now + delay, Happening::Answer { attempt, reply });
+    }
+
+    /// Decides the fate of a message. Rules that count bytes see its `encoded` size, as on a socket. Otherwise, the size of its `content`
+    /// is enough for the record, and takes less time to find out.
+    fn fate(
+        &mut self,
+        lane: LaneId,
+        k: u64,
+        request: u64,
+        content: impl FnOnce() -> usize,
+        encoded: impl FnOnce() -> usize,
+    ) -> Fate {
+        let counted = self.network.counts_bytes(lane).then(encoded);
+        let size = counted.unwrap_or_default();
+        let fate = self.network.fate(self.now, lane, k, size, request);
+        let is_kept = self.detail >= Detail::All
+            || self.detail >= Detail::Faults && self.network.is_faulty(fate.touched_by);
+        if is_kept {
+            let size = counted.unwrap_or_else(content);
+            let achieved = fate.copies.first().map(|copy| copy.delay);
+            let passage = self
+                .network
+                .passage(self.now, lane, k, size, &fate, achieved);
+            self.note(Event::Fate(Box::new(passage)));
+        }
+        fate
+    }
+}
+
+/// Returns what a node reads if a request arrives with a flipped bit.
+pub(super) fn corrupted(request: Request, corruption: Corruption) -> Result<Request, Refusal> {
+    let method = request.method();
+    let mut message = request.encode()?;
+    corruption.apply(&mut message);
+    Request::decode(method, message.into())
+}
+
+/// Returns what a client reads of a reply. It may not be able to read a corrupted one.
+fn garbled(method: Method, reply: Reply, corruption: Option<Corruption>) -> Reply {
+    let Some(corruption) = corruption.filter(|_| !matches!(reply, Reply::Refused(_))) else {
+        return reply;
+    };
+    let mut message = reply.encode();
+    corruption.apply(&mut message);
+    Reply::decode(method, message.into())
+        .unwrap_or_else(|refusal| Reply::Refused(Refusal::new(Code::Unavailable, refusal.message)))
+}
+
+fn value_size(call: &Call) -> usize {
+    match call {
+        Call::Get { .. } | Call::Probe | Call::Changes { .. } | Call::Scan(_) | Call::Watch(_) => 0,
+        Call::Update { update, .. } => wire::Update::from(update.clone()).encoded_len(),
+        Call::Put { value, context, .. } => value.len() + context.len(),
+        Call::Delete { context, .. } => context.as_ref().map_or(0, Bytes::len),
+    }
+}

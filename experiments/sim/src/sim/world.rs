@@ -1,0 +1,481 @@
+//! The simulated world: machines, network, clients and the order in which things happen.
+
+use super::Pace;
+use super::calls::{OpenCall, OpenCalls};
+use super::happening::Happening;
+use super::lanes::Lanes;
+use super::machine::Machine;
+use super::post::corrupted;
+use std::time::Duration;
+use tidemark_harness::administrator::{Administrator, Ask};
+use tidemark_harness::backend::Progress;
+use tidemark_harness::client::{Clients, Want};
+use tidemark_harness::queue::Queue;
+use tidemark_netfuzz::{Corruption, Network};
+use tidemark_node::config::Config;
+use tidemark_node::input::{Input, Output};
+use tidemark_node::request::{Code, Refusal, Reply, Request, Ticket};
+use tidemark_plan::plan::Plan;
+use tidemark_plan::plan::machine::{Strike, strikes};
+use tidemark_proto::event::{Detail, Event, MachineChange, Milestone};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::message::Method;
+use tidemark_proto::wire::RollReply;
+
+pub(super) struct World<'a> {
+    plan: &'a Plan,
+    pub(super) config: Config,
+    progress: &'a Progress,
+    sink: &'a mut dyn FnMut(Event),
+    pub(super) detail: Detail,
+    pub(super) now: Duration,
+    pub(super) queue: Queue<Happening>,
+    pub(super) network: Network,
+    pub(super) lanes: Lanes,
+    pub(super) machines: Vec<Machine>,
+    clients: Clients,
+    clients_alarm: Option<Duration>,
+    administrator: Administrator,
+    administrator_alarm: Option<Duration>,
+    pub(super) calls: OpenCalls,
+    wants: Vec<Want>,
+    outputs: Vec<Output>,
+}
+
+impl<'a> World<'a> {
+    pub(super) fn new(
+        plan: &'a Plan,
+        progress: &'a Progress,
+        sink: &'a mut dyn FnMut(Event),
+    ) -> anyhow::Result<Self> {
+        let config = plan.config();
+        let (nodes, gateways) = (
+            config.nodes.len() + plan.spares().len(),
+            config.gateways.len(),
+        );
+        Ok(Self {
+            progress,
+            sink,
+            detail: plan.events,
+            now: Duration::ZERO,
+            queue: Queue::default(),
+            network: Network::new(plan.seed, &plan.spec())?,
+            lanes: Lanes::new(nodes, gateways, usize::from(plan.client.count)),
+            machines: Vec::with_capacity(nodes + gateways),
+            clients: Clients::new(plan)?,
+            clients_alarm: None,
+            administrator: Administrator::of(plan),
+            administrator_alarm: None,
+            calls: OpenCalls::default(),
+            wants: Vec::new(),
+            outputs: Vec::new(),
+            config,
+            plan,
+        })
+    }
+
+    pub(super) fn prepare(&mut self) -> anyhow::Result<()> {
+        for id in self.plan.members() {
+            self.machines.push(Machine::start(&self.config, id)?);
+            self.note(Event::Machine {
+                at: self.now,
+                node: id,
+                change: MachineChange::Started,
+            });
+            let node = self.machines.len() - 1;
+            self.arm(node, self.machines[node].next_timeout());
+        }
+        for span in self.network.spans() {
+            self.queue.push(span.from, Happening::begin(span));
+        }
+        for Strike { nodes, blow, span } in strikes(self.plan) {
+            let (from, until) = (span.from, span.until);
+            self.queue.push(from, Happening::begin(span));
+            let nodes: Vec<_> = nodes.iter().map(|id| self.lanes.member(*id)).collect();
+            for node in nodes {
+                self.queue.push(from, Happening::Strike { node, blow });
+                self.queue.push(until, Happening::Mend { node, blow });
+            }
+        }
+        self.administer();
+        let healed = self.plan.duration.0;
+        let ended = healed + self.plan.settle.0;
+        self.queue
+            .push(self.plan.warmup.0, Happening::Milestone(Milestone::Started));
+        self.queue
+            .push(healed, Happening::Milestone(Milestone::Healed));
+        self.queue
+            .push(ended, Happening::Milestone(Milestone::Ended));
+        self.arm_clients();
+        Ok(())
+    }
+
+    pub(super) fn go(&mut self, pace: &mut Pace) -> Milestone {
+        while let Some((at, happening)) = self.queue.pop() {
+            self.now = at;
+            if let Some(end) = self.happen(happening) {
+                return end;
+            }
+            pace.happenings += 1;
+            if pace.happenings == self.plan.sim.happenings {
+                return self.end(Milestone::Aborted);
+            }
+            if pace.happenings.is_multiple_of(1 << 12) {
+                self.progress.reach(at);
+                if self.progress.is_stopped() {
+                    return self.end(Milestone::Interrupted);
+                }
+            }
+        }
+        self.end(Milestone::Aborted)
+    }
+
+    /// Carries out a happening; returns the last milestone if the run is over.
+    fn happen(&mut self, happening: Happening) -> Option<Milestone> {
+        match happening {
+            Happening::Arrive { from, to, message } => {
+                let about = Some((from, message.method()));
+                self.work(to, Input::Message(from, message), about);
+            }
+            Happening::Ask {
+                call,
+                request,
+                corruption,
+            } => self.ask(call, *request, corruption),
+            Happening::Answer { attempt, reply } => {
+                let mut wants = std::mem::take(&mut self.wants);
+                self.clients.answered(self.now, attempt, *reply, &mut wants);
+                self.satisfy(wants);
+            }
+            Happening::Handle {
+                to,
+                life,
+                input,
+                about,
+            } => {
+                if self.machines[to].life != life {
+                } else if self.machines[to].paused.is_some() {
+                    self.hold(to, *input, about);
+                } else {
+                    self.handle(to, *input, about);
+                }
+            }
+            Happening::DiskDone { node, life } => {
+                let machine = &mut self.machines[node];
+                if machine.life != life || !machine.is_up() {
+                } else if let Some(paused) = &mut machine.paused {
+                    paused.is_disk_done = true;
+                } else {
+                    self.end_disk_work(node);
+                }
+            }
+            Happening::Alarm { node } => self.alarm(node),
+            // Ignores an alarm that was replaced by an earlier one.
+            Happening::Clients if self.clients_alarm != Some(self.now) => {}
+            Happening::Clients => {
+                self.clients_alarm = None;
+                let mut wants = std::mem::take(&mut self.wants);
+                self.clients.act(self.now, &mut wants);
+                self.satisfy(wants);
+            }
+            Happening::Administrator if self.administrator_alarm != Some(self.now) => {}
+            Happening::Administrator => {
+                self.administrator_alarm = None;
+                if let Some(ask) = self.administrator.act(self.now) {
+                    self.enrol(ask);
+                }
+                self.administer();
+            }
+            Happening::Note(event) => self.note(*event),
+            Happening::Strike { node, blow } => {
+                self.strike(node, blow);
+                self.set_clock(node);
+            }
+            Happening::Mend { node, blow } => {
+                self.mend(node, blow);
+                self.set_clock(node);
+            }
+            Happening::Milestone(milestone @ Milestone::Ended) => return Some(self.end(milestone)),
+            Happening::Milestone(milestone) => {
+                if milestone == Milestone::Healed {
+                    self.network.heal(self.now);
+                }
+                self.note(Event::Milestone {
+                    at: self.now,
+                    milestone,
+                });
+            }
+        }
+        None
+    }
+
+    fn end(&mut self, milestone: Milestone) -> Milestone {
+        let mut wants = std::mem::take(&mut self.wants);
+        self.clients.abandon(self.now, &mut wants);
+        for want in wants {
+            if let Want::Note(event) = want {
+                self.note(event);
+            }
+        }
+        self.administrator.abandon(self.now);
+        self.administer();
+        self.note(Event::Milestone {
+            at: self.now,
+            milestone,
+        });
+        self.progress.reach(self.now);
+        milestone
+    }
+
+    /// Notes which changes have begun or ended, and sets the administrator's alarm.
+    fn administer(&mut self) {
+        for span in self.administrator.news() {
+            self.note(Event::Fault(Box::new(span)));
+        }
+        let Some(due) = self.administrator.next_due() else {
+            return;
+        };
+        let due = due.max(self.now);
+        if self.administrator_alarm != Some(due) {
+            self.administrator_alarm = Some(due);
+            self.queue.push(due, Happening::Administrator);
+        }
+    }
+
+    /// Asks a node for the administrator. A node that is down gives an error at once.
+    fn enrol(
+        &mut self,
+        Ask {
+            number,
+            node,
+            change,
+        }: Ask,
+    ) {
+        let node = self.lanes.member(node);
+        if self.machines[node].is_up() {
+            self.work(node, Input::Enrol(Ticket(number), change), None);
+        } else {
+            self.enrolled(number, Err("the node is down".to_owned()));
+        }
+    }
+
+    fn enrolled(&mut self, number: u64, answer: Result<RollReply, String>) {
+        if let Some(ask) = self.administrator.answered(self.now, number, answer) {
+            self.enrol(ask);
+        }
+        self.administer();
+    }
+
+    fn satisfy(&mut self, mut wants: Vec<Want>) {
+        for want in wants.drain(..) {
+            match want {
+                Want::Note(event) => {
+                    if matches!(event, Event::Returned(_)) {
+                        self.progress.count_operation();
+                    }
+                    self.note(event);
+                }
+                Want::Send {
+                    attempt,
+                    client,
+                    node,
+                    request,
+                } => {
+                    self.request(attempt, client, node, request);
+                }
+            }
+        }
+        self.wants = wants;
+        self.arm_clients();
+    }
+
+    fn arm_clients(&mut self) {
+        let Some(due) = self.clients.next_due() else {
+            return;
+        };
+        if self.clients_alarm.is_none_or(|alarm| due < alarm) {
+            let due = due.max(self.now);
+            self.clients_alarm = Some(due);
+            self.queue.push(due, Happening::Clients);
+        }
+    }
+
+    fn ask(&mut self, call: OpenCall, request: Request, corruption: Option<Corruption>) {
+        if !self.machines[call.node].is_up() {
+            self.unavailable(call);
+            return;
+        }
+        let ticket = self.calls.open(call);
+        let request = match corruption {
+            None => request,
+            Some(corruption) => match corrupted(request, corruption) {
+                Ok(request) => request,
+                Err(refusal) => return self.reply(ticket, Reply::Refused(refusal)),
+            },
+        };
+        let input = Input::Request(ticket, request);
+        let machine = &mut self.machines[call.node];
+        // A real node refuses only after the wait; here it is known beforehand. The cost of refusing is not counted.
+        if machine.paused.is_none() && !machine.admit(self.now, &input, &mut self.outputs) {
+            return self.release(call.node);
+        }
+        self.work(call.node, input, None);
+    }
+
+    pub(super) fn unavailable(&mut self, call: OpenCall) {
+        let reply = Refusal::new(Code::Unavailable, "the node is down");
+        let reply = Box::new(Reply::Refused(reply));
+        self.queue.push(
+            self.now,
+            Happening::Answer {
+                attempt: call.attempt,
+                reply,
+            },
+        );
+    }
+
+    /// Gives a node an input, now or once it has worked off earlier ones.
+    pub(super) fn work(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
+        if self.machines[to].paused.is_some() {
+            return self.hold(to, input, about);
+        }
+        let machine = &mut self.machines[to];
+        machine.hear_wait(self.now);
+        let Some(service) = &self.plan.sim.service else {
+            return self.handle(to, input, about);
+        };
+        let life = machine.life;
+        let done = machine.busy_for(self.now, service);
+        self.queue.push(
+            done,
+            Happening::Handle {
+                to,
+                life,
+                input: Box::new(input),
+                about,
+            },
+        );
+    }
+
+    /// Has a node take an input, or keeps it while the node waits for its disk.
+    pub(super) fn handle(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
+        if self.machines[to].is_syncing() {
+            return self.machines[to].wait((input, about));
+        }
+        self.take(to, input, about);
+        self.end_batch(to);
+    }
+
+    /// Ends the work of a node's disk, and handles the inputs that came meanwhile as one batch.
+    pub(super) fn end_disk_work(&mut self, node: usize) {
+        let batch = self.machines[node].end_disk_work(self.now, &mut self.outputs);
+        self.release(node);
+        for (input, about) in batch {
+            self.take(node, input, about);
+        }
+        self.end_batch(node);
+    }
+
+    fn end_batch(&mut self, node: usize) {
+        let (sync_latency, machine) = (
+            self.plan.sim.sync_latency.as_ref(),
+            &mut self.machines[node],
+        );
+        if let Some(done) = machine.end_batch(self.now, sync_latency) {
+            let life = machine.life;
+            self.queue.push(done, Happening::DiskDone { node, life });
+        }
+        self.arm(node, self.machines[node].next_timeout());
+    }
+
+    fn take(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
+        let (machine, operation) = (&mut self.machines[to], operation_of(&input));
+        let (id, sync_latency) = (machine.id, self.plan.sim.sync_latency.as_ref());
+        if !machine.handle(self.now, input, sync_latency, &mut self.outputs) {
+            return;
+        }
+        if let Some((from, method)) = about {
+            let at = self.now;
+            self.note(Event::Received {
+                at,
+                operation,
+                from,
+                to: id,
+                method,
+            });
+        }
+        self.release(to);
+    }
+
+    /// Carries out what a node wants done.
+    fn release(&mut self, node: usize) {
+        let id = self.machines[node].id;
+        let mut outputs = std::mem::take(&mut self.outputs);
+        for output in outputs.drain(..) {
+            match output {
+                Output::Send(node, message) => self.send(id, node, message),
+                Output::Reply(ticket, reply) => self.reply(ticket, reply),
+                Output::Enrolled(ticket, enrolled) => {
+                    let answer = enrolled.map(|enrolled| (*enrolled).into());
+                    self.enrolled(
+                        ticket.0,
+                        answer.map_err(|refusal| refusal.message.into_owned()),
+                    );
+                }
+                Output::Note(event) => self.note(event),
+            }
+        }
+        self.outputs = outputs;
+    }
+
+    pub(super) fn arm(&mut self, node: usize, due: Option<Duration>) {
+        let machine = &mut self.machines[node];
+        // Anything overdue is due now, such as everything at the start of a life.
+        let Some(due) = due.map(|due| due.max(self.now)) else {
+            return;
+        };
+        if machine.alarm.is_none_or(|alarm| due < alarm) {
+            machine.alarm = Some(due);
+            self.queue.push(due, Happening::Alarm { node });
+        }
+    }
+
+    /// Sets the alarm of a node again if its clock has changed its speed.
+    fn set_clock(&mut self, node: usize) {
+        if self.machines[node].set_clock(self.now) {
+            self.arm(node, self.machines[node].next_timeout());
+        }
+    }
+
+    /// Wakes a node, or sets its alarm again if it came too early because its reason is gone.
+    fn alarm(&mut self, node: usize) {
+        let machine = &mut self.machines[node];
+        if machine.alarm != Some(self.now) {
+            return;
+        }
+        machine.alarm = None;
+        if machine.paused.is_some() {
+            return;
+        }
+        let due = machine.next_timeout();
+        if due.is_some_and(|due| due <= self.now) {
+            self.handle(node, Input::Timeout, None);
+        } else {
+            self.arm(node, due);
+        }
+    }
+
+    pub(super) fn note(&mut self, event: Event) {
+        if event.detail() <= self.detail {
+            (self.sink)(event);
+        }
+    }
+}
+
+pub(super) fn operation_of(input: &Input) -> OperationId {
+    match input {
+        Input::Message(_, message) => message.operation(),
+        Input::Request(_, request) => request.operation,
+        Input::Enrol(..) | Input::Timeout => OperationId::NONE,
+    }
+}

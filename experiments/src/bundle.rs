@@ -1,0 +1,71 @@
+//! Hands down to the other crates what only this one knows: the commit, the built-in plans, and the adapters of other stores.
+
+use tidemark_adapters::{ENTRIES, SYSTEMS};
+use tidemark_store::store::scheme::Schemes;
+use tidemark_store::system::Entries;
+use tidemark_support::bundle::Bundle;
+
+inventory::submit!(Entries(ENTRIES));
+inventory::submit!(Schemes(SYSTEMS));
+inventory::submit!(Bundle {
+    commit: env!("TIDEMARK_COMMIT"),
+    plans: PLANS,
+});
+
+/// The plans in `plans/` with these names, each with its text.
+macro_rules! plans {
+    ($($name:literal),* $(,)?) => {
+        &[$(($name, include_str!(concat!("../plans/", $name, ".toml")))),*]
+    };
+}
+
+const PLANS: &[(&str, &str)] = plans![
+    "quickstart",
+    "classroom",
+    "quorums",
+    "strict",
+    "visibility",
+    "base-matrix",
+    "dynamo",
+    "pbs",
+    "detection",
+    "durability",
+    "kill",
+    "overload",
+    "elastic",
+    "failed-nodes",
+    "hard-weather",
+    "parity",
+    "split",
+    "split-sloppy",
+    "raft",
+    "partial-partitions",
+    "increments",
+    "redis",
+    "redis-visibility",
+    "redis-sentinel",
+    "redis-restart",
+    "etcd",
+    "postgres",
+    "mysql",
+    "maelstrom",
+    "anomalies/tombstone-resurrection",
+    "anomalies/reused-history",
+    "anomalies/sibling-explosion",
+    "anomalies/clock-pruning",
+    "anomalies/clock-skew",
+    "anomalies/hint-overflow",
+    "anomalies/merkle-over-streaming",
+    "anomalies/failed-write",
+    "anomalies/false-not-found",
+    "anomalies/slow-not-dead",
+    "systems/dynamo-course",
+    "systems/cassiopeia",
+    "systems/dht-node",
+    "systems/go-fish",
+    "systems/rasputin",
+    "systems/dynamo-2007",
+    "systems/riak",
+    "systems/voldemort",
+    "systems/cassandra",
+];

@@ -1,0 +1,70 @@
+//! Programs that exchange messages as lines of JSON on standard input and output, as the nodes of Maelstrom do.
+//!
+//! Reference: <https://github.com/jepsen-io/maelstrom/blob/main/doc/protocol.md>.
+
+use super::{Build, ForeignStore, Nodes};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_proto::registry::{Entry, parse, resolve, schema};
+
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct MaelstromOptions {
+    /// The program of a node with its arguments, like `["python3", "node.py"]`; by default, a small example.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    command: Vec<String>,
+}
+
+#[doc(hidden)]
+pub const ENTRY: Entry<Build> = Entry {
+    name: "maelstrom",
+    about: "your own program as a node, in any language: it exchanges lines of JSON, as Maelstrom's nodes do",
+    promises: &[],
+    resolve: resolve::<MaelstromOptions>,
+    schema: schema::<MaelstromOptions>,
+    build: |options| {
+        let MaelstromOptions { mut command } = parse(options)?;
+        if command.is_empty() {
+            let Example {
+                interpreter, text, ..
+            } = EXAMPLES[0];
+            command = [interpreter, "-c", text].map(str::to_owned).into();
+        }
+        Ok(Some(ForeignStore {
+            has_primary: false,
+            acknowledges_at_once: false,
+            can_pause: true,
+            gateways: None,
+            nodes: Nodes::Programs(command),
+        }))
+    },
+};
+
+/// A small node to begin with.
+#[derive(Clone, Copy)]
+#[doc(hidden)]
+pub struct Example {
+    /// The language, as on the command line.
+    pub language: &'static str,
+    /// The program that runs it.
+    pub interpreter: &'static str,
+    /// The name of its file.
+    pub file: &'static str,
+    pub text: &'static str,
+}
+
+/// The same node in every language. Plans without a command run the first.
+pub const EXAMPLES: &[Example] = &[
+    Example {
+        language: "python",
+        interpreter: "python3",
+        file: "node.py",
+        text: include_str!("maelstrom/node.py"),
+    },
+    Example {
+        language: "javascript",
+        interpreter: "node",
+        file: "node.js",
+        text: include_str!("maelstrom/node.js"),
+    },
+];

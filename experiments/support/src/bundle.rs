@@ -1,0 +1,34 @@
+//! What the program brings along: its commit and its built-in plans.
+//!
+//! The crate `tidemark` registers them when it is linked. That way a new commit or plan rebuilds only that crate, and functions like
+//! `Draft::read` find the plans without an argument.
+
+/// The commit and the plans of a program.
+pub struct Bundle {
+    /// The commit that it was built from; empty if unknown.
+    pub commit: &'static str,
+    /// The name and the text of each built-in plan.
+    pub plans: &'static [(&'static str, &'static str)],
+}
+
+inventory::collect!(Bundle);
+
+/// The commit that the program was built from; empty if unknown.
+pub fn commit() -> &'static str {
+    bundle().map_or("", |bundle| bundle.commit)
+}
+
+/// The name and the text of each built-in plan.
+pub fn plans() -> &'static [(&'static str, &'static str)] {
+    bundle().map_or(&[], |bundle| bundle.plans)
+}
+
+/// The names of the built-in plans.
+pub fn plan_names() -> Vec<&'static str> {
+    plans().iter().map(|(name, _)| *name).collect()
+}
+
+/// `None` in the unit tests of the crates below `tidemark`.
+fn bundle() -> Option<&'static Bundle> {
+    inventory::iter::<Bundle>.into_iter().next()
+}

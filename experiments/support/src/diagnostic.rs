@@ -1,0 +1,29 @@
+//! Mistakes in a plan: where they are in its text, and how they are shown.
+
+pub mod error;
+pub mod path;
+pub mod source;
+
+use crate::bundle::plan_names;
+
+/// A plan that does not exist or cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum NoPlan {
+    /// Neither a file nor a built-in plan has this name.
+    #[error("there is no plan {name:?}{hint} No file has that name either. The built-in plans are \
+        {}", plan_names().join(", "))]
+    Missing {
+        /// The name as given.
+        name: String,
+        /// The end of the sentence, with a similar name if there is one.
+        hint: String,
+    },
+    /// The file exists, but cannot be read.
+    #[error("{name}: {error}")]
+    Unreadable {
+        /// The file's path.
+        name: String,
+        /// Why it cannot be read.
+        error: std::io::Error,
+    },
+}

@@ -1,0 +1,67 @@
+//! A secret that lets its holder into the live view or onto a host.
+
+use crate::exit::{Class, Classed as _};
+use anyhow::{Context as _, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sha2::{Digest as _, Sha256};
+use std::fs::File;
+use std::io::Read as _;
+
+/// It has no `Debug`, so that it cannot end up in a log.
+#[derive(Clone)]
+pub struct Token(String);
+
+impl Token {
+    /// The token in `TIDEMARK_TOKEN`, if that is set.
+    pub fn given() -> anyhow::Result<Option<Self>> {
+        let given = std::env::var(VARIABLE).ok();
+        given
+            .map(|text| Self::of(&text).context(VARIABLE).class(Class::Usage))
+            .transpose()
+    }
+
+    /// That token, or else a random one.
+    pub fn given_or_new() -> anyhow::Result<Self> {
+        if let Some(token) = Self::given()? {
+            return Ok(token);
+        }
+        let mut bytes = [0; 24];
+        File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+        Ok(Self(URL_SAFE_NO_PAD.encode(bytes)))
+    }
+
+    pub fn of(text: &str) -> anyhow::Result<Self> {
+        let text = text.trim();
+        let is_plain = text
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
+        ensure!(
+            is_plain && text.len() >= SHORTEST,
+            "a token needs at least {SHORTEST} random letters, digits, - or _; make one with `openssl rand -hex 16`"
+        );
+        Ok(Self(text.to_owned()))
+    }
+
+    pub fn secret(&self) -> &str {
+        &self.0
+    }
+
+    /// Whether someone has shown this token. Hashes are compared, so that timing does not leak the token.
+    pub fn is(&self, shown: &str) -> bool {
+        Sha256::digest(shown) == Sha256::digest(&self.0)
+    }
+
+    /// Another token, for people who must not learn this one.
+    pub fn derived(&self, purpose: &str) -> Self {
+        Self(URL_SAFE_NO_PAD.encode(self.key(purpose)))
+    }
+
+    /// A key for one purpose, from which the token cannot be recovered.
+    pub fn key(&self, purpose: &str) -> [u8; 32] {
+        Sha256::digest(format!("{purpose} {}", self.0)).into()
+    }
+}
+
+pub const VARIABLE: &str = "TIDEMARK_TOKEN";
+const SHORTEST: usize = 32;

@@ -1,0 +1,188 @@
+//! Turns a recording of registers into the events of a run, so that every metric of a run can be computed for it.
+//!
+//! A register has one value, so a write replaces everything that was complete when it began. Runs express this by contexts.
+//! Each write therefore follows an unmeasured read that found all those values. Processes become clients, and only what
+//! they saw is known.
+
+use super::{Call, Recorded, Recording, Times, Value};
+use bytes::Bytes;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_proto::event::{Event, Invocation, Kind, Milestone, Operation, Outcome, Purpose};
+use tidemark_proto::id::{NodeId, OperationId};
+
+impl Recording {
+    /// Returns the events in order of time. Fails if the recording has no times, functions other than read and write, a value
+    /// that is written twice, or too many processes.
+    pub fn events(&self, initial: &Value) -> Result<Vec<Event>, String> {
+        if self.times != Times::Nanoseconds {
+            return Err("the file has no timestamps".to_owned());
+        }
+        let mut replay = Replay::new(self, initial)?;
+        for (index, operation) in self.operations.iter().enumerate() {
+            replay.add(index, operation);
+        }
+        replay.events.sort_by_key(Event::at);
+        Ok(replay.events)
+    }
+}
+
+struct Replay<'a> {
+    initial: &'a Value,
+    ids: Vec<OperationId>,
+    writers: BTreeMap<(&'a str, &'a Value), OperationId>,
+    /// For each key, the writes that no complete write has replaced, with their starts and ends.
+    latest: BTreeMap<&'a str, Vec<(OperationId, u64, u64)>>,
+    events: Vec<Event>,
+}
+
+impl<'a> Replay<'a> {
+    fn new(recording: &'a Recording, initial: &'a Value) -> Result<Self, String> {
+        let mut clients: BTreeMap<u64, u16> = BTreeMap::new();
+        let mut writers = BTreeMap::new();
+        let mut ids = Vec::with_capacity(recording.operations.len());
+        for (sequence, operation) in (1..).zip(&recording.operations) {
+            let next = clients.len() + 1;
+            let client = clients
+                .entry(operation.process)
+                .or_insert_with(|| u16::try_from(next).unwrap_or(u16::MAX));
+            if *client > NodeId::MAX_NUMBER {
+                let most = NodeId::MAX_NUMBER;
+                return Err(format!("there are more than {most} processes"));
+            }
+            // Every other number is left for the read before a write.
+            let id = OperationId::new(NodeId::client(*client), 2 * sequence);
+            ids.push(id);
+            let (key, line) = (&*operation.key, operation.line);
+            match &operation.call {
+                Call::Read(_) => {}
+                Call::Write(value) => {
+                    if value == initial || writers.insert((key, value), id).is_some() {
+                        return Err(format!(
+                            "line {line} writes {value} a second time, so it is unclear which \
+                             write a read returned"
+                        ));
+                    }
+                }
+                call @ (Call::Cas(..) | Call::Append(_) | Call::Add(_)) => {
+                    return Err(format!(
+                        "line {line}: {} is not a function of a plain register",
+                        call.function()
+                    ));
+                }
+            }
+        }
+        let start = recording.operations.first().map_or(0, |first| first.start);
+        Ok(Self {
+            initial,
+            ids,
+            writers,
+            latest: BTreeMap::new(),
+            events: vec![Event::Milestone {
+                at: Duration::from_nanos(start),
+                milestone: Milestone::Started,
+            }],
+        })
+    }
+
+    fn add(&mut self, index: usize, operation: &'a Recorded) {
+        let id = self.ids[index];
+        match &operation.call {
+            Call::Read(Some(value)) if operation.outcome == Outcome::Ok => {
+                let writer = |value: &Value| self.writers.get(&(&*operation.key, value)).copied();
+                let is_known = |value: &Value| value == self.initial || writer(value).is_some();
+                let versions = match value {
+                    value if is_known(value) => writer(value).into_iter().collect(),
+                    Value::List(siblings) if value.is_siblings(is_known) => {
+                        siblings.iter().filter_map(writer).collect()
+                    }
+                    // Nobody wrote it, so name an operation that does not exist.
+                    _ => vec![before(id)],
+                };
+                let read = returned(id, Purpose::Load, Kind::Get, operation, versions);
+                self.events.push(Event::Returned(Box::new(read)));
+            }
+            Call::Write(_) => self.write(id, operation),
+            // The result of the read is unknown.
+            Call::Read(_) | Call::Cas(..) | Call::Append(_) | Call::Add(_) => {}
+        }
+    }
+
+    fn write(&mut self, id: OperationId, operation: &'a Recorded) {
+        let start = operation.start;
+        let latest = self.latest.entry(&operation.key).or_default();
+        let over = |end: u64| end < start;
+        let last = latest.iter().filter(|(_, _, end)| over(*end));
+        if let Some(last) = last.map(|(_, start, _)| *start).max() {
+            latest.retain(|(_, _, end)| *end >= last);
+        }
+        let told = latest.iter().filter(|(_, _, end)| over(*end));
+        let told: Vec<_> = told.map(|(id, ..)| *id).collect();
+        if operation.outcome != Outcome::Failed {
+            latest.push((id, start, operation.end));
+        }
+        let source = before(id);
+        let at_once = Recorded {
+            end: start,
+            outcome: Outcome::Ok,
+            ..operation.clone()
+        };
+        let read = returned(source, Purpose::Preload, Kind::Get, &at_once, told);
+        self.events.push(Event::Returned(Box::new(read)));
+        self.events.push(Event::Invoked(Box::new(Invocation {
+            id,
+            purpose: Purpose::Load,
+            kind: Kind::Put,
+            key: key(operation),
+            intended: Duration::from_nanos(start),
+            invoked: Duration::from_nanos(start),
+            context_from: Some(source),
+        })));
+        if operation.outcome != Outcome::Unknown {
+            let mut write = returned(id, Purpose::Load, Kind::Put, operation, Vec::new());
+            write.context_from = Some(source);
+            self.events.push(Event::Returned(Box::new(write)));
+        }
+    }
+}
+
+fn before(id: OperationId) -> OperationId {
+    OperationId::new(id.issuer(), id.sequence() - 1)
+}
+
+/// An operation that has returned, with only what its client saw.
+fn returned(
+    id: OperationId,
+    purpose: Purpose,
+    kind: Kind,
+    operation: &Recorded,
+    versions: Vec<OperationId>,
+) -> Operation {
+    let start = Duration::from_nanos(operation.start);
+    Operation {
+        id,
+        purpose,
+        kind,
+        key: key(operation),
+        intended: start,
+        invoked: start,
+        returned: Duration::from_nanos(operation.end),
+        outcome: operation.outcome,
+        status: Cow::Borrowed(""),
+        asked: NodeId::node(1),
+        coordinator: None,
+        answered: Vec::new(),
+        versions,
+        context_from: None,
+        clock: Vec::new(),
+        context_bytes: 0,
+        value_bytes: 0,
+        attempts: 1,
+        count: None,
+    }
+}
+
+fn key(operation: &Recorded) -> Bytes {
+    Bytes::copy_from_slice(operation.key.as_bytes())
+}

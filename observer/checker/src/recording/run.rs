@@ -1,0 +1,212 @@
+//! The recording of a run of Tidemark. Each key is a register, whose values are the names of the operations that wrote them.
+//!
+//! A delete writes nil, a read that found nothing returns nil, and a read of siblings returns a list. A client with several operations
+//! in flight becomes several processes. As in Jepsen, a client continues as a new process after an operation of unknown outcome.
+
+use super::format::RecordingError;
+use super::{Call, Recorded, Recording, Times, Value};
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_history::history::{Invocations, Key, Operations};
+use tidemark_proto::event::{Event, Invocation, Kind, Operation, Outcome};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::time::nanoseconds;
+use tidemark_stats::lookup::Lookup;
+
+/// A run's operations, collected from its tables.
+#[derive(Default)]
+pub struct Run {
+    operations: Vec<(OperationId, Recorded)>,
+    lines: Lookup<OperationId, u64>,
+    /// Whether these are certainly all writes of the run.
+    has_all_writes: bool,
+}
+
+impl Run {
+    /// Collects the operations of a complete history.
+    #[must_use]
+    pub fn of(events: &[Event]) -> Self {
+        let mut run = Self {
+            has_all_writes: true,
+            ..Self::default()
+        };
+        for (line, event) in (1..).zip(events) {
+            if let Event::Returned(operation) = event {
+                // An operation that returns twice keeps its first result.
+                let _ = run.add(line, operation);
+            }
+        }
+        for (line, event) in (1..).zip(events) {
+            if let Event::Invoked(invocation) = event {
+                run.begin(line, invocation);
+            }
+        }
+        run
+    }
+
+    /// Adds the operations that returned, from a run's `ops.csv`. Drops an incomplete last line, which a killed run may leave.
+    /// Fails if an operation occurs twice or returns before it is invoked.
+    pub fn returned(&mut self, table: impl Read) -> Result<(), RecordingError> {
+        self.add_all(&mut Operations::new(table)?)
+    }
+
+    pub(super) fn add_all(&mut self, rows: &mut Operations<'_>) -> Result<(), RecordingError> {
+        while let Some(operation) = rows.next()? {
+            let (line, operation) = operation?;
+            self.add(line, &operation)?;
+        }
+        Ok(())
+    }
+
+    /// Adds the writes that were in flight at the end, from a run's `events.csv`. To be called after [`Run::returned`].
+    pub fn begun(&mut self, table: impl Read) -> Result<(), RecordingError> {
+        let mut rows = Invocations::new(table)?;
+        while let Some((line, invocation)) = rows.next()? {
+            self.begin(line, &invocation);
+        }
+        self.has_all_writes = !rows.lacks_events();
+        Ok(())
+    }
+
+    fn begin(&mut self, line: u64, invocation: &Invocation) {
+        let Invocation { id, kind, key, .. } = invocation;
+        if self.lines.contains_key(id) {
+            return;
+        }
+        self.lines.insert(*id, line);
+        let recorded = unfinished(line, *id, *kind, key, invocation.invoked);
+        self.operations.push((*id, recorded));
+    }
+
+    fn add(&mut self, line: u64, operation: &Operation) -> Result<(), RecordingError> {
+        let Operation { id, kind, key, .. } = operation;
+        let (invoked, returned) = (operation.invoked, operation.returned);
+        let recorded = Recorded {
+            call: call(operation.outcome, *kind, *id, &operation.versions),
+            end: match operation.outcome {
+                Outcome::Ok | Outcome::Failed => nanoseconds(returned),
+                Outcome::Unknown => u64::MAX,
+            },
+            outcome: operation.outcome,
+            ..unfinished(line, *id, *kind, key, invoked)
+        };
+        if returned < invoked {
+            let what = format!(
+                "operation {id} returns at {returned:?}, before it is invoked at {invoked:?}"
+            );
+            return Err(RecordingError::new(line, what));
+        }
+        if let Some(before) = self.lines.insert(*id, line) {
+            let what = format!("operation {id} is already on line {before}");
+            return Err(RecordingError::new(line, what));
+        }
+        self.operations.push((*id, recorded));
+        Ok(())
+    }
+
+    /// Builds the recording, with a process for each operation.
+    #[must_use]
+    pub fn recording(mut self) -> Recording {
+        if !self.has_all_writes {
+            self.add_missing_writes();
+        }
+        let mut operations = self.operations;
+        operations.sort_by_key(|(id, operation)| (operation.start, *id));
+        let mut processes = Processes::default();
+        let operations = operations.into_iter().map(|(id, mut operation)| {
+            operation.process = processes.process(id.issuer(), &operation);
+            operation
+        });
+        Recording {
+            operations: operations.collect(),
+            times: Times::Nanoseconds,
+        }
+    }
+
+    /// Adds writes that are known only because they were read, so that the store is not blamed for what the tables lack.
+    fn add_missing_writes(&mut self) {
+        let mut missing = Vec::new();
+        for (_, read) in &self.operations {
+            let versions = match read.returned() {
+                Some(Value::List(versions)) => versions,
+                Some(version) => std::slice::from_ref(version),
+                None => continue,
+            };
+            for version in versions {
+                if let Value::Text(name) = version
+                    && let Ok(id) = name.parse::<OperationId>()
+                    && !self.lines.contains_key(&id)
+                {
+                    self.lines.insert(id, read.line);
+                    let write = Recorded {
+                        name: Some(name.clone()),
+                        call: Call::Write(version.clone()),
+                        start: 0,
+                        end: u64::MAX,
+                        outcome: Outcome::Unknown,
+                        ..read.clone()
+                    };
+                    missing.push((id, write));
+                }
+            }
+        }
+        self.operations.append(&mut missing);
+    }
+}
+
+/// Assigns operations to processes, in order of their starts.
+#[derive(Default)]
+struct Processes {
+    count: u64,
+    /// Each client's processes that can still issue operations, with the end of their last one.
+    living: BTreeMap<NodeId, Vec<(u64, u64)>>,
+}
+
+impl Processes {
+    fn process(&mut self, client: NodeId, operation: &Recorded) -> u64 {
+        let Recorded { start, end, .. } = *operation;
+        let living = self.living.entry(client).or_default();
+        living.retain(|(_, free)| *free != u64::MAX);
+        if let Some((process, free)) = living.iter_mut().find(|(_, free)| *free <= start) {
+            *free = end;
+            return *process;
+        }
+        let process = self.count;
+        self.count += 1;
+        living.push((process, end));
+        process
+    }
+}
+
+fn unfinished(line: u64, id: OperationId, kind: Kind, key: &[u8], invoked: Duration) -> Recorded {
+    Recorded {
+        line,
+        name: Some(id.to_string().into()),
+        process: 0,
+        key: name(key),
+        call: call(Outcome::Unknown, kind, id, &[]),
+        start: nanoseconds(invoked),
+        end: u64::MAX,
+        outcome: Outcome::Unknown,
+    }
+}
+
+fn call(outcome: Outcome, kind: Kind, id: OperationId, versions: &[OperationId]) -> Call {
+    let value = |id: &OperationId| Value::Text(id.to_string().into());
+    match (kind, versions) {
+        (Kind::Put, _) => Call::Write(value(&id)),
+        (Kind::Delete, _) => Call::Write(Value::Nil),
+        (Kind::Get, _) if outcome != Outcome::Ok => Call::Read(None),
+        (Kind::Get, []) => Call::Read(Some(Value::Nil)),
+        (Kind::Get, [version]) => Call::Read(Some(value(version))),
+        (Kind::Get, versions) => {
+            Call::Read(Some(Value::List(versions.iter().map(value).collect())))
+        }
+    }
+}
+
+fn name(key: &[u8]) -> Arc<str> {
+    Key(key).to_string().into()
+}

@@ -1,0 +1,11 @@
+//! A run's events as tables in files, and the service that collects them from processes.
+//!
+//! It judges nothing, and knows no metric.
+//!
+//! Begin with [`history`].
+
+pub mod history;
+#[doc(hidden)]
+pub mod manifest;
+#[cfg(feature = "service")]
+pub mod service;

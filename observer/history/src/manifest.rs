@@ -1,0 +1,41 @@
+//! Where a run came from, and how to repeat it.
+
+use serde::{Deserialize, Serialize};
+use tidemark_proto::id::OperationId;
+
+/// Where a run came from, and how to repeat it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// The format version of the run's files; 0 for runs from before the version was recorded.
+    #[serde(default)]
+    pub format: u32,
+    /// The resolved plan, including every default.
+    pub plan_toml: String,
+    /// The command that repeats the run.
+    pub replay: String,
+    /// The version of tidemark that ran it.
+    pub version: String,
+    /// The commit of tidemark that ran it; empty if unknown.
+    pub commit: String,
+    /// The start time, in UTC.
+    pub started_utc: String,
+    /// The folder with the run's files.
+    pub folder: String,
+}
+
+impl Manifest {
+    /// The command that explains an operation of the run.
+    #[doc(hidden)]
+    pub fn why(&self, operation: OperationId) -> String {
+        // It begins like the command that repeats the run, which can be `cargo run --release -- run quickstart`.
+        let program = match self.replay.find(CARGO) {
+            Some(end) => &self.replay[..end + CARGO.len()],
+            None => self.replay.split_inclusive(' ').next().unwrap_or_default(),
+        };
+        let folder = shlex::try_quote(&self.folder).expect("a path has no NUL");
+        format!("{program}why {folder} {operation}")
+    }
+}
+
+/// What stands between cargo's arguments and the program's.
+pub(crate) const CARGO: &str = " -- ";

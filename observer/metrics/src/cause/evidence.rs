@@ -1,0 +1,452 @@
+//! What is remembered of writes, messages and machines to explain why a replica lacked a write.
+
+use super::log::Appends;
+use super::stream::Streams;
+use super::{Blame, Cause};
+use bytes::Bytes;
+use smallvec::SmallVec;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_proto::event::{Event, FaultSpan, MachineChange, Operation, Passage, Verdict};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::message::Method;
+use tidemark_proto::upkeep::{Chore, Upkeep};
+use tidemark_stats::lookup::{Lookup, Recent, memory};
+
+/// The writes of a run with their messages, and the state changes of machines. Needs every event. Forgets a write once every node
+/// it was sent to has held it for ten seconds of plan time.
+pub struct Evidence {
+    pub(super) memory: Duration,
+    writes: Lookup<OperationId, Write>,
+    sweep_at: usize,
+    /// If more writes than this are waiting for a replica, the old ones are forgotten too.
+    #[doc(hidden)]
+    pub most_writes: usize,
+    /// The write that each message belongs to, until the message's fate is known.
+    sent: Lookup<Number, OperationId>,
+    /// When a node received the `Fetch` of a read.
+    asked: Recent<(OperationId, NodeId), Duration>,
+    replicas: Lookup<Bytes, SmallVec<[NodeId; 3]>>,
+    pub(super) machines: BTreeMap<NodeId, Vec<(Duration, MachineChange)>>,
+    collected: Lookup<(NodeId, Bytes), Duration>,
+    pub(super) faults: Vec<FaultSpan>,
+    streams: Streams,
+    pub(super) appends: Appends,
+}
+
+/// A `Store` message's sender, receiver and number on its lane.
+type Number = (NodeId, NodeId, u64);
+
+#[derive(Default)]
+struct Write {
+    begun: Duration,
+    legs: SmallVec<[Leg; 3]>,
+    hints: SmallVec<[Hint; 1]>,
+}
+
+/// What became of a write at one node.
+struct Leg {
+    to: NodeId,
+    way: Option<Way>,
+    received: Option<Duration>,
+    /// When the node first held the write, however it got there.
+    held: Option<Duration>,
+}
+
+/// What the network did with a message.
+pub(super) struct Way {
+    /// `None` if it never arrived.
+    pub(super) arrives: Option<Duration>,
+    /// The first fault whose rule touched the message, as an index into `Evidence::faults`.
+    fault: Option<usize>,
+    is_faulty: bool,
+}
+
+/// A hint for one node, kept by another.
+struct Hint {
+    of: NodeId,
+    kept: Duration,
+    dropped: Option<Duration>,
+}
+
+impl Evidence {
+    /// Starts empty, for a run whose times were stretched by `time_scale`.
+    #[must_use]
+    pub fn new(time_scale: f64) -> Self {
+        Self {
+            memory: memory(time_scale),
+            writes: Lookup::default(),
+            sweep_at: 0,
+            most_writes: usize::MAX,
+            sent: Lookup::default(),
+            asked: Recent::default(),
+            replicas: Lookup::default(),
+            machines: BTreeMap::new(),
+            collected: Lookup::default(),
+            faults: Vec::new(),
+            streams: Streams::default(),
+            appends: Appends::default(),
+        }
+    }
+
+    /// Whether the proxy saw only bytes, so that causes can only be likely.
+    #[must_use]
+    pub fn is_outside(&self) -> bool {
+        !self.streams.is_empty()
+    }
+
+    /// Takes in the next event.
+    pub fn observe(&mut self, event: &Event) {
+        match event {
+            Event::Invoked(invocation) => {
+                self.write(invocation.id).begun = invocation.invoked;
+                self.forget(invocation.invoked);
+            }
+            Event::Placed { key, nodes } => {
+                self.replicas
+                    .insert(key.clone(), nodes.iter().copied().collect());
+            }
+            Event::Sent {
+                operation,
+                from,
+                to,
+                method: Method::Store,
+                k,
+                ..
+            } => self.send(*operation, (*from, *to, *k)),
+            Event::Received {
+                at,
+                operation,
+                to,
+                method: Method::Store,
+                ..
+            } => {
+                self.write(*operation).leg(*to).received.get_or_insert(*at);
+            }
+            Event::Received {
+                at,
+                operation,
+                to,
+                method: Method::Fetch,
+                ..
+            } => {
+                self.asked.insert(*at, self.memory, (*operation, *to), *at);
+            }
+            Event::Fate(passage) if passage.method == Method::Store.name() => self.pass(passage),
+            Event::Fate(passage) if Appends::carry(passage) => {
+                let way = self.way(passage);
+                self.appends.pass(passage, way);
+            }
+            Event::Fate(passage) if passage.faulty && Streams::carry(passage) => {
+                let way = self.way(passage);
+                self.streams.hold_up(passage, way);
+            }
+            Event::Returned(operation) if self.is_outside() => self.catch_up(operation),
+            Event::Stored(stored) => {
+                for version in &stored.versions {
+                    if let Some(write) = self.writes.get_mut(version) {
+                        write.leg(stored.node).held.get_or_insert(stored.at);
+                    }
+                }
+            }
+            Event::Upkeep(upkeep) => self.upkeep(upkeep),
+            Event::Fault(span) => {
+                let mut known = self.faults.iter_mut();
+                match known.find(|known| known.is_same(span)) {
+                    Some(known) => known.clone_from(span),
+                    None => self.faults.push((**span).clone()),
+                }
+            }
+            Event::Machine { at, node, change } => {
+                self.machines.entry(*node).or_default().push((*at, *change));
+            }
+            Event::Returned(_)
+            | Event::Sent { .. }
+            | Event::Received { .. }
+            | Event::Refused { .. }
+            | Event::Fate(_)
+            | Event::Milestone { .. }
+            | Event::Gap(_) => {}
+        }
+    }
+
+    /// Returns why a read missed the given writes (each with the time it finished), and the replica where that cause was found.
+    /// Of several causes, the first in the order of [`Cause::ALL`] counts. Only the 100 newest writes are examined.
+    #[must_use]
+    pub fn label(
+        &self,
+        read: &Operation,
+        missed: &[(OperationId, Duration)],
+    ) -> (Blame, Option<NodeId>) {
+        let by_age = |(id, finish): &(OperationId, Duration)| (Reverse(*finish), *id);
+        let mut newest = missed.to_vec();
+        if newest.len() > LOOKED_AT {
+            newest.select_nth_unstable_by_key(LOOKED_AT - 1, by_age);
+            newest.truncate(LOOKED_AT);
+        }
+        let causes = read.answered.iter().filter_map(|node| {
+            let blames = newest.iter();
+            let blames = blames.map(|missed| self.blame(read, *missed, *node));
+            Some((blames.reduce(Blame::and)?, Some(*node)))
+        });
+        causes.min().unwrap_or((Blame::UNMATCHED, None))
+    }
+
+    /// Returns why a node that answered a read lacked a write, given with the time it finished.
+    #[must_use]
+    pub fn blame(
+        &self,
+        read: &Operation,
+        (write, finish): (OperationId, Duration),
+        node: NodeId,
+    ) -> Blame {
+        let asked = self.asked.get(&(read.id, node));
+        let asked = asked.copied().unwrap_or(read.invoked);
+        let write = self.writes.get(&write);
+        let likely = || {
+            if self.appends.exist() {
+                return self.behind_the_log(node, write.map_or(finish, |it| it.begun), asked);
+            }
+            let missing = self.streams.missing(node, finish, asked);
+            let blame = missing.and_then(|way| self.under_way(node, way, None, asked));
+            // If no node reported the write, this one may have had it.
+            let is_unreported = write.is_some_and(|write| write.legs.is_empty());
+            let died = self.restarted_without(node, finish, asked);
+            let blame = blame.or(died.filter(|_| is_unreported));
+            blame.unwrap_or(Blame::UNMATCHED)
+        };
+        let Some(write) = write else {
+            // A forgotten write had reached every node it was sent to.
+            let gone = self.gone(node, &read.key, finish, asked);
+            return gone.unwrap_or_else(likely);
+        };
+        let leg = write.legs.iter().find(|leg| leg.to == node);
+        let blame = match leg {
+            Some(Leg {
+                held: Some(held), ..
+            }) if *held <= asked => self.gone(node, &read.key, *held, asked),
+            Some(Leg {
+                way: Some(way),
+                received,
+                ..
+            }) => self.under_way(node, way, *received, asked),
+            Some(_) | None => self.never_sent(node, &read.key, write, asked),
+        };
+        blame.unwrap_or_else(likely)
+    }
+
+    /// Forgets what the nodes that answered have caught up with.
+    fn catch_up(&mut self, read: &Operation) {
+        let begun = read.versions.iter();
+        let begun = begun.filter_map(|version| Some(self.writes.get(version)?.begun));
+        if let Some(newest) = begun.max() {
+            let nodes = read.answered.iter();
+            nodes.for_each(|node| self.streams.catch_up(*node, newest));
+        }
+    }
+
+    /// Why a node that once held the write no longer does.
+    fn gone(&self, node: NodeId, key: &Bytes, held: Duration, asked: Duration) -> Option<Blame> {
+        let died = self.restarted_without(node, held, asked);
+        if died.is_some() {
+            return died;
+        }
+        let collected = self.collected.get(&(node, key.clone()));
+        if collected.is_some_and(|at| held < *at && *at <= asked) {
+            return Some(Blame {
+                cause: Cause::Collected,
+                fault: None,
+            });
+        }
+        self.skewed(asked)
+    }
+
+    /// Why a node that was sent the write lacks it.
+    pub(super) fn under_way(
+        &self,
+        node: NodeId,
+        way: &Way,
+        received: Option<Duration>,
+        asked: Duration,
+    ) -> Option<Blame> {
+        let fault = || way.fault.map(|fault| self.faults[fault].name.clone());
+        let is_cut = way
+            .fault
+            .is_some_and(|fault| self.faults[fault].kind == PARTITION);
+        let Some(arrives) = way.arrives else {
+            let cause = if is_cut { Cause::Cut } else { Cause::Dropped };
+            return Some(Blame {
+                cause,
+                fault: fault(),
+            });
+        };
+        if arrives > asked {
+            let cause = match way.is_faulty {
+                true => Cause::Delayed,
+                false => Cause::InFlight,
+            };
+            return Some(Blame {
+                cause,
+                fault: fault(),
+            });
+        }
+        match self.state(node, arrives) {
+            Some((at, change)) if change.is_death() => {
+                Some(self.machine(Cause::Down, node, at, change))
+            }
+            Some((at, MachineChange::Paused)) => {
+                Some(self.machine(Cause::Paused, node, at, MachineChange::Paused))
+            }
+            _ if received.is_none_or(|received| received > asked) => Some(Blame {
+                cause: Cause::InFlight,
+                fault: None,
+            }),
+            // The message was handled, but the write is not held.
+            _ => self.skewed(asked),
+        }
+    }
+
+    /// Why a node that the coordinator did not send the write to lacks it.
+    fn never_sent(
+        &self,
+        node: NodeId,
+        key: &Bytes,
+        write: &Write,
+        asked: Duration,
+    ) -> Option<Blame> {
+        let state = self.state(node, write.begun);
+        if let Some((at, change)) = state.filter(|(_, change)| change.is_death()) {
+            return Some(self.machine(Cause::Down, node, at, change));
+        }
+        let mut hints = write.hints.iter();
+        if let Some(hint) = hints.find(|hint| hint.of == node && hint.kept <= asked) {
+            let is_dropped = hint.dropped.is_some_and(|dropped| dropped <= asked);
+            let cause = match is_dropped {
+                true => Cause::HintDropped,
+                false => Cause::HintPending,
+            };
+            return Some(Blame {
+                cause,
+                fault: self.partition(write.begun),
+            });
+        }
+        let replicas = self.replicas.get(key);
+        if replicas.is_some_and(|replicas| !replicas.contains(&node)) {
+            return Some(Blame {
+                cause: Cause::Fallback,
+                fault: self.partition(write.begun),
+            });
+        }
+        let (at, change) = state.filter(|(_, change)| *change == MachineChange::Paused)?;
+        Some(self.machine(Cause::Paused, node, at, change))
+    }
+
+    fn write(&mut self, id: OperationId) -> &mut Write {
+        self.writes.entry(id).or_default()
+    }
+
+    fn send(&mut self, operation: OperationId, number: Number) {
+        self.sent.insert(number, operation);
+        self.write(operation).leg(number.1);
+    }
+
+    fn pass(&mut self, passage: &Passage) {
+        let number = (passage.from, passage.to, passage.k);
+        let way = self.way(passage);
+        // A restarted node counts its messages from 1 again, so a number is valid only until its fate is known.
+        if let Some(operation) = self.sent.remove(&number) {
+            self.write(operation).leg(number.1).way = Some(way);
+        }
+    }
+
+    fn way(&self, passage: &Passage) -> Way {
+        let rules = passage.rules.split('+');
+        let mut places =
+            rules.filter_map(|rule| self.faults.iter().position(|fault| fault.name == rule));
+        Way {
+            arrives: match passage.verdict {
+                Verdict::Delivered | Verdict::Duplicated => {
+                    Some(passage.at + passage.achieved.unwrap_or(passage.intended))
+                }
+                Verdict::Lost | Verdict::Answered | Verdict::Reset => None,
+            },
+            fault: places.next(),
+            is_faulty: passage.faulty,
+        }
+    }
+
+    fn upkeep(&mut self, upkeep: &Upkeep) {
+        let Upkeep {
+            at,
+            node,
+            chore,
+            peer,
+            operation,
+            key,
+            ..
+        } = upkeep;
+        match (chore, peer) {
+            (Chore::HintKept | Chore::HintDropped, Some(of)) => {
+                let dropped = (*chore == Chore::HintDropped).then_some(*at);
+                self.write(*operation).hints.push(Hint {
+                    of: *of,
+                    kept: *at,
+                    dropped,
+                });
+            }
+            (Chore::HintExpired, Some(of)) => {
+                let hints = &mut self.write(*operation).hints;
+                for hint in hints.iter_mut().filter(|hint| hint.of == *of) {
+                    hint.dropped = Some(*at);
+                }
+            }
+            (Chore::HintDelivered, Some(of)) => {
+                if let Some(write) = self.writes.get_mut(operation) {
+                    write.hints.retain(|hint| hint.of != *of);
+                }
+            }
+            (Chore::Collected, _) => {
+                self.collected.insert((*node, key.clone()), *at);
+            }
+            _ => {}
+        }
+    }
+
+    fn forget(&mut self, now: Duration) {
+        if self.writes.len() < self.sweep_at.max(LEAST_SWEEP) {
+            return;
+        }
+        let is_old = |at: Duration| at + self.memory / EVERYWHERE < now;
+        self.writes.retain(|_, write| {
+            let is_everywhere = write.legs.iter().all(|leg| leg.held.is_some_and(is_old));
+            !(is_old(write.begun) && is_everywhere && write.hints.is_empty())
+        });
+        if self.writes.len() > self.most_writes {
+            self.writes.retain(|_, write| !is_old(write.begun));
+        }
+        self.sweep_at = 2 * self.writes.len();
+    }
+}
+
+impl Write {
+    fn leg(&mut self, to: NodeId) -> &mut Leg {
+        let place = self.legs.iter().position(|leg| leg.to == to);
+        let place = place.unwrap_or_else(|| {
+            self.legs.push(Leg {
+                to,
+                way: None,
+                received: None,
+                held: None,
+            });
+            self.legs.len() - 1
+        });
+        &mut self.legs[place]
+    }
+}
+
+pub(super) const PARTITION: &str = "partition";
+/// A write that reached every node is remembered for this part of the run's memory: a sixth.
+const EVERYWHERE: u32 = 6;
+const LEAST_SWEEP: usize = 1 << 16;
+const LOOKED_AT: usize = 100;

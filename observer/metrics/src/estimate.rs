@@ -1,0 +1,43 @@
+//! A figure over several seeds, with its interval.
+
+use serde::{Deserialize, Serialize};
+
+/// A figure over several seeds, with its 95% interval.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Estimate {
+    /// The figure's name.
+    pub metric: String,
+    /// The value; `None` if no seed has one.
+    pub value: Option<f64>,
+    /// The lower end of the interval; `None` if the runs do not give one.
+    pub low: Option<f64>,
+    /// The upper end of the interval.
+    pub high: Option<f64>,
+    /// The number of seeds that it rests on: those whose runs have a value; for percentiles, all complete ones.
+    pub seeds: u64,
+    /// The number of seeds whose runs are complete.
+    #[serde(default)]
+    pub runs: u64,
+    /// The number of observations over all seeds.
+    pub count: u64,
+}
+
+impl Estimate {
+    #[doc(hidden)]
+    pub fn within(self, interval: Option<(f64, f64)>) -> Self {
+        let (low, high) = interval.unzip();
+        Self { low, high, ..self }
+    }
+
+    /// The ratio that this difference of logarithms stands for.
+    #[doc(hidden)]
+    pub fn exp(self) -> Self {
+        let [value, low, high] = [self.value, self.low, self.high].map(|end| end.map(f64::exp));
+        Self {
+            value,
+            low,
+            high,
+            ..self
+        }
+    }
+}

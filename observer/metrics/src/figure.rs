@@ -1,0 +1,442 @@
+//! Figures: the numbers of a run, each defined once, with one name and one label for files, plans, reports and the terminal.
+//!
+//! Metrics that produce only plain numbers define their figures in their own file. The others are here.
+
+use std::time::Duration;
+use tidemark_proto::span::Span;
+use tidemark_stats::rate::FEW;
+
+/// The definition of a figure.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Figure<'a> {
+    /// The name in `summary.csv` and in plans.
+    pub name: &'a str,
+    label: &'static str,
+    /// Its definition in one phrase; empty if the report explains it elsewhere.
+    pub meaning: &'static str,
+    /// The unit of its values.
+    pub unit: Unit,
+    /// How the runs of a cell are combined into one value.
+    pub over_seeds: OverSeeds,
+    /// How two values are compared in words.
+    pub compared: Compared,
+    /// When tables for people show it. CSV and JSON files always contain it.
+    pub shown: Shown,
+    /// Whether a value above 0 is an error of the store, which the verdict on a run reports.
+    pub is_wrong: bool,
+}
+
+/// When tables for people show a figure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shown {
+    /// Whenever a cell has a value.
+    Always,
+    /// Only if the plan asks about it.
+    IfAsked,
+}
+
+/// How two figures are compared in words.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Compared {
+    /// By count: "98% fewer", "2.6 times as many".
+    Number,
+    /// By height: "40% lower", "2.6 times as high".
+    Level,
+    /// By difference: "3 points more".
+    Difference,
+}
+
+/// The unit of a figure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unit {
+    /// A share from 0 to 1, shown in per cent.
+    Share,
+    /// Milliseconds.
+    Milliseconds,
+    /// Seconds.
+    Seconds,
+    /// Events per minute.
+    PerMinute,
+    /// Events per second.
+    PerSecond,
+    /// A number without a unit.
+    Count,
+    /// The difference between two shares, −1 to 1, shown in percentage points.
+    Points,
+}
+
+impl Unit {
+    /// The smallest and the largest possible value.
+    #[must_use]
+    pub fn bounds(self) -> (f64, f64) {
+        match self {
+            Self::Share => (0.0, 1.0),
+            Self::Points => (-1.0, 1.0),
+            Self::Milliseconds
+            | Self::Seconds
+            | Self::PerMinute
+            | Self::PerSecond
+            | Self::Count => (0.0, f64::INFINITY),
+        }
+    }
+}
+
+/// How the runs of a cell are combined into one value.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum OverSeeds {
+    /// The mean of the runs' values.
+    Mean,
+    /// This quantile of the runs' distributions of this name, merged.
+    Quantile(&'static str, f64),
+    /// The mean share of fresh reads this long after the newest write.
+    FreshAt(Span),
+    /// The mean share of fresh reads that began at least this long after the newest write.
+    FreshAfter(Span),
+}
+
+impl<'a> Figure<'a> {
+    /// Finds a figure by name: one of [`Figure::all`]; `fresh_at_` or `fresh_after_` followed by an age such as `50ms`; or one of
+    /// [`Figure::all`] followed by [`DURING`] and the name of a phase.
+    #[must_use]
+    pub fn named(name: &'a str) -> Option<Self> {
+        let known = Figure::all().find(|figure| figure.name == name);
+        known.copied().or_else(|| {
+            if let Some((of_whole, _)) = name.split_once(DURING) {
+                let figure = Figure::all().find(|figure| figure.name == of_whole)?;
+                return figure.has_phases().then_some(Figure {
+                    name,
+                    over_seeds: OverSeeds::Mean,
+                    shown: Shown::IfAsked,
+                    ..*figure
+                });
+            }
+            if let Some(age) = name.strip_prefix(FRESH_AFTER) {
+                let age: Span = age.parse().ok()?;
+                return Some(Self {
+                    label: "fresh after",
+                    meaning: "share of fresh reads, among reads that began at least this long after the newest write completed",
+                    over_seeds: OverSeeds::FreshAfter(age),
+                    ..fresh_at(name, age)
+                });
+            }
+            let age: Span = name.strip_prefix(FRESH_AT)?.parse().ok()?;
+            Some(fresh_at(name, age))
+        })
+    }
+
+    /// Whether it is also computed for each phase of a run, for goals.
+    #[must_use]
+    pub fn has_phases(&self) -> bool {
+        self.shown == Shown::Always && !matches!(self.over_seeds, OverSeeds::FreshAt(_))
+    }
+
+    /// The label shown to people, including the age or the phase if there is one.
+    #[must_use]
+    pub fn about(&self) -> String {
+        match self.over_seeds {
+            OverSeeds::FreshAt(age) if age.0.is_zero() => format!("{} 0", self.label),
+            OverSeeds::FreshAt(age) | OverSeeds::FreshAfter(age) => format!("{} {age}", self.label),
+            OverSeeds::Mean | OverSeeds::Quantile(..) => match self.name.split_once(DURING) {
+                Some((_, phase)) => format!("{} during “{phase}”", self.label),
+                None => self.label.to_owned(),
+            },
+        }
+    }
+
+    /// Whether `count` observations are too few: a share needs [`FEW`], and a quantile needs one observation beyond it.
+    #[must_use]
+    pub fn is_thin(&self, count: u64) -> bool {
+        if let Some((of_whole, _)) = self.name.split_once(DURING) {
+            return Figure::named(of_whole).is_some_and(|figure| figure.is_thin(count));
+        }
+        match self.over_seeds {
+            OverSeeds::Quantile(_, quantile) => (count as f64) * (1.0 - quantile) < 1.0 - ROUNDING,
+            OverSeeds::FreshAt(_) | OverSeeds::FreshAfter(_) => count < FEW,
+            OverSeeds::Mean => self.unit == Unit::Share && count < FEW,
+        }
+    }
+}
+
+impl Figure<'static> {
+    /// A figure of a plain metric, which tables show only if the plan asks about it.
+    pub(crate) const fn plain(name: &'static str, label: &'static str, unit: Unit) -> Self {
+        asked(name, label, unit)
+    }
+
+    pub(crate) const fn means(self, meaning: &'static str) -> Self {
+        Self { meaning, ..self }
+    }
+
+    pub(crate) const fn wrong(self) -> Self {
+        Self {
+            is_wrong: true,
+            ..self
+        }
+    }
+}
+
+pub(crate) const OTHERS: &[Figure<'static>] = &[
+    Figure {
+        unit: Unit::PerSecond,
+        compared: Compared::Level,
+        ..share("goodput", "goodput")
+    }
+    .means("operations that succeeded before their client gave up"),
+    available("availability", "availability").means("the share of operations that succeeded"),
+    share("stale", "stale reads").means(
+        "share of reads that missed an already completed write; reads of unwritten keys are excluded",
+    ),
+    time("t_staleness_p99_ms", "t-staleness p99", "t_staleness", 0.99)
+        .means("time from the completion of the oldest missed write to the start of the stale read"),
+    Figure {
+        shown: Shown::Always,
+        ..fresh_at("fresh_at_0ms", Span(Duration::ZERO))
+    },
+    latency(
+        "latency_get_ok_p50_ms",
+        "read latency p50",
+        "latency_get_ok",
+        0.5,
+    ),
+    latency(
+        "latency_get_ok_p99_ms",
+        "read latency p99",
+        "latency_get_ok",
+        0.99,
+    ),
+    latency(
+        "latency_put_ok_p50_ms",
+        "write latency p50",
+        "latency_put_ok",
+        0.5,
+    ),
+    latency(
+        "latency_put_ok_p99_ms",
+        "write latency p99",
+        "latency_put_ok",
+        0.99,
+    ),
+    share("siblings", "reads with siblings")
+        .means("the share of reads that returned several concurrent versions"),
+    share("lost_writes", "lost acknowledged writes")
+        .means("writes that no node holds at the end, and that no later write replaced"),
+    time(
+        "time_to_detect_p50_ms",
+        "detection time p50",
+        "time_to_detect",
+        0.5,
+    )
+    .means("time from a node's crash until another node marks it down"),
+    Figure {
+        unit: Unit::PerMinute,
+        compared: Compared::Level,
+        ..share("false_positives_per_minute", "false positives per minute")
+    }
+    .means("how often a node declared another down although it was up"),
+    time(
+        "false_positive_p50_ms",
+        "false positive duration p50",
+        "false_positive",
+        0.5,
+    ),
+    fresh_at("fresh_at_10ms", Span(Duration::from_millis(10))),
+    fresh_at("fresh_at_100ms", Span(Duration::from_millis(100))),
+    fresh_at("fresh_at_1s", Span(Duration::from_secs(1))),
+    visible("visible_p50_ms", "t-visibility p50", 0.5),
+    visible("visible_p90_ms", "t-visibility p90", 0.9),
+    visible("visible_p99_ms", "t-visibility p99", 0.99),
+    visible("visible_p999_ms", "t-visibility p99.9", 0.999),
+    asked(
+        "read_your_writes_broken",
+        "read-your-writes violations",
+        Unit::Share,
+    ),
+    asked(
+        "monotonic_reads_broken",
+        "monotonic-reads violations",
+        Unit::Share,
+    ),
+    asked(
+        "monotonic_writes_broken",
+        "monotonic-writes violations",
+        Unit::Share,
+    ),
+    asked(
+        "writes_follow_reads_broken",
+        "writes-follow-reads violations",
+        Unit::Share,
+    ),
+    asked(
+        "gamma_positive",
+        "values that break linearizability",
+        Unit::Share,
+    ),
+    asked("reads_available", "successful reads", Unit::Share),
+    asked("writes_available", "successful writes", Unit::Share),
+    asked("lost_updates", "lost updates", Unit::Share),
+    asked(
+        "lost_with_storage",
+        "writes lost with a node's storage",
+        Unit::Share,
+    ),
+    asked(
+        "overwritten_unseen",
+        "writes overwritten by clients that had not seen them",
+        Unit::Share,
+    ),
+    asked("hints_kept", "hints kept", Unit::Count),
+    asked("hints_delivered", "hints delivered", Unit::Count),
+    asked("hints_dropped", "hints dropped", Unit::Count),
+    asked(
+        "keys_diverged_at_end",
+        "keys whose replicas differ at the end",
+        Unit::Count,
+    ),
+    asked(
+        "sweep_keys_compared_after_heal",
+        "keys compared by anti-entropy",
+        Unit::Count,
+    ),
+    asked(
+        "time_to_failed_probe_whole_s",
+        "time to the first failed probe, in whole seconds",
+        Unit::Seconds,
+    ),
+    asked(
+        "false_probes_per_minute",
+        "failed probes of nodes that are up, per minute",
+        Unit::PerMinute,
+    ),
+    available("side_1_available", "available on side 1"),
+    available("side_2_available", "available on side 2"),
+    available("side_1_placed", "expected availability on side 1"),
+    available("side_2_placed", "expected availability on side 2"),
+    asked(
+        "side_1_excess",
+        "available on side 1, minus expected",
+        Unit::Points,
+    ),
+    asked(
+        "side_2_excess",
+        "available on side 2, minus expected",
+        Unit::Points,
+    ),
+    asked(
+        "side_1_undetected_excess",
+        "measured minus expected availability on side 1, before detection",
+        Unit::Points,
+    ),
+    asked(
+        "side_2_undetected_excess",
+        "measured minus expected availability on side 2, before detection",
+        Unit::Points,
+    ),
+    asked(
+        "side_1_detected_available",
+        "available after detection on side 1",
+        Unit::Share,
+    ),
+    asked(
+        "side_2_detected_available",
+        "available after detection on side 2",
+        Unit::Share,
+    ),
+    asked(
+        "siblings_after",
+        "reads with siblings after the partition",
+        Unit::Share,
+    ),
+    asked(
+        "converged_after_partition_s",
+        "time to converge after the partition",
+        Unit::Seconds,
+    )
+    .means("how long all diverged keys took to converge after the last partition healed; later divergence is ignored"),
+];
+
+/// The prefix of figure names that end with an age.
+pub const FRESH_AT: &str = "fresh_at_";
+/// The prefix of the figures for all greater ages together.
+pub const FRESH_AFTER: &str = "fresh_after_";
+/// Between the name of a figure and the phase of the run that it is limited to.
+pub const DURING: &str = " during ";
+/// The distribution of t*: how long after a write completes a read sees it.
+#[doc(hidden)]
+pub const T_STAR: &str = "t_star";
+/// Tolerance for floating-point errors in quantiles.
+const ROUNDING: f64 = 1e-9;
+
+const fn share(name: &'static str, label: &'static str) -> Figure<'static> {
+    Figure {
+        name,
+        label,
+        meaning: "",
+        unit: Unit::Share,
+        over_seeds: OverSeeds::Mean,
+        compared: Compared::Number,
+        shown: Shown::Always,
+        is_wrong: false,
+    }
+}
+
+const fn available(name: &'static str, label: &'static str) -> Figure<'static> {
+    Figure {
+        compared: Compared::Difference,
+        ..share(name, label)
+    }
+}
+
+const fn asked(name: &'static str, label: &'static str, unit: Unit) -> Figure<'static> {
+    Figure {
+        unit,
+        compared: Compared::Difference,
+        shown: Shown::IfAsked,
+        ..share(name, label)
+    }
+}
+
+const fn time(
+    name: &'static str,
+    label: &'static str,
+    distribution: &'static str,
+    quantile: f64,
+) -> Figure<'static> {
+    Figure {
+        unit: Unit::Milliseconds,
+        over_seeds: OverSeeds::Quantile(distribution, quantile),
+        compared: Compared::Level,
+        ..share(name, label)
+    }
+}
+
+const fn latency(
+    name: &'static str,
+    label: &'static str,
+    distribution: &'static str,
+    quantile: f64,
+) -> Figure<'static> {
+    time(name, label, distribution, quantile)
+        .means("latency of successful operations, measured from their scheduled start and pooled across seeds")
+}
+
+const fn fresh_at(name: &str, age: Span) -> Figure<'_> {
+    Figure {
+        name,
+        label: "fresh at",
+        meaning: "the share of reads that see a write this long after it completes",
+        unit: Unit::Share,
+        over_seeds: OverSeeds::FreshAt(age),
+        compared: Compared::Difference,
+        shown: Shown::IfAsked,
+        is_wrong: false,
+    }
+}
+
+/// The age from which this share of reads sees a write.
+const fn visible(name: &'static str, label: &'static str, quantile: f64) -> Figure<'static> {
+    Figure {
+        shown: Shown::IfAsked,
+        ..time(name, label, T_STAR, quantile)
+    }
+    .means("how long until a write is visible to this share of reads")
+}

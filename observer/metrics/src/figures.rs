@@ -1,0 +1,339 @@
+//! Every number that the report, the plots and the terminal show for a run. Written to `metrics.json`.
+
+mod aftermath;
+mod atomicity;
+mod causes;
+mod freshness;
+mod gaps;
+mod members;
+mod sessions;
+mod summary_row;
+mod value;
+mod writes;
+
+pub use aftermath::{Convergence, Hints, Lag, LostWrites, RepairPath, Repairs};
+pub use atomicity::Atomicity;
+pub use causes::{CauseRow, Causes, CureRow};
+pub use freshness::{Arrivals, Freshness, TVisibility, ZERO_AGE_MS};
+pub use gaps::GapFigures;
+pub use members::MemberChange;
+pub use sessions::{GuaranteeFigures, SessionShare};
+pub use summary_row::{Interval, SummaryRow};
+pub use value::{EXAMPLES, NamedValue, Value};
+pub use writes::{Divergence, Lifecycle};
+
+use crate::oracle::Checked;
+use serde::{Deserialize, Serialize};
+use tidemark_history::history::ClockFigures;
+use tidemark_proto::event::{Detail, Kind, Milestone, Outcome};
+use tidemark_stats::rate::{Leg, Rate, Spread};
+
+/// All figures of one run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Figures {
+    /// What was run, and how it ended.
+    pub run: RunFigures,
+    /// The faults, in order of their start.
+    pub faults: Vec<FaultFigures>,
+    /// The whole measured time, as one phase named [`WHOLE`].
+    pub whole: PhaseFigures,
+    /// The measured time, split wherever a fault began or ended.
+    pub phases: Vec<PhaseFigures>,
+    /// The measured time in bins of equal length.
+    pub over_time: Vec<TimeBin>,
+    /// P(fresh | age) and t-visibility.
+    pub freshness: Freshness,
+    /// Latency from the intended start, by kind, outcome and phase.
+    pub latency: Vec<LatencyRow>,
+    /// The number of reads that returned each number of versions, in ascending order of versions.
+    pub siblings: Vec<SiblingCount>,
+    /// The plain figures, each a share, a mean or a distribution, in the order of their metrics.
+    pub values: Vec<NamedValue>,
+    /// How many reads broke each session guarantee.
+    #[serde(default)]
+    pub guarantees: Vec<GuaranteeFigures>,
+    /// What became of acknowledged writes, judging by later reads.
+    #[serde(default)]
+    pub lifecycle: Lifecycle,
+    /// Why reads were stale, and what brought the missing writes to the replica.
+    #[serde(default = "not_computed")]
+    pub causes: Measured<Causes>,
+    /// How far keys were from linearizable.
+    #[serde(default = "not_computed")]
+    pub atomicity: Measured<Atomicity>,
+    /// For how long replicas differed.
+    #[serde(default = "not_computed")]
+    pub divergence: Measured<Divergence>,
+    /// One-way delays between nodes, for the legs W, A, R and S.
+    pub legs: Measured<Vec<Leg>>,
+    /// Acknowledged writes that no replica holds any more.
+    pub lost_writes: Measured<LostWrites>,
+    /// Membership changes, in chronological order.
+    pub member_changes: Vec<MemberChange>,
+    /// How long replicas took to converge after everything was healed.
+    pub convergence: Measured<Convergence>,
+    /// What repair did, and what it cost.
+    pub repairs: Measured<Repairs>,
+    /// Repair messages sent while all replicas were equal and no operations were issued; 0 if all is well.
+    pub repairs_at_idle: Measured<u64>,
+    /// Time from a write's completion until its first, second, … replica held it.
+    pub replication_lag: Measured<Vec<Lag>>,
+    /// How well crashes were detected.
+    pub detection: Measured<Detection>,
+    /// Availability on each side of the partitions that split nodes into groups.
+    #[serde(default)]
+    pub sides: Vec<SideFigures>,
+    /// The values that theory predicts, beside the measured ones.
+    #[serde(default)]
+    pub oracles: Vec<Checked>,
+    /// Events that are missing from the history.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<GapFigures>,
+    /// Clocks other than the observer's.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clocks: Vec<ClockFigures>,
+    /// What the figures above leave out.
+    pub excluded: Vec<Excluded>,
+}
+
+fn not_computed<T>() -> Measured<T> {
+    Measured::Missing("it was not computed when the run was observed".to_owned())
+}
+
+/// A figure, or the reason why there is none.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Measured<T> {
+    /// The figure.
+    Known(T),
+    /// Why the figure could not be computed.
+    Missing(String),
+}
+
+impl<T> Measured<T> {
+    /// Returns the figure, if there is one.
+    pub fn known(&self) -> Option<&T> {
+        match self {
+            Self::Known(value) => Some(value),
+            Self::Missing(_) => None,
+        }
+    }
+
+    /// Returns the reason, if the figure is missing.
+    pub fn missing(&self) -> Option<&str> {
+        match self {
+            Self::Known(_) => None,
+            Self::Missing(reason) => Some(reason),
+        }
+    }
+
+    /// Applies `f` to the figure, or keeps the reason.
+    pub fn map<U>(&self, f: impl FnOnce(&T) -> U) -> Measured<U> {
+        match self {
+            Self::Known(value) => Measured::Known(f(value)),
+            Self::Missing(reason) => Measured::Missing(reason.clone()),
+        }
+    }
+}
+
+/// What was run, and how it ended. Times are seconds since the run's epoch.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunFigures {
+    /// The plan's name.
+    pub plan: String,
+    /// `real` or `sim`.
+    pub backend: String,
+    /// The seed.
+    pub seed: u64,
+    /// How much detail of the run's events was kept.
+    pub detail: Detail,
+    /// The last milestone seen; `Started`, `Healed` or `None` if the run broke off.
+    pub ended: Option<Milestone>,
+    /// When measured time began.
+    pub from_s: f64,
+    /// When measured time ended: everything was healed, or the run broke off.
+    pub until_s: f64,
+    /// Time of the last event.
+    pub ended_s: f64,
+    /// The most by which two clients' clocks can differ, in milliseconds. Ages are no more precise than this.
+    pub clock_error_ms: f64,
+    /// Operations that returned, whatever their purpose.
+    pub operations: u64,
+    /// Writes that began and never returned; their outcome is unknown.
+    pub unfinished: u64,
+    /// Number of events of all kinds.
+    pub events: u64,
+    /// Whether operations were issued by hand. They belong to no client, but to the node that was asked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_hand: bool,
+}
+
+/// A fault, and what it touched.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FaultFigures {
+    /// The fault's name in the plan.
+    pub name: String,
+    /// The kind of network rule, machine fault or membership change, such as `partition`.
+    pub kind: String,
+    /// The nodes or links that it applies to, in words.
+    pub about: String,
+    /// When it began, in seconds since the run's epoch.
+    pub from_s: f64,
+    /// When it ended.
+    pub until_s: f64,
+    /// Messages touched by the fault.
+    pub messages: Measured<u64>,
+    /// Operations of the load that had a message touched by the fault.
+    pub operations: Measured<u64>,
+    /// Machine state changes that it caused; for a membership change, how often a node adopted new members.
+    pub machines: u64,
+    /// Whether the fault touched nothing, in which case the run says nothing about it.
+    pub vacuous: Measured<bool>,
+}
+
+/// A span of the measured time, and what clients saw in it. An operation belongs to the phase in which it started.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PhaseFigures {
+    /// Names of the faults in force, joined by ` + `; `quiet` before the first fault, `after <fault>` once none is in force.
+    pub name: String,
+    /// When it began, in seconds since the run's epoch.
+    pub from_s: f64,
+    /// When it ended.
+    pub until_s: f64,
+    /// Whether a fault was in force.
+    pub fault: bool,
+    /// Operations of the load.
+    pub operations: u64,
+    /// Operations that succeeded.
+    pub ok: u64,
+    /// Operations that failed: they did not take effect.
+    pub failed: u64,
+    /// Operations whose outcome is unknown: they may have taken effect.
+    pub unknown: u64,
+    /// Successful operations among all operations.
+    pub availability: Rate,
+    /// Successful reads among all reads.
+    pub reads_available: Rate,
+    /// Successful writes among all writes.
+    pub writes_available: Rate,
+    /// Reads that could have been stale: a write of their key was complete when they started.
+    pub reads: u64,
+    /// Stale reads among these reads, judged in the view that fits the store. This is the headline figure.
+    pub stale: Rate,
+    /// Stale reads among the same reads, always in the single-value view.
+    pub stale_single_value: Rate,
+    /// How many of the same reads overlapped a write of their key, so that either answer is correct.
+    pub concurrent: u64,
+    /// t-staleness: how long the oldest write that a stale read missed had been complete.
+    pub t_staleness_ms: Option<Spread>,
+    /// k-staleness: how many complete writes a stale read missed.
+    pub k_staleness: Option<Spread>,
+    /// When the last read began that missed a write of an earlier phase, in seconds since this phase began.
+    #[serde(default)]
+    pub caught_up_s: Option<f64>,
+    /// Reads that returned more than one version, among all successful reads.
+    pub siblings: Rate,
+    /// Messages handed to the network.
+    pub messages: Measured<u64>,
+    /// Messages touched by a fault.
+    pub messages_touched: Measured<u64>,
+    /// Operations that had a message touched by a fault.
+    pub operations_touched: Measured<u64>,
+}
+
+/// One bin of the measured time.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TimeBin {
+    /// When it began, in seconds since the run's epoch.
+    pub from_s: f64,
+    /// When it ended.
+    pub until_s: f64,
+    /// Operations of the load that started in it.
+    pub operations: u64,
+    /// Successful operations among them.
+    pub availability: Rate,
+    /// Stale reads among the reads that could have been stale.
+    pub stale: Rate,
+}
+
+/// The latencies of one kind of operation with one outcome in one phase.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LatencyRow {
+    /// The kind.
+    pub kind: Kind,
+    /// The outcome.
+    pub outcome: Outcome,
+    /// The phase's name, or [`WHOLE`].
+    pub phase: String,
+    /// Latency from the intended start, in milliseconds.
+    pub ms: Spread,
+    /// The full distribution as (share of operations, ms); empty for single phases.
+    pub percentiles: Vec<(f64, f64)>,
+}
+
+/// How many successful reads returned this many versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub struct SiblingCount {
+    pub versions: u64,
+    pub reads: u64,
+}
+
+/// How soon crashes were detected, and how often a running node was believed to be down.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Detection {
+    /// Crashes of nodes that at least one other node monitored.
+    pub crashes: u64,
+    /// Among all pairs of a crash and a node monitoring it: those detected before the crashed node restarted or the run ended.
+    pub detected: Rate,
+    /// Time from a crash until the first node detected it.
+    pub first_ms: Option<Spread>,
+    /// Time from a crash until each monitoring node detected it.
+    pub each_ms: Option<Spread>,
+    /// Time from a crash until the last monitoring node detected it.
+    pub all_ms: Option<Spread>,
+    /// Time from a crash until the first probe of the crashed node failed; `None` without probes.
+    pub first_failed_probe_ms: Option<Spread>,
+    /// Mean of the same times, each rounded down to whole seconds: full probe periods, if the period is 1 s.
+    #[serde(default)]
+    pub first_failed_probe_whole_s: Option<f64>,
+    /// False positives in the measured time: how often a node began to believe that a running node was down.
+    pub false_positives: u64,
+    /// False positives per minute.
+    pub false_positives_per_minute: Option<f64>,
+    /// How long each false positive lasted, if it ended.
+    pub false_positive_ms: Option<Spread>,
+    /// False suspicions per minute: how often a running node was suspected.
+    pub false_suspicions_per_minute: Option<f64>,
+    /// Failed probes of running nodes, per minute.
+    pub false_probes_per_minute: Option<f64>,
+}
+
+/// Availability for clients that asked the nodes on one side of a partition while it lasted.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SideFigures {
+    /// The partition's name in the plan.
+    pub fault: String,
+    /// The nodes on this side, separated by commas.
+    pub nodes: String,
+    /// The availability that placement allows: the share of requests whose keys have enough replicas on this side.
+    pub expected: Option<f64>,
+    /// Successful operations among all operations.
+    pub available: Rate,
+    /// Availability while the asked node did not yet believe all nodes on the other sides to be down.
+    pub undetected: Rate,
+    /// Availability while the asked node believed all nodes on the other sides to be down.
+    pub detected: Rate,
+}
+
+/// Something that the figures leave out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Excluded {
+    /// What was left out, worded to follow the count.
+    pub what: String,
+    /// How many.
+    pub count: u64,
+}
+
+/// Name of the phase that covers the whole measured time.
+pub const WHOLE: &str = "whole";

@@ -1,0 +1,50 @@
+//! How far keys were from linearizable.
+
+use serde::{Deserialize, Serialize};
+use tidemark_stats::rate::{Rate, Spread};
+
+/// Atomicity scores: Γ of values, Δ and k of keys. A key has scores if no read returned siblings or an unexplained value.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Atomicity {
+    /// Keys that have scores.
+    pub keys: u64,
+    /// Keys that are linearizable.
+    pub linearizable: u64,
+    /// Keys for which every read returned one of the two latest values: k is 1 or 2.
+    pub two_atomic: u64,
+    /// Values with a Γ above 0, or above the error of the clients' clocks.
+    pub positive: Rate,
+    /// Γ of these values.
+    pub gamma_ms: Option<Spread>,
+    /// Δ of the keys.
+    pub delta_ms: Option<Spread>,
+    /// k of the keys, or a lower bound.
+    pub k: Option<Spread>,
+    /// Keys for which only a lower bound of k is known.
+    pub k_at_least: u64,
+    /// The value with the greatest Γ, by its write and its key.
+    pub worst: Option<String>,
+    /// Keys without scores because a read returned siblings.
+    pub with_siblings: u64,
+    /// Keys without scores because no write explains what a read returned. They are not linearizable.
+    pub unexplained: u64,
+    /// Values that were forgotten before all overlapping operations had returned; their Γ may be greater.
+    pub at_least: u64,
+    /// Reads of forgotten values, which no figure above counts.
+    pub late: u64,
+}
+
+impl Atomicity {
+    /// Returns the share of linearizable keys among the keys for which this is known.
+    #[must_use]
+    pub fn linearizable_share(&self) -> Option<f64> {
+        let known = self.keys + self.unexplained;
+        (known > 0).then(|| self.linearizable as f64 / known as f64)
+    }
+
+    /// Returns the share of keys with k = 1 or k = 2, among the keys that have scores.
+    #[must_use]
+    pub fn two_atomic_share(&self) -> Option<f64> {
+        (self.keys > 0).then(|| self.two_atomic as f64 / self.keys as f64)
+    }
+}

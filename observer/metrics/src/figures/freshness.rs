@@ -1,0 +1,65 @@
+//! How likely a read is fresh, by the age of the write before it: measured from reads, and again from arrivals at replicas.
+
+use super::Measured;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use tidemark_stats::rate::{AgeBin, Rate, Spread};
+
+/// P(fresh | age). The age is the read's start minus the finish of the newest complete write of its key.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Freshness {
+    /// The curve by age, youngest first; bins without reads are left out.
+    pub curve: Vec<AgeBin>,
+    /// Reads at an age below [`ZERO_AGE_MS`]: P(fresh | 0).
+    pub at_zero: Rate,
+    /// Reads at about the age that is the map's key: from 0.8 to 1.25 times that age.
+    #[serde(default)]
+    pub fresh_at: BTreeMap<String, Rate>,
+    /// Reads at the age that is the map's key, or a greater one.
+    #[serde(default)]
+    pub fresh_after: BTreeMap<String, Rate>,
+    /// The age from which P(fresh | age) is at least `p`, for p = 0.5, 0.9, 0.99, 0.999.
+    pub t_visibility: Vec<TVisibility>,
+    /// The second estimate, from when writes and reads arrived at replicas.
+    pub arrivals: Measured<Arrivals>,
+}
+
+/// The age from which a read is fresh with probability `p`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TVisibility {
+    /// The probability.
+    pub p: f64,
+    /// The age according to the freshness curve.
+    pub from_reads_ms: Measured<f64>,
+    /// The age according to arrivals: the p-quantile of t*.
+    pub from_arrivals_ms: Measured<f64>,
+    /// 95% interval of the age from arrivals, by order statistics; `None` if it has no upper end.
+    #[serde(default)]
+    pub from_arrivals_interval_ms: Option<(f64, f64)>,
+}
+
+/// t*: how long after a write completes a read must start to be fresh, according to when both arrived at replicas.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Arrivals {
+    /// Pairs of a write and the first read after it.
+    pub pairs: u64,
+    /// Pairs whose write reached none of the replicas that answered the read.
+    pub never: u64,
+    /// Pairs left out because it is unknown when the read reached the replicas that answered.
+    pub unmatched: u64,
+    /// Pairs with t* = 0 among all pairs: the second estimate of P(fresh | 0).
+    pub at_zero: Rate,
+    /// The same for greater ages: pairs with t* up to the age that is the map's key.
+    #[serde(default)]
+    pub fresh_at: BTreeMap<String, Rate>,
+    /// t* in milliseconds, over the pairs that have one.
+    pub t_star_ms: Spread,
+    /// Quantiles of t* at 0, 1/1000, …, 1, in milliseconds. The list ends early if some writes never arrived.
+    #[serde(default)]
+    pub quantiles_ms: Vec<f64>,
+    /// P(t* ≤ t) at the edges of the freshness curve's bins, as (t in ms, probability).
+    pub curve: Vec<(f64, f64)>,
+}
+
+/// Ages below this count as zero.
+pub const ZERO_AGE_MS: f64 = 0.1;

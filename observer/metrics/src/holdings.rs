@@ -1,0 +1,185 @@
+//! What each replica holds of each key, according to its latest report. A restarted node holds nothing until it reports again.
+
+use crate::judge::Judge;
+use bytes::Bytes;
+use smallvec::SmallVec;
+use tidemark_proto::event::{Event, MachineChange};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::message::Method;
+use tidemark_stats::lookup::Lookup;
+
+#[derive(Default)]
+pub(crate) struct Holdings {
+    keys: Vec<Key>,
+    places: Lookup<Bytes, usize>,
+    before: SmallVec<[OperationId; 1]>,
+    inventory: Option<Inventory>,
+}
+
+/// Reads of every key from every node, in place of reports by the nodes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Inventory {
+    Complete,
+    /// Some node did not answer at the end.
+    Incomplete,
+}
+
+pub(crate) struct Key {
+    pub(crate) name: Bytes,
+    /// The replicas, from the key's preference list; empty if they are not known.
+    pub(crate) replicas: SmallVec<[NodeId; 3]>,
+    held: SmallVec<[Held; 3]>,
+    gone: SmallVec<[OperationId; 1]>,
+}
+
+pub(crate) struct Held {
+    node: NodeId,
+    pub(crate) digest: u64,
+    pub(crate) versions: SmallVec<[OperationId; 1]>,
+}
+
+impl Holdings {
+    /// Updates the state. The judge must have seen the event already.
+    pub(crate) fn observe(&mut self, event: &Event, judge: &Judge) {
+        match event {
+            Event::Placed { key, nodes } => {
+                self.key(key).replicas = SmallVec::from_slice(nodes);
+            }
+            Event::Stored(stored) => {
+                let is_inventory = stored.method == Method::Get;
+                if is_inventory {
+                    self.inventory.get_or_insert(Inventory::Complete);
+                    if stored.versions == [OperationId::NONE] {
+                        self.inventory = Some(Inventory::Incomplete);
+                        return;
+                    }
+                }
+                let key = self.key(&stored.key);
+                if is_inventory && !key.replicas.contains(&stored.node) {
+                    key.replicas.push(stored.node);
+                }
+                let is_back = |gone| stored.versions.iter().any(|id| has(judge, *id, gone));
+                key.gone.retain(|gone| !is_back(*gone));
+                let held = &mut key.held;
+                let place = held.iter().position(|held| held.node == stored.node);
+                let before = place.map(|place| held.remove(place).versions);
+                if !stored.versions.is_empty() {
+                    held.push(Held {
+                        node: stored.node,
+                        digest: stored.digest,
+                        versions: SmallVec::from_slice(&stored.versions),
+                    });
+                }
+                self.before = before.unwrap_or_default();
+            }
+            _ => {
+                if let Some(node) = restarted(event) {
+                    self.keys.iter_mut().for_each(|key| key.forget(node, judge));
+                }
+            }
+        }
+    }
+
+    /// The versions that the node of the last `Stored` event held of that key before it.
+    pub(crate) fn before(&self) -> &[OperationId] {
+        &self.before
+    }
+
+    /// Whether every key could be read from every node at the end; `None` if the nodes reported what they hold themselves.
+    pub(crate) fn inventory(&self) -> Option<Inventory> {
+        self.inventory
+    }
+
+    /// Every key that was stored or whose replicas are known.
+    pub(crate) fn keys(&self) -> &[Key] {
+        &self.keys
+    }
+
+    /// Finds a key, if its replicas are known.
+    pub(crate) fn of(&self, key: &Bytes) -> Option<&Key> {
+        let place = self.places.get(key)?;
+        Some(&self.keys[*place]).filter(|key| !key.replicas.is_empty())
+    }
+
+    pub(crate) fn held(&self, key: &Bytes, node: NodeId) -> &[OperationId] {
+        let key = self.places.get(key).map(|place| &self.keys[*place]);
+        let held = key.and_then(|key| key.held(node));
+        held.map_or(&[], |held| &held.versions)
+    }
+
+    /// Versions lost in a restart: no other node held them or a version that supersedes them, and they have not come back.
+    pub(crate) fn gone(&self, key: &Bytes) -> &[OperationId] {
+        let place = self.places.get(key);
+        place.map_or(&[], |place| &self.keys[*place].gone)
+    }
+
+    /// The versions that all nodes together hold of a key, with duplicates.
+    pub(crate) fn versions(&self, key: &Bytes) -> Vec<OperationId> {
+        let place = self.places.get(key);
+        let held = place.map_or(&[][..], |place| &self.keys[*place].held);
+        let versions = held.iter().flat_map(|held| held.versions.iter());
+        versions.copied().collect()
+    }
+
+    fn key(&mut self, key: &Bytes) -> &mut Key {
+        let place = match self.places.get(key) {
+            Some(place) => *place,
+            None => {
+                self.keys.push(Key {
+                    name: key.clone(),
+                    replicas: SmallVec::new(),
+                    held: SmallVec::new(),
+                    gone: SmallVec::new(),
+                });
+                self.places.insert(key.clone(), self.keys.len() - 1);
+                self.keys.len() - 1
+            }
+        };
+        &mut self.keys[place]
+    }
+}
+
+impl Key {
+    pub(crate) fn held(&self, node: NodeId) -> Option<&Held> {
+        self.held.iter().find(|held| held.node == node)
+    }
+
+    /// Removes what a restarted node held, and remembers which versions were lost with it.
+    fn forget(&mut self, node: NodeId, judge: &Judge) {
+        let Some(place) = self.held.iter().position(|held| held.node == node) else {
+            return;
+        };
+        let versions = self.held.remove(place).versions;
+        let left = || self.held.iter().flat_map(|held| &held.versions);
+        let is_last = |version: &OperationId| !left().any(|other| has(judge, *other, *version));
+        self.gone.extend(versions.into_iter().filter(is_last));
+    }
+
+    pub(crate) fn holders(&self) -> impl ExactSizeIterator<Item = NodeId> {
+        self.held.iter().map(|held| held.node)
+    }
+
+    /// Whether all replicas hold the same versions with the same clocks, or all hold nothing.
+    pub(crate) fn is_equal_everywhere(&self) -> bool {
+        let digest = |node: &NodeId| self.held(*node).map(|held| held.digest);
+        let mut digests = self.replicas.iter().map(digest);
+        let first = digests.next();
+        digests.all(|digest| Some(digest) == first)
+    }
+}
+
+/// Whether `version` includes `other`: they are the same, or `version` supersedes it.
+pub(crate) fn has(judge: &Judge, version: OperationId, other: OperationId) -> bool {
+    version == other || judge.supersedes(version, other)
+}
+
+pub(crate) fn restarted(event: &Event) -> Option<NodeId> {
+    match event {
+        Event::Machine {
+            node,
+            change: MachineChange::Restarted | MachineChange::RestartedEmpty,
+            ..
+        } => Some(*node),
+        _ => None,
+    }
+}

@@ -1,0 +1,468 @@
+//! Judges every read when it returns: which writes were complete before it started, but are missing from its answer?
+//!
+//! There are two views of an answer. *Single-value*: a write is newer than another if it started after the other had finished. A
+//! read is stale if some complete write is newer than every version it returned. *Multi-value*: a write supersedes its causal
+//! ancestors. A read is stale if some complete write is neither returned nor an ancestor of what was returned. A write's ancestors
+//! are the versions in the answer that its context came from, and their ancestors. Ancestry never comes from the store's clocks.
+//!
+//! The store decides which view counts ([`View`]). If it keeps one value per key, one of two concurrent writes rightly replaces
+//! the other, so only the single-value view is fair.
+//!
+//! A write that was not acknowledged is never *complete*: no read must return it, and it is never lost. But once a read has returned
+//! it, it has taken effect. In the single-value view it has therefore finished when the first such read ends, and later writes are newer.
+//! [`Judge::observe`] alone applies this only to writes that have returned; [`observe`](crate::observe::observe) looks ahead for the
+//! outcomes of those in flight.
+//!
+//! Doubt counts in the store's favour. A write that finishes exactly when a read starts is concurrent with it, unless the same client
+//! issued the write first. A read that found nothing may have met any delete
+//! that could have taken effect. Such a delete excuses its ancestors. If it had no context, it deletes whatever its coordinator finds,
+//! so it excuses everything that began before it returned or, if it timed out, before a node stored it. A delete itself is missed only if
+//! one of its ancestors is returned.
+//!
+//! A version whose write is unknown may have superseded anything, so a read that returned one is not judged, nor is a node that
+//! holds one. A write whose context came from an unknown operation may have superseded anything as well.
+//!
+//! *Horizon*: only a limited number of recent operations is remembered. Of older writes that an acknowledged write has superseded
+//! or a delete has deleted, only a count is left. It is exact for every read that supersedes all such writes of its key, or none.
+//! Questions about forgotten operations are answered in the store's favour and counted: as reads that are at least as stale as
+//! stated ([`Judgement::is_at_least`]), or in [`Judge::forgotten`].
+
+mod answers;
+mod behind;
+mod gaps;
+mod guarantees;
+mod known;
+mod lookahead;
+mod missing;
+mod order;
+mod past;
+mod session;
+mod verdict;
+mod writes;
+
+pub(crate) use behind::Behind;
+pub use guarantees::{Guarantee, Guarantees};
+pub use known::Known;
+pub use lookahead::Lookahead;
+pub use verdict::{Judgement, Lost, Staleness, Verdict};
+
+use answers::{Answer, Answers};
+use bytes::Bytes;
+use smallvec::SmallVec;
+use std::time::Duration;
+use tidemark_proto::event::{Event, Invocation, Kind, Operation, Outcome};
+use tidemark_proto::id::{OperationId, Role};
+use tidemark_stats::lookup::Lookup;
+use writes::{Told, Write, Writes};
+
+/// What the store does with concurrent writes, which decides what a read must return.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum View {
+    /// It keeps all of them: reads are judged in the multi-value view.
+    #[default]
+    Siblings,
+    /// It keeps one of them: reads are judged in the single-value view.
+    OneValue,
+}
+
+/// Judges reads by the writes seen so far, within the horizon.
+pub struct Judge {
+    view: View,
+    keys: Vec<(Bytes, Writes)>,
+    places: Lookup<Bytes, u32>,
+    answers: Answers,
+    guarantees: Guarantees,
+    missed: Vec<(OperationId, Duration)>,
+    forgotten: u64,
+    is_by_hand: bool,
+    /// Whether a gap may hold a delete, which may also affect keys not seen yet.
+    has_gap: bool,
+    has_unknown_delete: bool,
+}
+
+impl Default for Judge {
+    fn default() -> Self {
+        Self::new(View::default())
+    }
+}
+
+impl Judge {
+    /// Judges reads in this view, and remembers [`HORIZON`] operations.
+    #[must_use]
+    pub fn new(view: View) -> Self {
+        Self::with_horizon(view, HORIZON)
+    }
+
+    /// Judges reads in this view, and remembers this many operations.
+    #[must_use]
+    pub fn with_horizon(view: View, operations: usize) -> Self {
+        Self {
+            view,
+            keys: Vec::new(),
+            places: Lookup::default(),
+            answers: Answers::new(operations),
+            guarantees: Guarantees::default(),
+            missed: Vec::new(),
+            forgotten: 0,
+            is_by_hand: false,
+            has_gap: false,
+            has_unknown_delete: false,
+        }
+    }
+
+    /// Takes in an event. Returns a verdict if it is an answered read of the load.
+    pub fn observe(&mut self, event: &Event) -> Option<Verdict> {
+        self.guarantees = Guarantees::default();
+        self.missed.clear();
+        match event {
+            Event::Invoked(invocation) => {
+                self.begin(invocation);
+                None
+            }
+            Event::Returned(operation) if operation.kind == Kind::Get => self.read(operation),
+            Event::Returned(operation) => {
+                self.end(operation);
+                None
+            }
+            Event::Gap(gap) => {
+                self.doubt(gap);
+                None
+            }
+            Event::Stored(stored) => {
+                if self.has_unknown_delete
+                    && let Some(answer) = self.answers.get(stored.operation)
+                    && answer.is_write
+                {
+                    (self.keys[answer.place as usize].1).delete_late(answer.versions[0]);
+                }
+                None
+            }
+            Event::Placed { .. }
+            | Event::Sent { .. }
+            | Event::Received { .. }
+            | Event::Refused { .. }
+            | Event::Upkeep(_)
+            | Event::Fate(_)
+            | Event::Fault(_)
+            | Event::Machine { .. }
+            | Event::Milestone { .. } => None,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn view(&self) -> View {
+        self.view
+    }
+
+    /// What the last event says about session guarantees. Empty unless it is an answered read of the load.
+    #[must_use]
+    pub fn guarantees(&self) -> Guarantees {
+        self.guarantees
+    }
+
+    /// The writes that the last event missed, and when each was complete. Empty unless it is a stale read of the load.
+    #[must_use]
+    pub fn missed(&self) -> &[(OperationId, Duration)] {
+        &self.missed
+    }
+
+    /// Whether one write of a key supersedes another, according to the contexts that clients used. For an update, whether it may have.
+    #[must_use]
+    pub fn supersedes(&self, newer: OperationId, older: OperationId) -> bool {
+        let both = [newer, older].map(|id| self.answers.get(id).filter(|answer| answer.is_write));
+        let [Some(newer), Some(older)] = both else {
+            return false;
+        };
+        let writes = &self.keys[newer.place as usize].1;
+        let (own, other) = (newer.versions[0], older.versions[0]);
+        let covers = |write: &Write| write.ancestors.contains(other) || other < write.doubt;
+        newer.place == older.place && own != other && writes.get(own).is_some_and(covers)
+    }
+
+    /// Whether a replica that holds `version` no longer lacks `write`: it is that write or supersedes it. A write that began after
+    /// `write` was complete only counts if the store keeps one value, or if it deletes whatever there is; otherwise it is a sibling.
+    #[must_use]
+    pub fn brings(&self, version: OperationId, write: OperationId) -> bool {
+        let is_enough = || self.view == View::OneValue || self.deletes_all(version);
+        version == write
+            || self.supersedes(version, write)
+            || is_enough() && self.precedes(write, version) == Some(true)
+    }
+
+    /// Whether the operation is a delete without a context.
+    fn deletes_all(&self, id: OperationId) -> bool {
+        let answer = self.answers.get(id).filter(|answer| answer.is_write);
+        answer.is_some_and(|answer| {
+            let writes = &self.keys[answer.place as usize].1;
+            let write = writes.get(answer.versions[0]);
+            write.is_some_and(Write::is_blind_delete)
+        })
+    }
+
+    /// Whether the operation is a write that supersedes others.
+    #[must_use]
+    pub fn is_update(&self, id: OperationId) -> bool {
+        let answer = self.answers.get(id).filter(|answer| answer.is_write);
+        let write = answer.and_then(|answer| {
+            let writes = &self.keys[answer.place as usize].1;
+            writes.get(answer.versions[0])
+        });
+        write.is_some_and(|write| write.ancestors.end() > 0)
+    }
+
+    /// The keys of all operations, in order of first use.
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.keys.iter().map(|(key, _)| key)
+    }
+
+    /// The index of a key in [`Judge::keys`].
+    pub(crate) fn number(&self, key: &Bytes) -> Option<usize> {
+        self.places.get(key).map(|place| *place as usize)
+    }
+
+    /// Whether this operation may have existed, but is beyond the horizon or in a gap.
+    pub(crate) fn is_forgotten(&self, id: OperationId) -> bool {
+        self.answers.is_forgotten(id) || self.answers.may_be_missing(id)
+    }
+
+    /// Whether nodes issued some of the operations, as they do for people who ask them by hand.
+    #[must_use]
+    pub fn is_by_hand(&self) -> bool {
+        self.is_by_hand
+    }
+
+    /// The number of writes that began and have not returned.
+    #[must_use]
+    pub fn unfinished(&self) -> u64 {
+        self.keys.iter().map(|(_, writes)| writes.open()).sum()
+    }
+
+    /// The number of acknowledged writes.
+    #[must_use]
+    pub fn acknowledged(&self) -> u64 {
+        let keys = self.keys.iter();
+        keys.map(|(_, writes)| writes.acknowledged()).sum()
+    }
+
+    /// How often something beyond the horizon was needed: a write's context, the operation that a return belongs to, or the
+    /// writes before a very long read.
+    #[must_use]
+    pub fn forgotten(&self) -> u64 {
+        self.forgotten
+    }
+
+    /// Returns the acknowledged writes of a key that are not in `held` and that neither `held` nor a delete has superseded, and
+    /// the number of further ones beyond the horizon. Returns none if `held` contains an unknown write.
+    #[must_use]
+    pub fn lost(&self, key: &Bytes, held: &[OperationId]) -> (Vec<Lost>, u64) {
+        let Some(place) = self.places.get(key).copied() else {
+            return (Vec::new(), 0);
+        };
+        let held = self.versions(place, held);
+        if held.has_unmatched {
+            return (Vec::new(), 0);
+        }
+        self.keys[place as usize].1.lost(&held.told())
+    }
+
+    /// Whether one write of a key had finished before another began. `None` if one of them is beyond the horizon.
+    #[must_use]
+    pub fn precedes(&self, first: OperationId, second: OperationId) -> Option<bool> {
+        let both = [first, second];
+        let [first, second] = both.map(|id| self.answers.get(id));
+        let Some((first, second)) = first.zip(second) else {
+            let is_forgotten = both.iter().any(|id| self.answers.is_forgotten(*id));
+            return (!is_forgotten).then_some(false);
+        };
+        if first.place != second.place || !first.is_write || !second.is_write {
+            return Some(false);
+        }
+        let writes = &self.keys[first.place as usize].1;
+        writes.precedes(first.versions[0], second.versions[0])
+    }
+
+    fn begin(&mut self, invocation: &Invocation) {
+        if invocation.kind == Kind::Get || self.answers.get(invocation.id).is_some() {
+            return;
+        }
+        let place = self.place(&invocation.key);
+        let source = invocation
+            .context_from
+            .filter(|from| *from != invocation.id);
+        let behind = source.and_then(|source| self.answers.get(source));
+        let behind = behind.filter(|answer| answer.place == place);
+        let versions = behind.map_or(&[][..], |answer| &answer.versions);
+        let writes = &mut self.keys[place as usize].1;
+        let has_forgotten = source.is_some_and(|source| {
+            self.answers.get(source).is_none()
+                || versions
+                    .iter()
+                    .any(|version| writes.get(*version).is_none())
+        });
+        let has_forgotten = has_forgotten || behind.is_some_and(|answer| answer.has_forgotten);
+        self.forgotten += u64::from(has_forgotten);
+        let told = Told {
+            versions,
+            has_forgotten,
+        };
+        let index = writes.begin(invocation, &told);
+        let read_at = match behind {
+            Some(answer) => answer.read_at,
+            None => source.map(|_| invocation.invoked),
+        };
+        writes.date_context(index, read_at);
+        let answer = Answer {
+            place,
+            is_write: true,
+            has_forgotten,
+            read_at,
+            versions: SmallVec::from_slice(&[index]),
+        };
+        self.remember(invocation.id, answer);
+    }
+
+    fn end(&mut self, operation: &Operation) {
+        if self.answers.is_forgotten(operation.id) {
+            self.forgotten += 1;
+            return;
+        }
+        self.begin(&Invocation {
+            id: operation.id,
+            purpose: operation.purpose,
+            kind: operation.kind,
+            key: operation.key.clone(),
+            intended: operation.intended,
+            invoked: operation.invoked,
+            context_from: operation.context_from,
+        });
+        let place = self.place(&operation.key);
+        let told = self.versions(place, &operation.versions);
+        let answer = self.answers.get_mut(operation.id);
+        let Some(answer) = answer.filter(|answer| answer.is_write && answer.place == place) else {
+            return;
+        };
+        let index = answer.versions[0];
+        answer.has_forgotten |= told.has_forgotten || told.has_unmatched;
+        let read = Told {
+            has_forgotten: answer.has_forgotten,
+            ..told.told()
+        };
+        let writes = &mut self.keys[place as usize].1;
+        writes.resolve(index, &read, operation.outcome);
+        if operation.context_from == Some(operation.id) {
+            answer.read_at = Some(operation.returned);
+            writes.date_context(index, answer.read_at);
+        }
+        let others = told.indices.into_iter();
+        answer
+            .versions
+            .extend(others.filter(|version| *version != index));
+        writes.end(index, operation.returned, operation.outcome);
+        self.has_unknown_delete |=
+            (operation.kind, operation.outcome) == (Kind::Delete, Outcome::Unknown);
+    }
+
+    fn read(&mut self, operation: &Operation) -> Option<Verdict> {
+        if operation.outcome != Outcome::Ok {
+            return None;
+        }
+        let place = self.place(&operation.key);
+        let versions = self.versions(place, &operation.versions);
+        let told = versions.told();
+        let writes = &mut self.keys[place as usize].1;
+        let verdict = (operation.purpose.is_measured()).then(|| {
+            let (judgement, guarantees) = writes.judge(operation, &told, &mut self.missed);
+            self.guarantees = guarantees;
+            match judgement {
+                None => {
+                    let read = (operation.invoked, operation.id);
+                    self.forgotten += u64::from(writes.has_outlived(read));
+                    Verdict::NothingWritten
+                }
+                Some(_) if versions.has_unmatched => Verdict::Unmatched,
+                Some(judgement) => Verdict::Judged(judgement),
+            }
+        });
+        if versions.has_unmatched {
+            self.guarantees = Guarantees::default();
+            self.missed.clear();
+        }
+        writes.read((operation.returned, operation.id), &told);
+        let answer = Answer {
+            place,
+            is_write: false,
+            read_at: Some(operation.returned),
+            has_forgotten: versions.has_forgotten || versions.has_unmatched,
+            versions: versions.indices,
+        };
+        self.remember(operation.id, answer);
+        verdict
+    }
+
+    fn remember(&mut self, id: OperationId, answer: Answer) {
+        self.is_by_hand |= id.issuer().role() != Role::Client;
+        let Some(oldest) = self.answers.insert(id, answer) else {
+            return;
+        };
+        match self.answers.get(oldest) {
+            Some(answer) if answer.is_write => {
+                for forgotten in self.keys[answer.place as usize].1.retire() {
+                    self.answers.forget(forgotten);
+                }
+            }
+            Some(_) | None => self.answers.forget(oldest),
+        }
+    }
+
+    fn place(&mut self, key: &Bytes) -> u32 {
+        if let Some(place) = self.places.get(key) {
+            return *place;
+        }
+        let place = u32::try_from(self.keys.len()).expect("fewer than 2^32 keys");
+        let mut writes = Writes::new(self.view);
+        if self.has_gap {
+            writes.excuse();
+        }
+        self.keys.push((key.clone(), writes));
+        self.places.insert(key.clone(), place);
+        place
+    }
+
+    fn versions(&self, place: u32, ids: &[OperationId]) -> Versions {
+        let mut versions = Versions::default();
+        for id in ids {
+            match self.answers.get(*id) {
+                Some(answer) if answer.place == place && answer.is_write => {
+                    versions.indices.push(answer.versions[0]);
+                    // What this write supersedes is uncertain, so what the answer supersedes is too.
+                    versions.has_forgotten |= answer.has_forgotten;
+                }
+                None if self.answers.is_forgotten(*id) => versions.has_forgotten = true,
+                Some(_) | None => versions.has_unmatched = true,
+            }
+        }
+        versions
+    }
+}
+
+#[derive(Default)]
+struct Versions {
+    indices: Indices,
+    has_forgotten: bool,
+    has_unmatched: bool,
+}
+
+impl Versions {
+    fn told(&self) -> Told<'_> {
+        Told {
+            versions: &self.indices,
+            has_forgotten: self.has_forgotten,
+        }
+    }
+}
+
+/// Writes of one key, as indices in its [`Writes`].
+type Indices = SmallVec<[u32; 2]>;
+
+/// The number of operations remembered by default: far more than lie between a read and the write that carries its context.
+pub const HORIZON: usize = 1_000_000;

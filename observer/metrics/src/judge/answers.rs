@@ -1,0 +1,97 @@
+//! The answers of the last operations, to look up contexts and versions.
+
+use super::Indices;
+use std::collections::VecDeque;
+use std::collections::hash_map::Entry;
+use std::time::Duration;
+use tidemark_proto::id::{NodeId, OperationId, Role};
+use tidemark_stats::lookup::Lookup;
+
+/// The versions in an operation's answer.
+pub(super) struct Answer {
+    pub(super) place: u32,
+    pub(super) is_write: bool,
+    /// Whether some versions in it were already forgotten.
+    pub(super) has_forgotten: bool,
+    /// When the latest read behind it returned: this operation, or the one that its context comes from.
+    pub(super) read_at: Option<Duration>,
+    /// A write's own version comes first.
+    pub(super) versions: Indices,
+}
+
+/// The answers of the last `horizon` operations, and a record of which others were forgotten.
+pub(super) struct Answers {
+    horizon: usize,
+    answers: Lookup<OperationId, Answer>,
+    order: VecDeque<OperationId>,
+    /// Each issuer's last forgotten operation.
+    forgotten: Lookup<NodeId, u64>,
+    /// Each issuer's last operation that may be in a gap.
+    missing: Lookup<NodeId, u64>,
+    /// Whether any client's operation may be in a gap.
+    clients_missing: bool,
+}
+
+impl Answers {
+    pub(super) fn new(horizon: usize) -> Self {
+        Self {
+            horizon,
+            answers: Lookup::default(),
+            order: VecDeque::new(),
+            forgotten: Lookup::default(),
+            missing: Lookup::default(),
+            clients_missing: false,
+        }
+    }
+
+    /// The issuer's operations up to `last` may be in a gap.
+    pub(super) fn miss(&mut self, last: OperationId) {
+        let missing = self.missing.entry(last.issuer()).or_default();
+        *missing = last.sequence().max(*missing);
+    }
+
+    pub(super) fn miss_clients(&mut self) {
+        self.clients_missing = true;
+    }
+
+    /// Whether this operation may have existed, but is in a gap.
+    pub(super) fn may_be_missing(&self, id: OperationId) -> bool {
+        let missing = self.missing.get(&id.issuer());
+        let is_missing = match id.issuer().role() {
+            Role::Client => self.clients_missing,
+            Role::Node | Role::Gateway => missing.is_some_and(|last| id.sequence() <= *last),
+        };
+        is_missing && !self.answers.contains_key(&id)
+    }
+
+    pub(super) fn get(&self, id: OperationId) -> Option<&Answer> {
+        self.answers.get(&id)
+    }
+
+    pub(super) fn get_mut(&mut self, id: OperationId) -> Option<&mut Answer> {
+        self.answers.get_mut(&id)
+    }
+
+    /// Adds an answer, unless the operation has one. Returns the oldest operation if there are too many.
+    pub(super) fn insert(&mut self, id: OperationId, answer: Answer) -> Option<OperationId> {
+        let Entry::Vacant(place) = self.answers.entry(id) else {
+            return None;
+        };
+        place.insert(answer);
+        self.order.push_back(id);
+        let is_full = self.order.len() > self.horizon;
+        is_full.then(|| self.order.pop_front()).flatten()
+    }
+
+    pub(super) fn forget(&mut self, id: OperationId) {
+        self.answers.remove(&id);
+        let last = self.forgotten.entry(id.issuer()).or_default();
+        *last = id.sequence().max(*last);
+    }
+
+    /// Whether this operation may have existed, but its answer is forgotten.
+    pub(super) fn is_forgotten(&self, id: OperationId) -> bool {
+        let last = self.forgotten.get(&id.issuer());
+        last.is_some_and(|last| id.sequence() <= *last) && !self.answers.contains_key(&id)
+    }
+}

@@ -1,0 +1,47 @@
+//! What is known about a write.
+
+use super::Judge;
+use bytes::Bytes;
+use tidemark_proto::id::OperationId;
+
+/// What is known about a possible write of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Known {
+    /// It has not returned.
+    Open,
+    /// It was acknowledged.
+    Acknowledged,
+    /// It failed.
+    Failed,
+    /// It may or may not have taken effect.
+    Unknown,
+    /// It may have been a write of the key, but is beyond the horizon or in a gap.
+    Forgotten,
+    /// No such write has been seen.
+    Nothing,
+}
+
+impl Judge {
+    /// Returns what is known about a possible write of `key`.
+    #[must_use]
+    pub fn known(&self, key: &Bytes, id: OperationId) -> Known {
+        let place = self.places.get(key).copied();
+        match self.answers.get(id).zip(place) {
+            Some((answer, place)) if answer.place == place && answer.is_write => {
+                let write = self.keys[place as usize].1.get(answer.versions[0]);
+                write.map_or(Known::Forgotten, |write| write.known())
+            }
+            Some(_) => Known::Nothing,
+            None if self.is_forgotten(id) => Known::Forgotten,
+            None => Known::Nothing,
+        }
+    }
+
+    /// If a write was not acknowledged: the read by whose end it had taken effect.
+    #[doc(hidden)]
+    pub fn witness(&self, id: OperationId) -> Option<OperationId> {
+        let answer = self.answers.get(id).filter(|answer| answer.is_write)?;
+        let write = self.keys[answer.place as usize].1.get(answer.versions[0])?;
+        write.witness().map(|(_, read)| read)
+    }
+}

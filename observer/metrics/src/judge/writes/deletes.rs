@@ -1,0 +1,97 @@
+//! The deletes of a key, and what they may have deleted.
+
+use super::{Write, Writes};
+use crate::judge::Known;
+use crate::judge::order::{Moment, precedes};
+use std::time::Duration;
+use tidemark_proto::event::Outcome;
+use tidemark_proto::id::OperationId;
+use tidemark_stats::ranges::Ranges;
+
+pub(super) struct Delete {
+    pub(super) index: u32,
+    pub(super) is_blind: bool,
+    pub(super) deletes: Ranges,
+}
+
+impl Writes {
+    pub(super) fn begin_delete(&mut self, delete: Delete) {
+        self.open_deletes += 1;
+        self.open_blind_deletes += u32::from(delete.is_blind);
+        self.has_delete_with_context |= !delete.is_blind;
+        self.deleted.extend(&delete.deletes);
+        self.deletes.push_back(delete);
+    }
+
+    pub(super) fn end_delete(&mut self, index: u32, outcome: Outcome) {
+        let before = self.next_index();
+        let place = self.place_of_delete(index);
+        let place = place.expect("an open delete is among the deletes");
+        self.open_deletes -= 1;
+        self.open_blind_deletes -= u32::from(self.deletes[place].is_blind);
+        if outcome == Outcome::Failed {
+            self.deletes.remove(place);
+            self.deleted = self.past.deleted.clone();
+            for delete in &self.deletes {
+                self.deleted.extend(&delete.deletes);
+            }
+            return;
+        }
+        self.last_delete = self.last_delete.max(self.get(index).map(Write::finish));
+        if self.deletes[place].is_blind {
+            self.deletes[place].deletes = Ranges::below(before);
+            self.deleted.extend(&self.deletes[place].deletes);
+        }
+    }
+
+    /// Takes in that a node has stored a write. A delete without a context that timed out may have found all that has begun since.
+    pub(in crate::judge) fn delete_late(&mut self, index: u32) {
+        let before = self.next_index();
+        if self.get(index).map(Write::known) == Some(Known::Unknown)
+            && let Some(place) = self.place_of_delete(index)
+            && self.deletes[place].is_blind
+        {
+            self.deletes[place].deletes = Ranges::below(before);
+            self.deleted.extend(&self.deletes[place].deletes);
+        }
+    }
+
+    pub(super) fn place_of_delete(&self, index: u32) -> Option<usize> {
+        self.deletes
+            .binary_search_by_key(&index, |delete| delete.index)
+            .ok()
+    }
+
+    /// Allows for an unrecorded delete of everything that has begun, which may take effect at any time from now on.
+    pub(in crate::judge) fn excuse(&mut self) {
+        let all = Ranges::below(self.next_index());
+        self.deleted.extend(&all);
+        self.past.deleted.extend(&all);
+        self.last_delete = Some((Duration::MAX, OperationId::NONE));
+    }
+
+    /// Whether a read returned something that was deleted before; `None` if nothing was deleted.
+    pub(super) fn resurrected(&self, read: Moment, returned: &[u32]) -> Option<bool> {
+        if !self.has_delete_with_context {
+            return None;
+        }
+        let is_over = |delete: &&Delete| {
+            let write = self.get(delete.index);
+            !delete.is_blind && write.is_some_and(|write| precedes(write.finish(), read))
+        };
+        let recent = self
+            .deletes
+            .iter()
+            .filter(is_over)
+            .map(|delete| &delete.deletes);
+        let deletes = || recent.clone().chain(&self.past.surely_deleted);
+        deletes().next()?;
+        // The first test spares nearly all reads the search through the deletes.
+        let is_back = |version: &u32| {
+            self.deleted.contains(*version)
+                && !self.get(*version).is_some_and(|write| write.is_late)
+                && deletes().any(|deleted| deleted.contains(*version))
+        };
+        Some(returned.iter().any(is_back))
+    }
+}

@@ -1,0 +1,155 @@
+//! Causes and cures: why each stale read was stale, and what brought the missed write to the replica that is to blame.
+//!
+//! Of the replicas that answered, the one whose cause comes first in [`Cause::ALL`](crate::cause::Cause::ALL) is to blame. The cure
+//! is whatever first gave it the newest missed write, or a newer one. Unexplained reads stay in the total, as a check on the others.
+
+use super::{Metric, Run, Seen};
+use crate::cause::{Blame, Cause, Cure, Evidence};
+use crate::figures::{CauseRow, Causes as Figures, CureRow, Measured};
+use crate::judge::Judge;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_proto::event::{Detail, Event, Operation, Stored};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_stats::lookup::Lookup;
+
+pub(crate) struct Causes {
+    evidence: Evidence,
+    reads: u64,
+    rows: BTreeMap<Blame, Row>,
+    /// For each replica and key: the missing writes, and how many reads of each row missed them.
+    lacking: Lookup<(NodeId, Bytes), BTreeMap<OperationId, BTreeMap<Blame, u64>>>,
+    /// The last stale read, and why it was stale.
+    last: Option<(OperationId, Blame)>,
+}
+
+#[derive(Default)]
+struct Row {
+    reads: u64,
+    cured: BTreeMap<Cure, u64>,
+    witnesses: Vec<OperationId>,
+    /// The newest write that the first witness missed.
+    missed: Option<OperationId>,
+}
+
+impl Causes {
+    pub(crate) fn new(time_scale: f64) -> Self {
+        Self {
+            evidence: Evidence::new(time_scale),
+            reads: 0,
+            rows: BTreeMap::new(),
+            lacking: Lookup::default(),
+            last: None,
+        }
+    }
+
+    /// Whether the store reports no messages.
+    pub(crate) fn is_outside(&self) -> bool {
+        self.evidence.is_outside()
+    }
+
+    pub(crate) fn last(&self) -> Option<&(OperationId, Blame)> {
+        self.last.as_ref()
+    }
+}
+
+impl Metric for Causes {
+    type Figures = Measured<Figures>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        self.evidence.observe(seen.event);
+        if let Event::Stored(stored) = seen.event {
+            self.cure(seen.judge, stored);
+        }
+        let missed = seen.judge.missed();
+        if let (Some((read, _)), false) = (seen.answered_read(), missed.is_empty()) {
+            self.label(read, missed);
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> Self::Figures {
+        let lacks = run.lacks(Detail::All);
+        let is_likely = lacks.is_some() && run.lacks(Detail::Faults).is_none();
+        let is_found = (self.rows.keys()).any(|blame| blame.cause != Cause::Unmatched);
+        let is_outside = self.is_outside() || run.holdings.inventory().is_some();
+        if let Some(reason) = lacks.filter(|_| !(is_likely && is_outside && is_found)) {
+            return Measured::Missing(reason);
+        }
+        let row = |(blame, row): (&Blame, &Row)| {
+            let cured: u64 = row.cured.values().sum();
+            let left = (Cure::Nothing, row.reads - cured);
+            let cures = row.cured.iter().map(|(cure, reads)| (*cure, *reads));
+            let cures = cures.chain([left]);
+            // Without messages, it is not known what brought a write.
+            let cures = cures.filter(|(_, reads)| *reads > 0 && !is_likely);
+            CauseRow {
+                cause: blame.cause,
+                fault: blame.fault.clone(),
+                reads: row.reads,
+                cures: cures.map(|(cure, reads)| CureRow { cure, reads }).collect(),
+                witnesses: row.witnesses.clone(),
+                missed: row.missed,
+            }
+        };
+        Measured::Known(Figures {
+            reads: self.reads,
+            is_likely,
+            rows: self.rows.iter().map(row).collect(),
+        })
+    }
+}
+
+impl Causes {
+    fn label(&mut self, read: &Operation, missed: &[(OperationId, Duration)]) {
+        self.reads += 1;
+        let (blame, node) = self.evidence.label(read, missed);
+        self.last = Some((read.id, blame.clone()));
+        let newest = missed.iter().max_by_key(|(_, finish)| *finish);
+        let row = self.rows.entry(blame.clone()).or_default();
+        row.reads += 1;
+        row.missed = row.missed.or(newest.map(|(write, _)| *write));
+        if row.witnesses.len() < WITNESSES {
+            row.witnesses.push(read.id);
+        }
+        if let (Some(node), Some((write, _))) = (node, newest) {
+            let place = (node, read.key.clone());
+            let lacking = self.lacking.entry(place).or_default();
+            if lacking.len() == MOST_LACKED {
+                // The oldest write is the least likely to arrive.
+                lacking.pop_first();
+            }
+            *lacking.entry(*write).or_default().entry(blame).or_default() += 1;
+        }
+    }
+
+    /// Looks for missing writes among what a replica holds now.
+    fn cure(&mut self, judge: &Judge, stored: &Stored) {
+        let place = (stored.node, stored.key.clone());
+        let Some(lacking) = self.lacking.get_mut(&place) else {
+            return;
+        };
+        for version in &stored.versions {
+            // A replica that only reports what it holds was not cured.
+            let brings = |write: &OperationId| {
+                judge.brings(*version, *write) && Cure::by(stored, write == version).is_some()
+            };
+            for (write, reads) in lacking.extract_if(.., |write, _| brings(write)) {
+                let Some(cure) = Cure::by(stored, write == *version) else {
+                    continue;
+                };
+                for (blame, reads) in reads {
+                    if let Some(row) = self.rows.get_mut(&blame) {
+                        *row.cured.entry(cure).or_default() += reads;
+                    }
+                }
+            }
+        }
+        if lacking.is_empty() {
+            self.lacking.remove(&place);
+        }
+    }
+}
+
+const WITNESSES: usize = 5;
+const MOST_LACKED: usize = 1 << 10;

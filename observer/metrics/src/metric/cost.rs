@@ -1,0 +1,58 @@
+//! Messages and bytes per operation: all network traffic in the measured time, divided by the load's operations.
+//!
+//! Background traffic such as gossip, hints and sweeps counts too, since it also makes reads fresher. The price of
+//! freshness is computed between the cells of a sweep (`Price`), because a single run has nothing to
+//! compare with.
+
+use super::{Definition, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use tidemark_proto::event::{Detail, Event};
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Cost,
+    figures: &[
+        Figure::plain(
+            "messages_per_operation",
+            "messages per operation",
+            Unit::Count,
+        )
+        .means(
+            "all messages between nodes, background work included, divided by the number of \
+            operations",
+        ),
+        Figure::plain("bytes_per_operation", "bytes per operation", Unit::Count).means(
+            "the payload bytes of all messages between nodes, divided by the number of operations",
+        ),
+    ],
+    needs: Detail::All,
+    wants: Wants::Everything,
+    start: || Box::new(Cost::default()),
+};
+
+#[derive(Default)]
+struct Cost {
+    operations: u64,
+    messages: u64,
+    bytes: u64,
+}
+
+impl Metric for Cost {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        self.operations += u64::from(seen.load().is_some());
+        if let Event::Fate(passage) = seen.event
+            && seen.phases.place(passage.at).is_some()
+        {
+            self.messages += 1;
+            self.bytes += u64::from(passage.size);
+        }
+    }
+
+    fn report(&self, _: &Run<'_>) -> Vec<Value> {
+        let of = self.operations;
+        let sums = [self.messages, self.bytes];
+        sums.map(|sum| Value::Mean { sum, of }).to_vec()
+    }
+}

@@ -1,0 +1,119 @@
+//! Repairs per idle read: what read repair sends although an earlier read could already have repaired everything.
+//!
+//! A read of the load is idle if an earlier read of the key ended at least a second before it began, and that read began at
+//! least a second after the key's last write returned, the last fault ended and the last machine changed state.
+
+use super::{Definition, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use bytes::Bytes;
+use std::time::Duration;
+use tidemark_proto::event::{Detail, Event, FaultSpan, Kind, Operation};
+use tidemark_proto::id::OperationId;
+use tidemark_proto::message::Method;
+use tidemark_stats::lookup::{Lookup, Recent};
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Cost,
+    figures: &[Figure::plain(
+        "repairs_per_idle_read",
+        "needless repairs per read",
+        Unit::Count,
+    )
+    .means("needless read repairs: the replicas were already equal; should be 0")],
+    needs: Detail::All,
+    wants: Wants::Everything,
+    start: || Box::new(IdleReads::default()),
+};
+
+#[derive(Default)]
+struct IdleReads {
+    keys: Lookup<Bytes, Key>,
+    machines_changed: Duration,
+    sent: Recent<OperationId, u64>,
+    idle: Recent<OperationId, ()>,
+    reads: u64,
+    repairs: u64,
+}
+
+#[derive(Default)]
+struct Key {
+    /// Writes of the key that have not returned.
+    open: u64,
+    written: Duration,
+    /// Start and end of the first read after everything had settled.
+    read: Option<(Duration, Duration)>,
+}
+
+impl Metric for IdleReads {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        match seen.event {
+            Event::Invoked(write) => {
+                let key = self.keys.entry(write.key.clone()).or_default();
+                (key.open, key.written) = (key.open + 1, write.invoked);
+            }
+            Event::Returned(operation) if operation.kind != Kind::Get => {
+                let key = self.keys.entry(operation.key.clone()).or_default();
+                (key.open, key.written) = (key.open.saturating_sub(1), operation.returned);
+            }
+            Event::Returned(_) => {
+                if let Some((read, _)) = seen.answered_read()
+                    && self.is_idle(read, seen.phases.spans())
+                {
+                    self.reads += 1;
+                    self.repairs += self.sent.remove(&read.id).unwrap_or_default();
+                    self.idle.insert(read.returned, seen.memory, read.id, ());
+                }
+            }
+            Event::Sent {
+                at,
+                operation,
+                method: Method::Repair,
+                ..
+            } if !operation.is_none() => {
+                if self.idle.get(operation).is_some() {
+                    self.repairs += 1;
+                } else {
+                    let sent = 1 + self.sent.get(operation).copied().unwrap_or_default();
+                    self.sent.insert(*at, seen.memory, *operation, sent);
+                }
+            }
+            Event::Machine { at, .. } => self.machines_changed = *at,
+            _ => {}
+        }
+    }
+
+    fn report(&self, _: &Run<'_>) -> Vec<Value> {
+        vec![Value::Mean {
+            sum: self.repairs,
+            of: self.reads,
+        }]
+    }
+}
+
+impl IdleReads {
+    fn is_idle(&mut self, read: &Operation, faults: &[FaultSpan]) -> bool {
+        let key = self.keys.entry(read.key.clone()).or_default();
+        let quiet = key.written.max(self.machines_changed) + SETTLING;
+        if key.open > 0 || read.invoked < quiet {
+            return false;
+        }
+        let begun = faults.iter().filter(|span| span.from <= read.returned);
+        let ended = begun.map(|span| span.until).max();
+        let quiet = quiet.max(ended.unwrap_or_default() + SETTLING);
+        if read.invoked < quiet {
+            return false;
+        }
+        match key.read {
+            Some((began, over)) if began >= quiet => over + SETTLING <= read.invoked,
+            _ => {
+                key.read = Some((read.invoked, read.returned));
+                false
+            }
+        }
+    }
+}
+
+const SETTLING: Duration = Duration::from_secs(1);

@@ -1,0 +1,205 @@
+//! What became of each acknowledged write, judging by later reads: stable, stale, lost or never read.
+//!
+//! A read of the load *misses* a write that was complete when the read began if the answer neither returns nor supersedes it and no
+//! delete excuses that. Any other read that began after the write's end *finds* it, as does an earlier read that returns it. A write is
+//! *stable* if it was found and never missed, *stale* if it was missed but the last read found it, *lost* if the last read missed it,
+//! and *never read* if no read could have found it. *Stable latency* is the time from a write's end to the start of the last read that
+//! missed it, *lost latency* to that of the last read that found it; 0 if there was none. Reads of a key are ordered by their return.
+//!
+//! Departs from Jepsen, whose set only grows, so that a missing element is lost: here a superseding write stands for the
+//! element. Jepsen counts `:stale` elements among the `:stable` ones; here they are separate, so that the four classes add up.
+//!
+//! Reference: K. Kingsbury, `jepsen.checker/set-full`, Jepsen 0.1.12 (2019).
+
+use super::{MOST_KEPT, Metric, Run, Seen};
+use crate::figures::Lifecycle as Figures;
+use crate::tally::Tally;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tidemark_proto::event::{Event, Kind, Operation, Outcome};
+use tidemark_proto::id::OperationId;
+use tidemark_stats::lookup::{Lookup, lacking};
+use tidemark_stats::spread::{Distribution, MS};
+
+#[derive(Default)]
+pub(crate) struct Lifecycle {
+    keys: Vec<Key>,
+    places: Lookup<Bytes, usize>,
+    writes: u64,
+    /// Acknowledged writes that supersede something, by the time block of their end.
+    pub(super) updates: Tally,
+    duplicates: u64,
+    missed: BTreeMap<OperationId, Missed>,
+    left_out: u64,
+}
+
+#[derive(Default)]
+struct Key {
+    reads: u64,
+    /// When the last read began.
+    read: Duration,
+    /// The latest acknowledged writes that no read could have found yet.
+    unread: Vec<(OperationId, Duration)>,
+    /// The number of such writes before these.
+    unread_before: u64,
+}
+
+pub(super) struct Missed {
+    key: usize,
+    pub(super) finish: Duration,
+    /// The start of the last read that missed it, and that read's number among the reads of the key.
+    pub(super) absent: Duration,
+    number: u64,
+    /// The start of the last earlier read that found it.
+    present: Option<Duration>,
+    /// Whether it is an update, and the last read returned an update in its place that had not seen it.
+    pub(super) is_lost_update: bool,
+}
+
+impl Metric for Lifecycle {
+    type Figures = Figures;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        if let Event::Returned(write) = seen.event
+            && write.kind != Kind::Get
+            && write.outcome == Outcome::Ok
+        {
+            self.writes += 1;
+            if seen.judge.is_update(write.id) {
+                self.updates.add(seen.phases.block(write.returned), false);
+            }
+            let key = self.key(&write.key);
+            self.keys[key].add((write.id, write.returned));
+        }
+        if let Some((read, _)) = seen.answered_read() {
+            self.read(seen, read);
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> Figures {
+        let mut stable_latency = Distribution::default();
+        let mut lost_latency = Distribution::default();
+        let mut lost = Vec::new();
+        for (id, write) in &self.missed {
+            if self.is_lost(write) {
+                let present = write.present.unwrap_or_default();
+                lost_latency.add_time(present.saturating_sub(write.finish));
+                lost.push(*id);
+            } else {
+                stable_latency.add_time(write.absent.saturating_sub(write.finish));
+            }
+        }
+        let missed = self.missed.len() as u64;
+        let unread = |key: &Key| key.unread_before + key.unread.len() as u64;
+        let never_read = self.keys.iter().map(unread).sum();
+        let known = missed + never_read + self.left_out;
+        let stable = self.writes.saturating_sub(known);
+        stable_latency.add_many(0, stable);
+        let (lost_updates, lost_update_witnesses) = super::lost_updates::lost_updates(self, run);
+        Figures {
+            writes: self.writes,
+            stable,
+            stale: missed - lost.len() as u64,
+            lost: lost.len() as u64,
+            never_read,
+            stable_latency_ms: stable_latency.spread(MS),
+            lost_latency_ms: lost_latency.spread(MS),
+            duplicates: self.duplicates,
+            witnesses: named(lost),
+            window_ms: super::window::windows(self).spread(MS),
+            lost_updates,
+            lost_update_witnesses,
+        }
+    }
+
+    fn left_out(&self) -> u64 {
+        self.left_out
+    }
+}
+
+impl Key {
+    /// Keeps only the latest writes of a key that nobody reads: the next read finds the older ones, or what superseded them.
+    fn add(&mut self, write: (OperationId, Duration)) {
+        if self.unread.len() == MOST_UNREAD {
+            self.unread.drain(..MOST_UNREAD / 2);
+            self.unread_before += (MOST_UNREAD / 2) as u64;
+        }
+        self.unread.push(write);
+    }
+}
+
+impl Lifecycle {
+    pub(super) fn missed(&self) -> impl Iterator<Item = (OperationId, &Missed)> {
+        self.missed.iter().map(|(id, write)| (*id, write))
+    }
+
+    pub(super) fn is_lost(&self, write: &Missed) -> bool {
+        write.number == self.keys[write.key].reads
+    }
+
+    fn key(&mut self, key: &Bytes) -> usize {
+        if let Some(place) = self.places.get(key) {
+            return *place;
+        }
+        self.keys.push(Key::default());
+        self.places.insert(key.clone(), self.keys.len() - 1);
+        self.keys.len() - 1
+    }
+
+    fn read(&mut self, seen: &Seen<'_>, read: &Operation) {
+        let versions = &read.versions;
+        self.duplicates += u64::from(lacking(versions, &[]).len() < versions.len());
+        let place = self.key(&read.key);
+        let key = &mut self.keys[place];
+        key.reads += 1;
+        key.unread_before = 0;
+        let (missed, before) = (seen.judge.missed(), key.read);
+        let missing: BTreeSet<OperationId> = missed.iter().map(|(id, _)| *id).collect();
+        // Missed writes that no earlier read could have found.
+        let mut first = BTreeSet::new();
+        key.unread.retain(|(id, finish)| {
+            let is_missed = missing.contains(id);
+            if is_missed {
+                first.insert(*id);
+            }
+            *finish >= read.invoked && !versions.contains(id) && !is_missed
+        });
+        for (id, finish) in missed {
+            if self.missed.len() == MOST_KEPT && !self.missed.contains_key(id) {
+                self.left_out += 1;
+                continue;
+            }
+            let found = (!first.contains(id)).then_some(before);
+            let is_lost_update = seen.judge.is_update(*id)
+                && (versions.iter()).any(|other| {
+                    seen.judge.is_update(*other) && !seen.judge.supersedes(*id, *other)
+                });
+            let write = self.missed.entry(*id).or_insert(Missed {
+                key: place,
+                finish: *finish,
+                absent: read.invoked,
+                number: key.reads,
+                present: found,
+                is_lost_update,
+            });
+            if write.number + 1 < key.reads {
+                write.present = Some(before);
+            }
+            (write.absent, write.number) = (read.invoked.max(write.absent), key.reads);
+            write.is_lost_update = is_lost_update;
+        }
+        if key.unread.is_empty() {
+            key.unread = Vec::new();
+        }
+        key.read = read.invoked;
+    }
+}
+
+pub(super) fn named(writes: Vec<OperationId>) -> Vec<String> {
+    let first = writes.iter().take(WITNESSES);
+    first.map(OperationId::to_string).collect()
+}
+
+const WITNESSES: usize = 5;
+const MOST_UNREAD: usize = 1 << 10;

@@ -1,0 +1,25 @@
+//! Lost updates: an acknowledged write that had seen an earlier one is lost, and in its place is another that had not seen it.
+//!
+//! An *update* is a write that supersedes something. An acknowledged update is lost if the last read of its key missed it, in
+//! the sense of [`super::lifecycle`], and returned another update that neither supersedes it nor is superseded by it.
+//!
+//! Reference: H. Berenson et al., “A critique of ANSI SQL isolation levels”, SIGMOD 1995, §4.1 (P4).
+
+use super::Run;
+use super::lifecycle::{Lifecycle, named};
+use crate::tally::shares;
+use tidemark_stats::rate::Rate;
+
+/// Returns the lost updates among all updates, `None` if there were no updates, and names the first lost ones.
+pub(crate) fn lost_updates(writes: &Lifecycle, run: &Run<'_>) -> (Option<Rate>, Vec<String>) {
+    let mut updates = writes.updates.clone();
+    let mut lost = Vec::new();
+    for (id, write) in writes.missed() {
+        if write.is_lost_update && writes.is_lost(write) {
+            updates.mark(run.block(write.finish));
+            lost.push(id);
+        }
+    }
+    let rate = shares(&[updates], run.seed, "lost updates").whole;
+    ((rate.of > 0).then_some(rate), named(lost))
+}

@@ -1,0 +1,297 @@
+//! The metrics, each a fold over the events in chronological order, in a file of its own.
+//!
+//! A metric that results in plain numbers needs only its file and a line in [`DEFINITIONS`], where everything that shows
+//! figures finds it. A metric with a richer result, such as a curve, has its own type in [`crate::figures`].
+
+pub mod arrivals;
+pub(crate) mod atomicity;
+pub(crate) mod availability;
+pub(crate) mod causes;
+mod clock_bytes;
+pub mod clock_distance;
+pub(crate) mod convergence;
+mod cost;
+pub(crate) mod detection;
+pub(crate) mod divergence;
+pub(crate) mod exposure;
+mod failed_seen;
+mod false_concurrency;
+mod false_not_found;
+pub(crate) mod freshness;
+pub(crate) mod gaps;
+mod idle_reads;
+pub(crate) mod lag;
+pub(crate) mod latency;
+pub mod lateness;
+mod leader_changes;
+pub(crate) mod legs;
+pub(crate) mod lifecycle;
+mod lost_increments;
+pub(crate) mod lost_updates;
+pub(crate) mod lost_writes;
+pub(crate) mod members;
+mod never_won;
+mod outage;
+mod phi;
+mod read_requests;
+mod read_share;
+mod regular;
+pub(crate) mod repair;
+mod resurrected;
+mod seen_then_gone;
+pub(crate) mod sessions;
+mod sibling_lifetime;
+pub(crate) mod siblings;
+mod siblings_at_end;
+pub(crate) mod sides;
+pub(crate) mod staleness;
+mod thin_air;
+mod unacknowledged_seen;
+mod width;
+pub(crate) mod window;
+
+use crate::figure::{Figure, OTHERS};
+use crate::figures::{Measured, NamedValue, Value};
+use crate::holdings::{Holdings, Inventory};
+use crate::judge::{Judge, Verdict};
+use crate::phases::{Phase, Phases, Place};
+use std::time::Duration;
+use tidemark_proto::event::{Detail, Event, FaultSpan, Kind, Operation, Outcome};
+
+/// A fold over the events of a run. It can report figures at any time.
+pub(crate) trait Metric {
+    type Figures;
+
+    fn observe(&mut self, seen: &Seen<'_>);
+
+    fn report(&self, run: &Run<'_>) -> Self::Figures;
+
+    /// How many times an operation was not followed because [`MOST_KEPT`] others were.
+    fn left_out(&self) -> u64 {
+        0
+    }
+
+    /// The name and content of a file with details that the figures leave out.
+    fn file(&self, _: &Run<'_>) -> Option<(String, String)> {
+        None
+    }
+}
+
+/// The most operations that a metric follows at once.
+pub const MOST_KEPT: usize = 1 << 20;
+
+#[doc(hidden)]
+pub struct Definition {
+    pub section: Section,
+    /// In the order in which the fold reports their values.
+    pub figures: &'static [Figure<'static>],
+    pub(crate) needs: Detail,
+    pub(crate) wants: Wants,
+    pub(crate) start: fn() -> Fold,
+}
+
+pub(crate) type Fold = Box<dyn Metric<Figures = Vec<Value>> + Send>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wants {
+    /// Only the answered reads of the load.
+    Reads,
+    Everything,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Section {
+    Service,
+    Freshness,
+    Oddities,
+    Versions,
+    Divergence,
+    Cost,
+}
+
+pub const DEFINITIONS: &[Definition] = &[
+    outage::DEFINITION,
+    leader_changes::DEFINITION,
+    regular::DEFINITION,
+    resurrected::DEFINITION,
+    seen_then_gone::DEFINITION,
+    unacknowledged_seen::DEFINITION,
+    false_not_found::DEFINITION,
+    thin_air::DEFINITION,
+    failed_seen::DEFINITION,
+    never_won::DEFINITION,
+    lost_increments::DEFINITION,
+    false_concurrency::DEFINITION,
+    siblings_at_end::DEFINITION,
+    sibling_lifetime::DEFINITION,
+    clock_bytes::DEFINITION,
+    clock_distance::DEFINITION,
+    phi::DEFINITION,
+    width::DEFINITION,
+    cost::DEFINITION,
+    read_requests::DEFINITION,
+    idle_reads::DEFINITION,
+    lateness::DEFINITION,
+];
+
+/// The folds of a run's plain metrics; `None` for a metric that needs more detail than the run keeps.
+pub(crate) struct Plain(Vec<(&'static Definition, Option<Fold>)>);
+
+impl Plain {
+    pub(crate) fn new(detail: Detail) -> Self {
+        let folds = DEFINITIONS.iter().map(|metric| {
+            let fold = (detail >= metric.needs).then(metric.start);
+            (metric, fold)
+        });
+        Self(folds.collect())
+    }
+
+    pub(crate) fn observe(&mut self, seen: &Seen<'_>) {
+        let is_read = seen.answered_read().is_some();
+        for (metric, fold) in &mut self.0 {
+            if let Some(fold) = fold
+                && (is_read || metric.wants == Wants::Everything)
+            {
+                fold.observe(seen);
+            }
+        }
+    }
+
+    pub(crate) fn left_out(&self) -> u64 {
+        let folds = self.0.iter().filter_map(|(_, fold)| fold.as_ref());
+        folds.map(|fold| fold.left_out()).sum()
+    }
+
+    pub(crate) fn files(&self, run: &Run<'_>) -> Vec<(String, String)> {
+        let folds = self.0.iter().filter_map(|(_, fold)| fold.as_ref());
+        folds.filter_map(|fold| fold.file(run)).collect()
+    }
+
+    pub(crate) fn report(&self, run: &Run<'_>) -> Vec<NamedValue> {
+        let named = |(metric, fold): &(&'static Definition, Option<Fold>)| {
+            let values = fold.as_ref().map(|fold| fold.report(run));
+            let mut values = values.into_iter().flatten();
+            let missing = run.lacks(metric.needs).unwrap_or_default();
+            let figures = metric.figures.iter().map(move |figure| NamedValue {
+                name: figure.name.to_owned(),
+                value: values
+                    .next()
+                    .map_or_else(|| Measured::Missing(missing.clone()), Measured::Known),
+            });
+            figures.collect::<Vec<_>>()
+        };
+        self.0.iter().flat_map(named).collect()
+    }
+}
+
+/// An event, and what is known when a metric sees it.
+pub(crate) struct Seen<'a> {
+    pub(crate) event: &'a Event,
+    pub(crate) phases: &'a Phases,
+    /// How long metrics remember what later events may refer to.
+    pub(crate) memory: Duration,
+    /// Where an operation that returned had started, if it belongs to the load and the measured time.
+    pub(crate) place: Option<Place>,
+    /// Only for an answered read of the load.
+    pub(crate) verdict: Option<Verdict>,
+    /// Has already seen the event, as have the holdings.
+    pub(crate) judge: &'a Judge,
+    pub(crate) holdings: &'a Holdings,
+}
+
+impl<'a> Seen<'a> {
+    /// The operation that returned, and where it started, if it belongs to the load and the measured time.
+    pub(crate) fn load(&self) -> Option<(&'a Operation, Place)> {
+        match self.event {
+            Event::Returned(operation) => Some((operation, self.place?)),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn answered_read(&self) -> Option<(&'a Operation, Place)> {
+        self.load().filter(|(operation, _)| {
+            operation.kind == Kind::Get && operation.outcome == Outcome::Ok
+        })
+    }
+}
+
+pub(crate) struct Run<'a> {
+    pub(crate) seed: u64,
+    pub(crate) detail: Detail,
+    pub(crate) phases: &'a [Phase],
+    pub(crate) course: &'a Phases,
+    pub(crate) faults: &'a [FaultSpan],
+    pub(crate) healed: Option<Duration>,
+    pub(crate) judge: &'a Judge,
+    pub(crate) holdings: &'a Holdings,
+}
+
+impl Run<'_> {
+    /// The time block that `at` belongs to; the first one for times before the measured time.
+    pub(crate) fn block(&self, at: Duration) -> u32 {
+        self.course.block(at)
+    }
+
+    /// Why a figure that needs this much detail is missing; `None` if the run keeps enough.
+    pub(crate) fn lacks(&self, needed: Detail) -> Option<String> {
+        let name = match needed {
+            Detail::None => "none",
+            Detail::Faults => "faults",
+            Detail::Arrivals => "arrivals",
+            Detail::All => "all",
+        };
+        (self.detail < needed).then(|| match needed {
+            Detail::None | Detail::Faults => format!("it needs events = {name:?} or more detail"),
+            Detail::Arrivals => {
+                format!("it needs events = {name:?}, which some stores cannot report")
+            }
+            Detail::All => {
+                format!("it needs events = {name:?}, which only Tidemark's own nodes report")
+            }
+        })
+    }
+
+    /// Why it is not known what each node holds at the end; `None` if it is known.
+    pub(crate) fn lacks_holdings(&self) -> Option<String> {
+        match self.holdings.inventory() {
+            None => self.lacks(Detail::Arrivals),
+            Some(Inventory::Complete) => None,
+            Some(Inventory::Incomplete) => {
+                Some("some keys could not be read from every node at the end".to_owned())
+            }
+        }
+    }
+}
+
+/// One value for each phase, up to the last one in which something was seen.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Phased<T> {
+    values: Vec<T>,
+}
+
+impl<T: Clone + Default> Phased<T> {
+    pub(crate) fn at(&mut self, phase: usize) -> &mut T {
+        if self.values.len() <= phase {
+            self.values.resize(phase + 1, T::default());
+        }
+        &mut self.values[phase]
+    }
+
+    pub(crate) fn values(&self) -> &[T] {
+        &self.values
+    }
+
+    pub(crate) fn all(&self, run: &Run<'_>) -> Vec<T> {
+        let mut values = self.values.clone();
+        values.resize(run.phases.len().max(values.len()), T::default());
+        values
+    }
+}
+
+impl Figure<'static> {
+    /// All figures with a fixed name.
+    pub fn all() -> impl DoubleEndedIterator<Item = &'static Self> {
+        let plain = DEFINITIONS.iter().flat_map(|metric| metric.figures);
+        OTHERS.iter().chain(plain)
+    }
+}

@@ -1,0 +1,87 @@
+//! Writes that never won: acknowledged, but an older write with a later timestamp kept them out of every replica.
+//!
+//! No replica ever reports the write as held, and when it returned, one of the replicas that answered it held a write that was
+//! complete before this one began. A write that lost to an overlapping one, or that no replica answered, does not count.
+
+use super::{Definition, MOST_KEPT, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use crate::tally::{Tally, shares};
+use std::collections::BTreeMap;
+use tidemark_proto::event::{Detail, Event, Kind, Operation, Outcome};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_stats::lookup::{Recent, lacking};
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Oddities,
+    figures: &[
+        Figure::plain("never_won", "writes that never won", Unit::Share).means(
+            "every replica ignored an acknowledged write, because an earlier write had a higher timestamp",
+        ),
+    ],
+    needs: Detail::Arrivals,
+    wants: Wants::Everything,
+    start: || Box::new(NeverWon::default()),
+};
+
+#[derive(Default)]
+struct NeverWon {
+    /// Writes that some replica has held, for when they return later.
+    won: Recent<OperationId, ()>,
+    acknowledged: Tally,
+    /// Acknowledged writes that an older one has kept out of every replica so far, by the time block of their start.
+    unheld: BTreeMap<OperationId, u32>,
+    left_out: u64,
+}
+
+impl NeverWon {
+    fn acknowledge(&mut self, seen: &Seen<'_>, write: &Operation, block: u32) {
+        self.acknowledged.add(block, false);
+        if self.won.get(&write.id).is_some() {
+            return;
+        }
+        let held = |node: &NodeId| seen.holdings.held(&write.key, *node);
+        let is_older = |other: &OperationId| seen.judge.precedes(*other, write.id) == Some(true);
+        if !write.answered.iter().flat_map(held).any(is_older) {
+            return;
+        }
+        if self.unheld.len() < MOST_KEPT {
+            self.unheld.insert(write.id, block);
+        } else {
+            self.left_out += 1;
+        }
+    }
+}
+
+impl Metric for NeverWon {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        match seen.event {
+            Event::Stored(stored) => {
+                for version in lacking(&stored.versions, seen.holdings.before()) {
+                    self.won.insert(stored.at, seen.memory, version, ());
+                    self.unheld.remove(&version);
+                }
+            }
+            _ => {
+                if let Some((write, place)) = seen.load()
+                    && write.kind == Kind::Put
+                    && write.outcome == Outcome::Ok
+                {
+                    self.acknowledge(seen, write, place.block);
+                }
+            }
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> Vec<Value> {
+        let mut never = self.acknowledged.clone();
+        self.unheld.values().for_each(|block| never.mark(*block));
+        vec![shares(&[never], run.seed, "never won").whole.into()]
+    }
+
+    fn left_out(&self) -> u64 {
+        self.left_out
+    }
+}

@@ -1,0 +1,102 @@
+//! Client outages: how long a client went without a successful operation.
+//!
+//! A client's operations are ordered by intended start. An outage begins at the intended start of the first one that fails, and
+//! ends when the next successful one returns. Outages that last until the run ends do not count. Nor do operations by hand, whose
+//! times say when people asked, not when the store would have answered.
+//!
+//! Reference: J. Gray, “Why do computers stop and what can be done about it?”, Tandem TR 85.7 (1985): users notice how long a
+//! system is down, not only how often.
+
+use super::{Definition, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use std::collections::VecDeque;
+use std::time::Duration;
+use tidemark_proto::event::{Detail, Operation};
+use tidemark_proto::id::{NodeId, OperationId, Role};
+use tidemark_stats::lookup::Lookup;
+use tidemark_stats::spread::{Distribution, MS};
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Service,
+    figures: &[
+        Figure::plain("outage_mean_ms", "client outage", Unit::Milliseconds)
+            .means("from a client's first failed operation until its next success"),
+    ],
+    needs: Detail::None,
+    wants: Wants::Everything,
+    start: || Box::new(Outages::default()),
+};
+
+#[derive(Default)]
+struct Outages {
+    clients: Lookup<NodeId, usize>,
+    /// Indexed by the values of `clients`.
+    seen: Vec<Client>,
+    lengths: Distribution,
+}
+
+#[derive(Default)]
+struct Client {
+    /// Recent operations by intended start. An operation that was due earlier may still return.
+    recent: VecDeque<Recent>,
+    since: Option<Duration>,
+}
+
+struct Recent {
+    wanted: (Duration, OperationId),
+    /// When it returned, if it succeeded.
+    returned: Option<Duration>,
+}
+
+impl Recent {
+    fn settle(&self, since: &mut Option<Duration>, lengths: &mut Distribution) {
+        match self.returned {
+            None => drop(since.get_or_insert(self.wanted.0)),
+            Some(returned) => {
+                if let Some(since) = since.take() {
+                    lengths.add_time(returned - since);
+                }
+            }
+        }
+    }
+}
+
+impl Metric for Outages {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let load = seen.load().map(|(operation, _)| operation);
+        let is_client = |operation: &&Operation| operation.id.issuer().role() == Role::Client;
+        let Some(operation) = load.filter(is_client) else {
+            return;
+        };
+        let next = self.seen.len();
+        let place = *self.clients.entry(operation.id.issuer()).or_insert(next);
+        if place == next {
+            self.seen.push(Client::default());
+        }
+        let client = &mut self.seen[place];
+        let one = Recent {
+            wanted: (operation.intended, operation.id),
+            returned: operation.is_served().then_some(operation.returned),
+        };
+        let later = client.recent.iter().rev();
+        let later = later.take_while(|other| other.wanted > one.wanted).count();
+        client.recent.insert(client.recent.len() - later, one);
+        let until = operation.returned.saturating_sub(seen.memory);
+        while let Some(first) = client.recent.pop_front_if(|first| first.wanted.0 < until) {
+            first.settle(&mut client.since, &mut self.lengths);
+        }
+    }
+
+    fn report(&self, _: &Run<'_>) -> Vec<Value> {
+        let mut lengths = self.lengths.clone();
+        for client in &self.seen {
+            let mut since = client.since;
+            let recent = client.recent.iter();
+            recent.for_each(|one| one.settle(&mut since, &mut lengths));
+        }
+        vec![Value::Spread(lengths.spread(MS))]
+    }
+}

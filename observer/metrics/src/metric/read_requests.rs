@@ -1,0 +1,67 @@
+//! Requests per read: how many other nodes coordinators asked for each answered read of the load.
+//!
+//! A coordinator that holds the key reads its own copy without a message. Speculation asks one node more than must answer:
+//! always on, it multiplies the R requests by (R + 1) / R. Requests sent after the read was answered count as well.
+//!
+//! Reference: Dean and Barroso, The tail at scale, CACM 2013 (hedged requests and what they cost).
+
+use super::{Definition, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use tidemark_proto::event::{Detail, Event};
+use tidemark_proto::id::OperationId;
+use tidemark_proto::message::Method;
+use tidemark_stats::lookup::Recent;
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Cost,
+    figures: &[
+        Figure::plain("requests_per_read", "requests per read", Unit::Count)
+            .means("how many other nodes a coordinator asked for a read"),
+    ],
+    needs: Detail::All,
+    wants: Wants::Everything,
+    start: || Box::new(ReadRequests::default()),
+};
+
+#[derive(Default)]
+struct ReadRequests {
+    sent: Recent<OperationId, u64>,
+    answered: Recent<OperationId, ()>,
+    reads: u64,
+    requests: u64,
+}
+
+impl Metric for ReadRequests {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        if let Some((read, _)) = seen.answered_read() {
+            self.reads += 1;
+            self.requests += self.sent.remove(&read.id).unwrap_or_default();
+            self.answered
+                .insert(read.returned, seen.memory, read.id, ());
+        }
+        if let Event::Sent {
+            at,
+            operation,
+            method: Method::Fetch,
+            ..
+        } = seen.event
+        {
+            if self.answered.get(operation).is_some() {
+                self.requests += 1;
+            } else {
+                let sent = 1 + self.sent.get(operation).copied().unwrap_or_default();
+                self.sent.insert(*at, seen.memory, *operation, sent);
+            }
+        }
+    }
+
+    fn report(&self, _: &Run<'_>) -> Vec<Value> {
+        vec![Value::Mean {
+            sum: self.requests,
+            of: self.reads,
+        }]
+    }
+}

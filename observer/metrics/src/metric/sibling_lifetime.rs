@@ -1,0 +1,56 @@
+//! Sibling lifetime: from the first read that returned several versions of a key until the next one that returned at most one.
+//!
+//! It ends when a read shows that the siblings were replaced. Siblings that the last read of a key still returned do not count.
+//!
+//! Reference: G. DeCandia et al., “Dynamo”, SOSP 2007, §6.3, which counts divergent versions but not how long they last.
+
+use super::{Definition, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_proto::event::Detail;
+use tidemark_stats::spread::{Distribution, MS};
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Versions,
+    figures: &[Figure::plain(
+        "sibling_lifetime_mean_ms",
+        "sibling lifetime",
+        Unit::Milliseconds,
+    )
+    .means("how long reads of a key kept returning siblings")],
+    needs: Detail::None,
+    wants: Wants::Reads,
+    start: || Box::new(SiblingLifetime::default()),
+};
+
+#[derive(Default)]
+struct SiblingLifetime {
+    since: BTreeMap<Bytes, Duration>,
+    lifetimes: Distribution,
+}
+
+impl Metric for SiblingLifetime {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let Some((read, _)) = seen.answered_read() else {
+            return;
+        };
+        if read.versions.len() > 1 {
+            if !self.since.contains_key(&read.key) {
+                self.since.insert(read.key.clone(), read.returned);
+            }
+        } else if !self.since.is_empty()
+            && let Some(since) = self.since.remove(&read.key)
+        {
+            self.lifetimes.add_time(read.returned.saturating_sub(since));
+        }
+    }
+
+    fn report(&self, _: &Run<'_>) -> Vec<Value> {
+        vec![Value::Spread(self.lifetimes.spread(MS))]
+    }
+}

@@ -1,0 +1,127 @@
+//! t- and k-staleness of the load's reads; see [`crate::judge`].
+//!
+//! *t-staleness* is the read's start minus the finish of the first complete write that it missed, and *k-staleness* is how many
+//! it missed. Both are measured for stale reads, in the view that fits the store.
+//!
+//! Reference: W. Golab, X. Li, M. Shah, PODC 2011; P. Bailis et al., VLDB 2012, for k- and t-staleness.
+
+use super::{Metric, Phased, Run, Seen};
+use crate::judge::Verdict;
+use crate::tally::{Tally, shares};
+use std::time::Duration;
+use tidemark_stats::rate::{Rate, Spread};
+use tidemark_stats::spread::{Distribution, MS, ONE};
+
+#[derive(Default)]
+pub(crate) struct Staleness {
+    phases: Phased<Reads>,
+    nothing_written: u64,
+    unmatched: u64,
+    at_least: u64,
+}
+
+#[derive(Clone, Default)]
+struct Reads {
+    stale: Tally,
+    single_value: Tally,
+    concurrent: u64,
+    t: Distribution,
+    k: Distribution,
+    /// When the last read began that missed a write of an earlier phase.
+    behind: Option<Duration>,
+}
+
+pub(crate) struct StaleReads {
+    pub(crate) stale: Rate,
+    pub(crate) single_value: Rate,
+    pub(crate) concurrent: u64,
+    pub(crate) t_ms: Option<Spread>,
+    pub(crate) k: Option<Spread>,
+    pub(crate) behind: Option<Duration>,
+}
+
+pub(crate) struct StaleShares {
+    pub(crate) whole: StaleReads,
+    pub(crate) phases: Vec<StaleReads>,
+    pub(crate) over_time: Vec<Tally>,
+    pub(crate) design_effect: f64,
+    pub(crate) nothing_written: u64,
+    /// Reads that returned a version whose write is unknown.
+    pub(crate) unmatched: u64,
+    /// Reads that depend on something beyond the judge's horizon.
+    pub(crate) at_least: u64,
+}
+
+impl Metric for Staleness {
+    type Figures = StaleShares;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let Some((read, place)) = seen.answered_read() else {
+            return;
+        };
+        match seen.verdict {
+            None => {}
+            Some(Verdict::NothingWritten) => self.nothing_written += 1,
+            Some(Verdict::Unmatched) => self.unmatched += 1,
+            Some(Verdict::Judged(judgement)) => {
+                let reads = self.phases.at(place.phase);
+                self.at_least += u64::from(judgement.is_at_least);
+                reads.concurrent += u64::from(judgement.concurrent);
+                reads
+                    .single_value
+                    .add(place.block, judgement.single_value.is_some());
+                reads.stale.add(place.block, judgement.staleness.is_some());
+                if let Some(staleness) = judgement.staleness {
+                    reads.t.add_time(staleness.t);
+                    reads.k.add(staleness.k);
+                    let missed = seen.phases.place(read.invoked.saturating_sub(staleness.t));
+                    if missed.is_none_or(|missed| missed.phase < place.phase) {
+                        reads.behind = reads.behind.max(Some(read.invoked));
+                    }
+                }
+            }
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> StaleShares {
+        let reads = self.phases.all(run);
+        let over_time: Vec<Tally> = reads.iter().map(|reads| reads.stale.clone()).collect();
+        let single: Vec<Tally> = reads
+            .iter()
+            .map(|reads| reads.single_value.clone())
+            .collect();
+        let stale = shares(&over_time, run.seed, "stale");
+        let single_value = shares(&single, run.seed, "stale single-value");
+        let k = Distribution::merged(reads.iter().map(|reads| &reads.k));
+        let phases = reads.iter().enumerate().map(|(phase, reads)| StaleReads {
+            stale: stale.parts[phase],
+            single_value: single_value.parts[phase],
+            concurrent: reads.concurrent,
+            t_ms: reads.t.spread(MS),
+            k: reads.k.spread(ONE),
+            behind: reads.behind,
+        });
+        StaleShares {
+            whole: StaleReads {
+                stale: stale.whole,
+                single_value: single_value.whole,
+                concurrent: reads.iter().map(|reads| reads.concurrent).sum(),
+                t_ms: self.t().spread(MS),
+                k: k.spread(ONE),
+                behind: reads.iter().filter_map(|reads| reads.behind).max(),
+            },
+            phases: phases.collect(),
+            over_time,
+            design_effect: stale.design_effect,
+            nothing_written: self.nothing_written,
+            unmatched: self.unmatched,
+            at_least: self.at_least,
+        }
+    }
+}
+
+impl Staleness {
+    pub(crate) fn t(&self) -> Distribution {
+        Distribution::merged(self.phases.values().iter().map(|reads| &reads.t))
+    }
+}

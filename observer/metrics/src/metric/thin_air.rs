@@ -1,0 +1,134 @@
+//! Thin-air reads, and reads from the future: they returned a version that nobody had written when they returned.
+//!
+//! A read of the load is *thin-air* if it returned a version that no write of its key can have written, not even one in a gap.
+//! It is *from the future* if it returned a write that began after the read had returned. The share is of all answered reads.
+//!
+//! Reference: A. Bouajjani et al., “On verifying causal consistency”, POPL 2017; J. Manson, W. Pugh, S. Adve, POPL 2005, for the term.
+
+use super::{Definition, MOST_KEPT, Metric, Phased, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::{EXAMPLES, Value};
+use crate::judge::{Known, Verdict};
+use crate::phases::Place;
+use crate::tally::{Tally, shares};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_proto::event::{Detail, Event, Kind};
+use tidemark_proto::id::OperationId;
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Oddities,
+    figures: &[
+        Figure::plain("thin_air", "reads of values never written", Unit::Share)
+            .means("a read returned a value that no client ever wrote to the key")
+            .wrong(),
+        Figure::plain("from_the_future", "reads from the future", Unit::Share)
+            .means("a read returned a value whose write began after the read had ended")
+            .wrong(),
+    ],
+    needs: Detail::None,
+    wants: Wants::Everything,
+    start: || Box::new(ThinAir::default()),
+};
+
+#[derive(Default)]
+struct ThinAir {
+    reads: Phased<Tally>,
+    /// Versions that no known write had written when they were read, and their readers.
+    awaited: BTreeMap<(OperationId, Bytes), Vec<Reader>>,
+    future: Vec<(Reader, OperationId)>,
+    left_out: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Reader {
+    id: OperationId,
+    returned: Duration,
+    place: Place,
+}
+
+impl Metric for ThinAir {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        match seen.event {
+            Event::Invoked(write) => self.begun(write.id, &write.key, write.invoked),
+            Event::Returned(write) if write.kind != Kind::Get => {
+                self.begun(write.id, &write.key, write.invoked);
+            }
+            _ => {}
+        }
+        let Some((read, place)) = seen.answered_read() else {
+            return;
+        };
+        self.reads.at(place.phase).add(place.block, false);
+        if matches!(seen.verdict, Some(Verdict::Judged(_)) | None) {
+            return;
+        }
+        for version in &read.versions {
+            if seen.judge.known(&read.key, *version) != Known::Nothing {
+                continue;
+            }
+            if self.awaited.len() + self.future.len() >= MOST_KEPT {
+                self.left_out += 1;
+            } else {
+                let readers = self.awaited.entry((*version, read.key.clone()));
+                readers.or_default().push(Reader {
+                    id: read.id,
+                    returned: read.returned,
+                    place,
+                });
+            }
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> Vec<Value> {
+        // The write may be in a gap that was unknown when the version was read.
+        let awaited = self
+            .awaited
+            .iter()
+            .filter(|((version, key), _)| run.judge.known(key, *version) == Known::Nothing);
+        let thin_air = awaited.flat_map(|((version, _), readers)| {
+            readers.iter().map(move |reader| (*reader, *version))
+        });
+        vec![
+            self.share("thin_air", thin_air.collect(), run),
+            self.share("from_the_future", self.future.clone(), run),
+        ]
+    }
+
+    fn left_out(&self) -> u64 {
+        self.left_out
+    }
+}
+
+impl ThinAir {
+    /// Notes that a write is known: reads that returned before it began are from the future, for others the report was late.
+    fn begun(&mut self, write: OperationId, key: &Bytes, begun: Duration) {
+        if self.awaited.is_empty() {
+            return;
+        }
+        let readers = self.awaited.remove(&(write, key.clone()));
+        let early = readers.into_iter().flatten();
+        let early = early.filter(|reader| reader.returned < begun);
+        self.future.extend(early.map(|reader| (reader, write)));
+    }
+
+    fn share(&self, name: &str, mut reads: Vec<(Reader, OperationId)>, run: &Run<'_>) -> Value {
+        reads.sort_by_key(|(reader, version)| (reader.returned, reader.id, *version));
+        let examples = reads.iter().take(EXAMPLES);
+        let examples =
+            examples.map(|(reader, version)| format!("{} returned {version}", reader.id));
+        let examples = examples.collect();
+        reads.dedup_by_key(|(reader, _)| reader.id);
+        let mut tallies = self.reads.all(run);
+        for (reader, _) in &reads {
+            tallies[reader.place.phase].mark(reader.place.block);
+        }
+        Value::Share {
+            rate: shares(&tallies, run.seed, name).whole,
+            examples,
+        }
+    }
+}

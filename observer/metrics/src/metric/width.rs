@@ -1,0 +1,52 @@
+//! Divergence width: how many distinct versions the replicas of a key held in total at an instant.
+//!
+//! The instants are those of [`super::phi`]. 1 is agreement, or a first write that has not reached every replica; 2 is a write
+//! on its way, or siblings that all replicas hold; more means that replicas have diverged.
+
+use super::{Definition, Metric, Run, Section, Seen, Wants};
+use crate::figure::{Figure, Unit};
+use crate::figures::Value;
+use smallvec::SmallVec;
+use tidemark_proto::event::Detail;
+use tidemark_proto::id::OperationId;
+use tidemark_stats::spread::{Distribution, ONE};
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Divergence,
+    figures: &[Figure::plain(
+        "divergence_width_mean",
+        "versions across replicas",
+        Unit::Count,
+    )
+    .means("how many distinct versions the replicas of a key held at the moment of a read")],
+    needs: Detail::Arrivals,
+    wants: Wants::Reads,
+    start: || Box::new(Width::default()),
+};
+
+#[derive(Default)]
+struct Width {
+    widths: Distribution,
+}
+
+impl Metric for Width {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let Some((read, _)) = seen.answered_read() else {
+            return;
+        };
+        if let Some(key) = seen.holdings.of(&read.key) {
+            let held = key.replicas.iter().filter_map(|node| key.held(*node));
+            let versions = held.flat_map(|held| held.versions.iter().copied());
+            let mut distinct: SmallVec<[OperationId; 8]> = versions.collect();
+            distinct.sort_unstable();
+            distinct.dedup();
+            self.widths.add(distinct.len() as u64);
+        }
+    }
+
+    fn report(&self, _: &Run<'_>) -> Vec<Value> {
+        vec![Value::Spread(self.widths.spread(ONE))]
+    }
+}

@@ -1,0 +1,401 @@
+//! Computes every figure of a run from its events, for both `tidemark run` and `tidemark observe`.
+
+mod facts;
+mod live;
+#[doc(hidden)]
+pub mod oracles;
+mod parts;
+mod stale_reads;
+
+pub use crate::metric::sides::Side;
+pub use facts::RunFacts;
+pub use live::Live;
+
+use crate::figures::{Divergence, Figures, Freshness, Measured, RunFigures, TVisibility, WHOLE};
+use crate::hlog;
+use crate::holdings::Holdings;
+use crate::judge::{Judge, Lookahead};
+use crate::metric::arrivals::Arrivals;
+use crate::metric::atomicity::Atomicity;
+use crate::metric::availability::Availability;
+use crate::metric::causes::Causes;
+use crate::metric::convergence::Convergence;
+use crate::metric::detection::Detection;
+use crate::metric::divergence::Divergence as Windows;
+use crate::metric::exposure::Exposure;
+use crate::metric::freshness::{self, PROBABILITIES};
+use crate::metric::gaps::Gaps;
+use crate::metric::lag::Lag;
+use crate::metric::latency::Latency;
+use crate::metric::legs::Legs;
+use crate::metric::lifecycle::Lifecycle;
+use crate::metric::lost_writes::LostWrites;
+use crate::metric::members::Members;
+use crate::metric::repair::Repair;
+use crate::metric::sessions::Sessions;
+use crate::metric::siblings::Siblings;
+use crate::metric::sides::Sides;
+use crate::metric::staleness::Staleness;
+use crate::metric::{Metric, Plain, Run, Seen};
+use crate::phases::{Phase, Phases};
+use parts::{excluded, over_time, phase};
+use stale_reads::StaleReads;
+use std::io::Read;
+use std::time::Duration;
+use tidemark_history::history::{ClockFigures, Events, FILES, HistoryError, clocks};
+use tidemark_proto::event::{Detail, Event};
+use tidemark_stats::lookup::memory;
+use tidemark_stats::spread::MS;
+
+/// The results of a run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Observed {
+    /// Every figure.
+    pub figures: Figures,
+    /// The names and contents of further files: latencies as `.hgrm`, whole distributions as `.hlog`, and a table of stale reads.
+    pub files: Vec<(String, String)>,
+}
+
+/// Computes the results of a run from its events, which must be in order of time.
+#[must_use]
+pub fn observe(facts: &RunFacts, events: impl IntoIterator<Item = Event>) -> Observed {
+    let mut observation = Observation::new(facts.clone());
+    let (mut events, mut ahead) = (events.into_iter(), Lookahead::default());
+    while let Some(event) = ahead.next(&mut observation.judge, &mut events) {
+        observation.observe(&event);
+    }
+    observation.report()
+}
+
+/// Computes the results of a run from files that [`Tables`](tidemark_history::history::Tables) wrote, given in the order of [`FILES`].
+pub fn observe_files<R: Read>(
+    facts: &RunFacts,
+    files: [R; FILES.len()],
+) -> Result<Observed, HistoryError> {
+    let mut observation = Observation::new(facts.clone());
+    let (mut events, mut ahead) = (Events::new(files)?, Lookahead::default());
+    while let Some(event) = ahead.try_next(&mut observation.judge, &mut events)? {
+        observation.observe(&event);
+    }
+    let mut observed = observation.report();
+    let (unreadable, first) = events.unreadable();
+    let first = first.map_or_else(String::new, HistoryError::to_string);
+    observed.figures.excluded.extend(excluded(&[
+        (
+            &format!("unreadable rows, the first of them {first}"),
+            unreadable,
+        ),
+        ("truncated last lines of files", events.truncated()),
+        (
+            "events that arrived too late to be put in order",
+            events.late(),
+        ),
+    ]));
+    Ok(observed)
+}
+
+/// A run as seen so far: does what [`observe`] does, one event at a time. It cannot look ahead, so it assumes that a write in flight
+/// will be acknowledged. [`Live`] waits for the outcome.
+pub struct Observation {
+    facts: RunFacts,
+    memory: Duration,
+    phases: Phases,
+    judge: Judge,
+    plain: Plain,
+    atomicity: Atomicity,
+    availability: Availability,
+    staleness: Staleness,
+    siblings: Siblings,
+    freshness: freshness::Freshness,
+    arrivals: Arrivals,
+    latency: Latency,
+    legs: Legs,
+    exposure: Exposure,
+    lost_writes: LostWrites,
+    members: Members,
+    convergence: Convergence,
+    repair: Repair,
+    lag: Lag,
+    detection: Detection,
+    sides: Sides,
+    divergence: Windows,
+    lifecycle: Lifecycle,
+    gaps: Gaps,
+    clocks: Vec<ClockFigures>,
+    causes: Causes,
+    sessions: Sessions,
+    stale_reads: StaleReads,
+    holdings: Holdings,
+    events: u64,
+    operations: u64,
+    /// Operations of the load that began before the measured time.
+    early: u64,
+    end: Duration,
+}
+
+impl Observation {
+    /// Starts without any events.
+    #[must_use]
+    pub fn new(facts: RunFacts) -> Self {
+        let clocks = clocks::figures(&facts.corrections);
+        let time_scale = facts.time_scale;
+        let ages = oracles::ages(&facts.oracles);
+        Self {
+            sides: Sides::new(&facts.sides),
+            atomicity: Atomicity::new(clocks::error_ms(&clocks)),
+            clocks,
+            memory: memory(time_scale),
+            judge: Judge::new(facts.view),
+            plain: Plain::new(facts.detail),
+            facts,
+            phases: Phases::default(),
+            availability: Availability::default(),
+            staleness: Staleness::default(),
+            siblings: Siblings::default(),
+            freshness: freshness::Freshness::new(ages.clone()),
+            arrivals: Arrivals::new(ages),
+            latency: Latency::default(),
+            legs: Legs::default(),
+            exposure: Exposure::default(),
+            lost_writes: LostWrites::default(),
+            members: Members::default(),
+            convergence: Convergence::default(),
+            repair: Repair::default(),
+            lag: Lag::default(),
+            detection: Detection::default(),
+            divergence: Windows::default(),
+            lifecycle: Lifecycle::default(),
+            gaps: Gaps::default(),
+            causes: Causes::new(time_scale),
+            sessions: Sessions::default(),
+            stale_reads: StaleReads::default(),
+            holdings: Holdings::default(),
+            events: 0,
+            operations: 0,
+            early: 0,
+            end: Duration::ZERO,
+        }
+    }
+
+    /// Takes in the next event.
+    pub fn observe(&mut self, event: &Event) {
+        self.events += 1;
+        if !matches!(event, Event::Fault(_)) {
+            self.end = self.end.max(event.at());
+        }
+        self.phases.observe(event);
+        let verdict = self.judge.observe(event);
+        let place = match event {
+            Event::Returned(operation) if operation.purpose.is_measured() => {
+                self.phases.place(operation.invoked)
+            }
+            _ => None,
+        };
+        self.holdings.observe(event, &self.judge);
+        let seen = Seen {
+            event,
+            phases: &self.phases,
+            memory: self.memory,
+            place,
+            verdict,
+            judge: &self.judge,
+            holdings: &self.holdings,
+        };
+        if let Event::Returned(operation) = event {
+            self.operations += 1;
+            let is_early = operation.purpose.is_measured() && seen.load().is_none();
+            self.early += u64::from(is_early);
+        }
+        self.plain.observe(&seen);
+        self.atomicity.observe(&seen);
+        self.availability.observe(&seen);
+        self.staleness.observe(&seen);
+        self.siblings.observe(&seen);
+        self.freshness.observe(&seen);
+        self.arrivals.observe(&seen);
+        self.latency.observe(&seen);
+        self.legs.observe(&seen);
+        self.exposure.observe(&seen);
+        self.lost_writes.observe(&seen);
+        self.members.observe(&seen);
+        self.convergence.observe(&seen);
+        self.repair.observe(&seen);
+        self.lag.observe(&seen);
+        self.detection.observe(&seen);
+        self.sides.observe(&seen);
+        self.divergence.observe(&seen);
+        self.lifecycle.observe(&seen);
+        self.gaps.observe(&seen);
+        // Without every event, causes can only be likely, and only for other stores.
+        if self.facts.detail >= Detail::Faults {
+            self.causes.observe(&seen);
+        }
+        self.sessions.observe(&seen);
+        self.stale_reads.observe(&seen);
+        let is_told = self.facts.detail >= Detail::All || self.causes.is_outside();
+        if let Some(last) = self.causes.last().filter(|_| is_told) {
+            self.stale_reads.explain(last);
+        }
+    }
+
+    /// The results so far.
+    #[must_use]
+    pub fn report(&self) -> Observed {
+        let phases = self.phases.all(self.end);
+        let run = Run {
+            seed: self.facts.seed,
+            detail: self.facts.detail,
+            phases: &phases,
+            course: &self.phases,
+            faults: self.phases.spans(),
+            healed: self.phases.healed(),
+            judge: &self.judge,
+            holdings: &self.holdings,
+        };
+        let served = self.availability.report(&run);
+        let stale = self.staleness.report(&run);
+        let siblings = self.siblings.report(&run);
+        let exposed = self.exposure.report(&run);
+        let convergence = self.convergence.report(&run);
+        let equal_after = convergence.known().and_then(|known| known.after_heal_s);
+        let whole = Phase {
+            name: WHOLE.to_owned(),
+            from: self.phases.started(),
+            until: phases.last().map_or(self.end, |last| last.until),
+            fault: false,
+        };
+        let parts = phases.iter().zip(&served.phases).zip(&stale.phases);
+        let parts = parts.zip(&siblings.several.parts).zip(&exposed.phases);
+        let mut figures = Figures {
+            run: self.run_figures(&whole),
+            faults: exposed.faults,
+            whole: phase(
+                &whole,
+                &served.whole,
+                &stale.whole,
+                siblings.several.whole,
+                &exposed.whole,
+            ),
+            phases: parts
+                .map(|((((span, served), stale), several), exposed)| {
+                    phase(span, served, stale, *several, exposed)
+                })
+                .collect(),
+            over_time: over_time(&whole, &served, &stale),
+            freshness: self.freshness_figures(&run),
+            latency: self.latency.report(&run),
+            siblings: siblings.counts,
+            values: self.plain.report(&run),
+            guarantees: self.sessions.report(&run),
+            lifecycle: self.lifecycle.report(&run),
+            causes: self.causes.report(&run),
+            atomicity: Measured::Known(self.atomicity.report(&run)),
+            divergence: self.divergence_figures(&run),
+            legs: self.legs.report(&run),
+            lost_writes: self.lost_writes.report(&run),
+            sides: self.sides.report(&run),
+            oracles: Vec::new(),
+            member_changes: self.members.report(&run),
+            convergence,
+            repairs: self.repair.report(&run),
+            repairs_at_idle: self.repair.at_idle(&run, equal_after),
+            replication_lag: self.lag.report(&run),
+            detection: self.detection.report(&run),
+            gaps: self.gaps.report(&run),
+            clocks: self.clocks.clone(),
+            excluded: excluded(&[
+                (
+                    "reads of keys that had no complete write yet",
+                    stale.nothing_written,
+                ),
+                ("reads of values whose writes are unknown", stale.unmatched),
+                ("operations during the warm-up", self.early),
+                ("writes whose outcome is missing", self.judge.unfinished()),
+                (
+                    "keys not checked for lost writes, because a node holds a value of unknown origin",
+                    self.judge.strange_keys(|key| self.holdings.versions(key)),
+                ),
+                (
+                    "reads that may be staler than reported, because older operations are no \
+                     longer in memory",
+                    stale.at_least,
+                ),
+                (
+                    "contexts and responses skipped because their operations are too old to track",
+                    self.judge.forgotten(),
+                ),
+                (
+                    "writes left out of the analysis: it tracks at most a million missed or unknown writes",
+                    self.lifecycle.left_out() + self.plain.left_out(),
+                ),
+            ]),
+        };
+        figures.oracles = oracles::check_run(&self.facts.oracles, &figures);
+        let mut files = self.latency.hgrm();
+        let mut distributions = self.latency.distributions();
+        distributions.push(("t_staleness".to_owned(), self.staleness.t()));
+        distributions.push(("t_star".to_owned(), self.arrivals.t_star()));
+        distributions.extend(self.detection.distributions());
+        let log = hlog::write(whole.from, whole.until - whole.from, &distributions);
+        files.push((hlog::FILE.to_owned(), log));
+        files.push((stale_reads::FILE.to_owned(), self.stale_reads.report(&run)));
+        files.extend(self.plain.files(&run));
+        Observed { figures, files }
+    }
+}
+
+impl Observation {
+    fn run_figures(&self, whole: &Phase) -> RunFigures {
+        RunFigures {
+            plan: self.facts.plan.clone(),
+            backend: self.facts.backend.clone(),
+            seed: self.facts.seed,
+            detail: self.facts.detail,
+            ended: self.phases.milestone(),
+            from_s: whole.from.as_secs_f64(),
+            until_s: whole.until.as_secs_f64(),
+            ended_s: self.end.as_secs_f64(),
+            clock_error_ms: clocks::error_ms(&self.clocks),
+            operations: self.operations,
+            unfinished: self.judge.unfinished(),
+            events: self.events,
+            by_hand: self.judge.is_by_hand(),
+        }
+    }
+
+    fn freshness_figures(&self, run: &Run<'_>) -> Freshness {
+        let curve = self.freshness.report(run);
+        let (arrivals, from_arrivals) = self.arrivals.report(run);
+        let estimates = curve.t_visibility_ms.into_iter().zip(from_arrivals);
+        Freshness {
+            curve: curve.bins,
+            at_zero: curve.at_zero,
+            fresh_at: curve.at,
+            fresh_after: curve.after,
+            t_visibility: (PROBABILITIES.into_iter().zip(estimates))
+                .map(
+                    |(p, (from_reads_ms, (from_arrivals_ms, interval)))| TVisibility {
+                        p,
+                        from_reads_ms,
+                        from_arrivals_ms,
+                        from_arrivals_interval_ms: interval,
+                    },
+                )
+                .collect(),
+            arrivals,
+        }
+    }
+
+    fn divergence_figures(&self, run: &Run<'_>) -> Measured<Divergence> {
+        if let Some(reason) = run.lacks(Detail::Arrivals) {
+            return Measured::Missing(reason);
+        }
+        let windows = self.divergence.report(run);
+        Measured::Known(Divergence {
+            content_ms: windows.content.spread(MS),
+            content_open: windows.content_open,
+            order_ms: windows.order.spread(MS),
+            order_open: windows.order_open,
+        })
+    }
+}

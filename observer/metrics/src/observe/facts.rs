@@ -1,0 +1,30 @@
+//! What the figures need to know about a run besides its events.
+
+use crate::judge::View;
+use crate::metric::sides::Side;
+use crate::oracle::Oracle;
+use tidemark_history::history::Correction;
+use tidemark_proto::event::Detail;
+
+/// Facts about a run that its events do not contain.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RunFacts {
+    /// The plan's name.
+    pub plan: String,
+    /// The back-end: `real` or `sim`.
+    pub backend: String,
+    /// The run's seed, also used for resampling.
+    pub seed: u64,
+    /// The factor by which the plan's times were stretched; less than 1 counts as 1.
+    pub time_scale: f64,
+    /// Which events were kept.
+    pub detail: Detail,
+    /// What the store does with concurrent writes.
+    pub view: View,
+    /// How times were corrected for sources whose clock is not the observer's.
+    pub corrections: Vec<Correction>,
+    /// The groups of nodes that partitions separate.
+    pub sides: Vec<Side>,
+    /// What theory expects of the run, and the user's goals.
+    pub oracles: Vec<Oracle>,
+}

@@ -1,0 +1,97 @@
+//! Checks the oracles and goals of a single run against its figures.
+
+use crate::estimate::Estimate;
+use crate::figure::{DURING, FRESH_AFTER, FRESH_AT, Figure, OverSeeds, Unit};
+use crate::figures::{Figures, WHOLE};
+use crate::oracle::{Checked, Oracle, RUNNING, Verdict};
+use crate::rows::rows;
+use std::collections::BTreeMap;
+use tidemark_proto::span::Span;
+
+/// The ages at which a run with these oracles computes P(fresh), by the part of the figure's name after [`FRESH_AT`].
+pub(crate) fn ages(oracles: &[Oracle]) -> BTreeMap<String, Span> {
+    let asked = oracles.iter().map(|oracle| oracle.metric.as_str());
+    let names = Figure::all().map(|metric| metric.name).chain(asked);
+    let ages = names.filter_map(|name| match Figure::named(name)?.over_seeds {
+        OverSeeds::FreshAt(age) => Some((name.strip_prefix(FRESH_AT)?.to_owned(), age)),
+        OverSeeds::FreshAfter(age) => Some((name.strip_prefix(FRESH_AFTER)?.to_owned(), age)),
+        OverSeeds::Mean | OverSeeds::Quantile(..) => None,
+    });
+    // Every run reports P(fresh) at age 0 anyway.
+    ages.filter(|(name, _)| name != "0ms").collect()
+}
+
+/// Checks each oracle of a run against its figures, using the intervals of that single run.
+pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<Checked> {
+    if oracles.is_empty() {
+        return Vec::new();
+    }
+    let rows = rows(figures);
+    let checked = oracles.iter().map(|oracle| {
+        let whole = (oracle.metric.as_str(), WHOLE);
+        let wanted = oracle.metric.split_once(DURING).unwrap_or(whole);
+        let row = rows
+            .iter()
+            .find(|row| (row.metric.as_str(), row.phase.as_str()) == wanted);
+        let mut checked = oracle.check(row.map(|row| Estimate {
+            metric: oracle.metric.clone(),
+            value: row.value,
+            low: row.low,
+            high: row.high,
+            seeds: 1,
+            runs: 1,
+            count: row.count,
+        }));
+        if checked.verdict == Verdict::Holds && !survives(&checked, unplanned_failures(figures)) {
+            checked.verdict = Verdict::Unknown;
+        }
+        checked
+    });
+    checked.collect()
+}
+
+/// Whether the figures are of a measurement in which too many operations failed.
+#[doc(hidden)]
+#[must_use]
+pub fn is_incomplete(figures: &Figures) -> bool {
+    unplanned_failures(figures) > MOST_FAILED
+}
+
+/// The share of reads or of writes that failed, whichever is larger; 0 unless a running store was measured.
+pub(crate) fn unplanned_failures(figures: &Figures) -> f64 {
+    if figures.run.backend != RUNNING {
+        return 0.0;
+    }
+    let available = [
+        figures.whole.reads_available,
+        figures.whole.writes_available,
+    ];
+    let shares = available.into_iter().filter_map(|rate| rate.share);
+    1.0 - shares.fold(1.0, f64::min)
+}
+
+/// Whether a goal that the successful operations meet is still met if this share of all operations failed.
+pub(crate) fn survives(
+    Checked {
+        oracle, measured, ..
+    }: &Checked,
+    failed: f64,
+) -> bool {
+    if failed == 0.0 || oracle.metric.contains("availab") {
+        return true;
+    }
+    let is_share = Figure::named(&oracle.metric).is_some_and(|metric| metric.unit == Unit::Share);
+    let holds_with = |of_failed: f64| {
+        let mixed = |share: f64| share * (1.0 - failed) + of_failed * failed;
+        let all = Estimate {
+            value: measured.value.map(mixed),
+            low: measured.low.map(mixed),
+            high: measured.high.map(mixed),
+            ..measured.clone()
+        };
+        oracle.judge(&all) == Verdict::Holds
+    };
+    failed <= MOST_FAILED && (!is_share || holds_with(0.0) && holds_with(1.0))
+}
+
+pub(crate) const MOST_FAILED: f64 = 0.01;

@@ -1,0 +1,102 @@
+//! A table of all stale reads: what each of them missed, and by how much.
+
+use crate::cause::Blame;
+use crate::judge::{Staleness, Verdict};
+use crate::metric::{MOST_KEPT, Metric, Run, Seen};
+use bytes::Bytes;
+use std::time::Duration;
+use tidemark_history::history::Key;
+use tidemark_proto::id::OperationId;
+use tidemark_proto::time::nanoseconds;
+
+/// Its name in a run's folder.
+pub(crate) const FILE: &str = "stale.csv";
+
+#[derive(Default)]
+pub(crate) struct StaleReads {
+    rows: Vec<Row>,
+}
+
+struct Row {
+    read: OperationId,
+    key: Bytes,
+    invoked: Duration,
+    phase: usize,
+    staleness: Staleness,
+    /// The newest write that it missed.
+    missed: OperationId,
+    /// `None` if the run does not keep enough events to tell.
+    blame: Option<Blame>,
+}
+
+impl StaleReads {
+    /// Adds why the last read was stale.
+    pub(crate) fn explain(&mut self, (read, blame): &(OperationId, Blame)) {
+        if let Some(row) = self.rows.last_mut().filter(|row| row.read == *read)
+            && row.blame.is_none()
+        {
+            row.blame = Some(blame.clone());
+        }
+    }
+}
+
+impl Metric for StaleReads {
+    /// The table as CSV.
+    type Figures = String;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let newest = seen.judge.missed().iter().max_by_key(|(_, finish)| *finish);
+        if let (Some((read, place)), Some(Verdict::Judged(judgement)), Some((missed, _))) =
+            (seen.answered_read(), seen.verdict, newest)
+            && let Some(staleness) = judgement.staleness
+            && self.rows.len() < MOST_KEPT
+        {
+            self.rows.push(Row {
+                read: read.id,
+                key: read.key.clone(),
+                invoked: read.invoked,
+                phase: place.phase,
+                staleness,
+                missed: *missed,
+                blame: None,
+            });
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> String {
+        let mut csv = csv::Writer::from_writer(Vec::new());
+        let mut write = |cells: [&str; 9]| csv.write_record(cells).expect("memory takes every row");
+        write(COLUMNS);
+        for row in &self.rows {
+            let Staleness { t, k } = row.staleness;
+            let phase = run.phases.get(row.phase).map(|phase| phase.name.as_str());
+            let cause = row.blame.as_ref().map(|blame| blame.cause.words());
+            let fault = row.blame.as_ref().and_then(|blame| blame.fault.as_deref());
+            write([
+                &row.read.to_string(),
+                &Key(&row.key).to_string(),
+                &nanoseconds(row.invoked).to_string(),
+                phase.unwrap_or_default(),
+                &nanoseconds(t).to_string(),
+                &k.to_string(),
+                &row.missed.to_string(),
+                cause.unwrap_or_default(),
+                fault.unwrap_or_default(),
+            ]);
+        }
+        let bytes = csv.into_inner().expect("memory takes every row");
+        String::from_utf8(bytes).expect("every cell is text")
+    }
+}
+
+const COLUMNS: [&str; 9] = [
+    "operation",
+    "key",
+    "invoked_ns",
+    "phase",
+    "t_staleness_ns",
+    "k_staleness",
+    "missed",
+    "cause",
+    "fault",
+];

@@ -1,0 +1,293 @@
+//! Checks figures against a plan's oracles, which theory predicts before the run, and its goals, which the user sets.
+//!
+//! An oracle's value holds if the figure's 95% interval contains it. If all seeds agree, the interval is a point, and the figure
+//! must equal the value up to rounding. An oracle's bound holds if the whole interval satisfies it. With fresh seeds, one interval
+//! in twenty misses a correct value, and at least one of k oracles fails with probability 1 − 0.95^k. Plans therefore fix their
+//! seeds; to double-check a verdict, use other seeds or more of them.
+//!
+//! A goal is met if the whole interval satisfies it, and missed if the whole interval violates it. Otherwise, or with too few
+//! observations, the run cannot tell; a longer run or more seeds could.
+//!
+//! Nobody plans the failures in a measurement of a running store, and they hide what it is about. There, a goal for a share is met only
+//! if it would be met whatever the failed operations had returned. If more than 1% failed, only goals for availability can be met.
+
+use crate::estimate::Estimate;
+use crate::figure::{Figure, Unit};
+use serde::{Deserialize, Serialize};
+use tidemark_stats::interval::wilson;
+
+/// The value or the bounds expected of one figure in one cell.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Oracle {
+    /// The cell's label; `None` if there is only one cell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
+    /// The figure's name, as [`Figure::named`] knows it.
+    pub metric: String,
+    /// The expected value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<f64>,
+    /// The lower bound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_least: Option<f64>,
+    /// The upper bound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_most: Option<f64>,
+    /// The formula behind the value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub formula: Option<String>,
+    /// Whether this is expected of the ablation: the cell without the cause.
+    #[serde(default)]
+    pub ablated: bool,
+    /// Whether this is a goal set by the user rather than a prediction of theory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub goal: bool,
+}
+
+/// An oracle and the figure it was checked against.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Checked {
+    /// The expectation.
+    pub oracle: Oracle,
+    /// The measured figure.
+    pub measured: Estimate,
+    /// Whether the figure meets the expectation.
+    pub verdict: Verdict,
+}
+
+/// The result of checking an oracle or a goal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// The oracle holds, or the goal is met.
+    Holds,
+    /// The oracle does not hold, or the goal is missed.
+    Fails,
+    /// There is no figure, or it is too uncertain.
+    Unknown,
+}
+
+impl Oracle {
+    /// Checks an estimate against this oracle or goal.
+    #[must_use]
+    pub fn judge(&self, measured: &Estimate) -> Verdict {
+        let Some(figure) = measured.value else {
+            return Verdict::Unknown;
+        };
+        let interval = measured.low.zip(measured.high);
+        let (low, high) = interval.unwrap_or((figure, figure));
+        let is_above = |end: f64, bound: f64| end >= bound - ROUNDING * bound.abs().max(1.0);
+        let unit = Figure::named(&self.metric).map_or(Unit::Count, |metric| metric.unit);
+        let (none, all) = unit.bounds();
+        // Whether the bounds hold for every value from `least` to `most`. No interval can prove "never" or "always", so a goal at
+        // the very edge of the unit's range is compared with the figure itself.
+        let is_within = |least: f64, most: f64| {
+            let end = |end, bound, edge| {
+                if self.goal && bound == edge {
+                    figure
+                } else {
+                    end
+                }
+            };
+            self.at_least
+                .is_none_or(|bound| is_above(end(least, bound, all), bound))
+                && self
+                    .at_most
+                    .is_none_or(|bound| is_above(-end(most, bound, none), -bound))
+        };
+        if self.goal {
+            return match is_within(low, high) {
+                _ if self.is_thin(measured) => Verdict::Unknown,
+                true => Verdict::Holds,
+                // Even the better end of the interval violates the goal.
+                false if !is_within(high, low) => Verdict::Fails,
+                false => Verdict::Unknown,
+            };
+        }
+        let holds = match self.value {
+            Some(value) => is_above(high, value) && is_above(-low, -value),
+            None => is_within(low, high),
+        };
+        match (holds, interval, self.value) {
+            (true, ..) => Verdict::Holds,
+            (false, None, Some(_)) => Verdict::Unknown,
+            (false, ..) => Verdict::Fails,
+        }
+    }
+
+    /// Whether there are too few observations to judge a goal.
+    #[doc(hidden)]
+    pub fn is_thin(&self, measured: &Estimate) -> bool {
+        Figure::named(&self.metric).is_some_and(|metric| metric.is_thin(measured.count))
+    }
+
+    #[doc(hidden)]
+    pub fn check(&self, measured: Option<Estimate>) -> Checked {
+        let mut measured = measured.unwrap_or_else(|| Estimate {
+            metric: self.metric.clone(),
+            value: None,
+            low: None,
+            high: None,
+            seeds: 0,
+            runs: 0,
+            count: 0,
+        });
+        let is_share = Figure::named(&self.metric).is_some_and(|metric| metric.unit == Unit::Share);
+        if self.goal && is_share && measured.low == measured.high {
+            // Seeds that all agree give no more than a point. Wilson's interval takes the number of observations into account.
+            let interval = measured
+                .value
+                .map(|share| wilson(share, measured.count as f64));
+            (measured.low, measured.high) = interval.unzip();
+        }
+        Checked {
+            verdict: self.judge(&measured),
+            oracle: self.clone(),
+            measured,
+        }
+    }
+}
+
+/// The back-end's name in the results of `tidemark measure`.
+#[doc(hidden)]
+pub const RUNNING: &str = "running";
+/// Marks the cell of an ablation.
+#[doc(hidden)]
+pub const WITHOUT_CAUSE: &str = "(cause removed)";
+/// Relative tolerance for floating-point errors in sums.
+const ROUNDING: f64 = 1e-9;
+
+/// Whether a run kept a promise.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Check {
+    /// The promise in words.
+    pub promise: String,
+    /// How often the run could have broken it.
+    pub chances: u64,
+    /// `Unknown` if the run does not show whether it kept the promise.
+    pub verdict: Verdict,
+    /// The first violation, or why the verdict is unknown; empty if the promise was kept.
+    pub reason: String,
+}
+
+/// How many of the checks have this verdict.
+#[must_use]
+pub fn with_verdict(checks: &[Check], verdict: Verdict) -> usize {
+    checks
+        .iter()
+        .filter(|check| check.verdict == verdict)
+        .count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn oracle(value: Option<f64>, at_least: Option<f64>, at_most: Option<f64>) -> Oracle {
+        Oracle {
+            cell: Some("spread · no fault".to_owned()),
+            metric: "stale".to_owned(),
+            value,
+            at_least,
+            at_most,
+            ..Oracle::default()
+        }
+    }
+
+    fn estimate(value: f64, interval: Option<(f64, f64)>) -> Estimate {
+        Estimate {
+            metric: "stale".to_owned(),
+            value: Some(value),
+            low: interval.map(|interval| interval.0),
+            high: interval.map(|interval| interval.1),
+            seeds: 3,
+            runs: 3,
+            count: 300,
+        }
+    }
+
+    #[test]
+    fn a_value_holds_within_the_interval_and_nowhere_else() {
+        use Verdict::{Fails, Holds, Unknown};
+        let measured = estimate(0.5, Some((0.4, 0.6)));
+        for (value, verdict) in [(0.4, Holds), (0.6, Holds), (0.39, Fails), (0.61, Fails)] {
+            assert_eq!(oracle(Some(value), None, None).judge(&measured), verdict);
+        }
+        let agreed = estimate(0.3, Some((0.1 + 0.2, 0.1 + 0.2)));
+        assert_eq!(oracle(Some(0.3), None, None).judge(&agreed), Holds);
+        assert_eq!(oracle(Some(0.300_1), None, None).judge(&agreed), Fails);
+        let alone = estimate(0.5, None);
+        assert_eq!(oracle(Some(0.5), None, None).judge(&alone), Holds);
+        assert_eq!(oracle(Some(0.4), None, None).judge(&alone), Unknown);
+    }
+
+    #[test]
+    fn a_bound_holds_for_the_whole_interval() {
+        use Verdict::{Fails, Holds, Unknown};
+        let measured = estimate(0.5, Some((0.4, 0.6)));
+        let check = |at_least, at_most, verdict| {
+            assert_eq!(oracle(None, at_least, at_most).judge(&measured), verdict);
+        };
+        check(Some(0.4), None, Holds);
+        check(Some(0.45), None, Fails);
+        check(None, Some(0.6), Holds);
+        check(None, Some(0.55), Fails);
+        check(Some(0.3), Some(0.7), Holds);
+        check(Some(0.3), Some(0.5), Fails);
+        let nothing = Estimate {
+            value: None,
+            ..estimate(0.0, None)
+        };
+        assert_eq!(oracle(None, Some(0.0), None).judge(&nothing), Unknown);
+    }
+
+    #[test]
+    fn a_goal_is_met_or_missed_only_by_the_whole_interval() {
+        use Verdict::{Fails, Holds, Unknown};
+        let measured = estimate(0.5, Some((0.4, 0.6)));
+        let check = |at_least, at_most, measured: &Estimate, verdict| {
+            let goal = Oracle {
+                goal: true,
+                ..oracle(None, at_least, at_most)
+            };
+            assert_eq!(goal.judge(measured), verdict, "{goal:?}");
+        };
+        check(None, Some(0.6), &measured, Holds);
+        check(None, Some(0.55), &measured, Unknown);
+        check(None, Some(0.45), &measured, Unknown);
+        check(None, Some(0.39), &measured, Fails);
+        check(Some(0.4), None, &measured, Holds);
+        check(Some(0.61), None, &measured, Fails);
+        check(Some(0.3), Some(0.35), &measured, Fails);
+        check(Some(0.7), Some(0.8), &measured, Fails);
+        check(Some(0.45), Some(0.55), &measured, Unknown);
+        check(None, Some(0.39), &estimate(0.5, None), Fails);
+        // "Never" and "always" cannot be proved, only refuted.
+        check(None, Some(0.0), &estimate(0.0, Some((0.0, 0.01))), Holds);
+        check(None, Some(0.0), &estimate(0.01, Some((0.0, 0.02))), Fails);
+        check(Some(1.0), None, &estimate(1.0, Some((0.99, 1.0))), Holds);
+        // 29 reads are too few to judge a share.
+        let thin = Estimate {
+            count: 29,
+            ..estimate(0.0, Some((0.0, 0.0)))
+        };
+        check(None, Some(0.1), &thin, Unknown);
+        // 99 operations are too few for a 99th percentile.
+        let latency = |count, verdict| {
+            let goal = Oracle {
+                goal: true,
+                metric: "latency_get_ok_p99_ms".to_owned(),
+                at_most: Some(20.0),
+                ..Oracle::default()
+            };
+            let measured = Estimate {
+                count,
+                ..estimate(7.0, None)
+            };
+            assert_eq!(goal.judge(&measured), verdict, "{count}");
+        };
+        latency(99, Unknown);
+        latency(100, Holds);
+    }
+}

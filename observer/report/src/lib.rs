@@ -1,0 +1,15 @@
+//! Shows figures to people: summaries for a terminal, HTML reports, plots, and the story of a stale read.
+//!
+//! It computes no figure, runs nothing, and writes no file.
+//!
+//! Begin with [`report::page`] and [`summary::text`].
+
+pub mod plot;
+pub mod report;
+pub mod showdown;
+pub mod story;
+#[doc(hidden)]
+pub mod style;
+pub mod summary;
+pub mod table;
+pub mod timeline;

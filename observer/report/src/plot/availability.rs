@@ -1,0 +1,88 @@
+//! Availability of reads and writes by phase.
+
+use super::axis::linear;
+use super::sheet::{Anchor, Axis, FAULT, GRID, INK, SERIES, Sheet, Type};
+use tidemark_metrics::figures::{Figures, PhaseFigures};
+use tidemark_stats::rate::Rate;
+use tidemark_stats::words;
+
+pub(super) fn applies(figures: &Figures) -> bool {
+    let mut phases = figures.phases.iter();
+    let is_known = phases.any(|phase| phase.availability.share.is_some());
+    !figures.whole.availability.is_thin() && is_known
+}
+
+/// High enough for three lines of text for each phase.
+pub(super) fn size(figures: &Figures, (width, height): (u32, u32)) -> (u32, u32) {
+    let phases = figures.phases.len().min(MOST) as f64;
+    (width, height.max((phases * ROW + AROUND) as u32))
+}
+
+pub(super) fn draw(sheet: &mut Sheet, figures: &Figures) {
+    let phases: Vec<_> = figures.phases.iter().take(MOST).collect();
+    let rates = phases.iter().flat_map(|phase| both(phase));
+    let lowest = rates
+        .filter(|(_, _, rate)| rate.share.is_some())
+        .map(|(_, _, rate)| rate.low)
+        .fold(1.0, f64::min);
+    let x = linear(
+        (lowest * 100.0 - 1.0).floor().max(0.0),
+        100.0,
+        sheet.ticks() / 2.0,
+        "% of operations that succeeded, with 95% interval",
+    );
+    let y = Axis {
+        from: phases.len() as f64,
+        until: 0.0,
+        ticks: Vec::new(),
+        label: "by the phase in which they started",
+    };
+    let title = match figures.phases.len() {
+        all if all > MOST => format!("Availability, first {MOST} of {all} phases"),
+        _ => "Availability by phase".to_owned(),
+    };
+    let frame = sheet.frame(&title, (24.0, 140.0), &x, &y);
+
+    for (value, _) in &x.ticks {
+        let at = frame.x(*value);
+        sheet.line(&[(at, frame.top), (at, frame.bottom)], GRID, 1.0);
+    }
+    for (row, phase) in phases.iter().enumerate() {
+        let (top, bottom) = (frame.y(row as f64), frame.y(row as f64 + 1.0));
+        if phase.fault {
+            sheet.bar((frame.left, top), (frame.right, bottom), FAULT, 0.18);
+        }
+        let line = (bottom - top) / 3.0;
+        let look = Type::label(INK);
+        let name = sheet.clip(&phase.name, look, frame.right - frame.left);
+        let at = (frame.left + 6.0, top + 0.6 * line);
+        sheet.text(at, &name, Anchor::Start, look);
+        for (number, (name, colour, rate)) in both(phase).into_iter().enumerate() {
+            let Some(share) = rate.share else { continue };
+            let at = top + line * (number as f64 + 1.5);
+            let [low, middle, high] =
+                [rate.low, share, rate.high].map(|share| frame.x(share * 100.0));
+            sheet.line(&[(low, at), (high, at)], colour, 2.0);
+            sheet.dot((middle, at), colour, 4.5);
+            let text = format!("{name} {}", words::share(rate));
+            sheet.text(
+                (frame.right + 12.0, at),
+                &text,
+                Anchor::Start,
+                Type::label(colour),
+            );
+        }
+    }
+}
+
+fn both(phase: &PhaseFigures) -> [(&'static str, plotters::style::RGBColor, &Rate); 2] {
+    [
+        ("reads", SERIES[0], &phase.reads_available),
+        ("writes", SERIES[1], &phase.writes_available),
+    ]
+}
+
+const MOST: usize = 8;
+/// The height of a phase, and of what is above and below all of them.
+const ROW: f64 = 66.0;
+const AROUND: f64 = 136.0;

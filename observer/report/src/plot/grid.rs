@@ -1,0 +1,159 @@
+//! A few figures of every cell of a sweep as shaded numbers, for sweeps about failure detectors, whose curves would hide each
+//! other. The first axis is shown in rows, the second in columns, the third in groups of columns.
+
+use super::sheet::{Anchor, INK, MUTED, SERIES, SIZE, Sheet, Type};
+use tidemark_stats::words::{none, number};
+use tidemark_sweep::sweep::SweepFigures;
+use tidemark_sweep::sweep::words::runs;
+
+struct Block {
+    metric: &'static str,
+    label: &'static str,
+    /// Converts from the metric's unit to the label's.
+    factor: f64,
+}
+
+const BLOCKS: [Block; 3] = [
+    Block {
+        metric: "time_to_detect_p50_ms",
+        label: "time until a node detects a crash, median, s",
+        factor: 1e-3,
+    },
+    Block {
+        metric: "false_positives_per_minute",
+        label: "false positives per minute",
+        factor: 1.0,
+    },
+    Block {
+        metric: "false_positive_p50_ms",
+        label: "duration of a false positive, median, s",
+        factor: 1e-3,
+    },
+];
+
+/// Whether the sweep's axes fit the layout, and all figures are there.
+pub(super) fn applies(figures: &SweepFigures) -> bool {
+    let has_all = BLOCKS.iter().all(|block| figures.has(block.metric));
+    let axes = figures.facts.axes.len();
+    let columns = cases(figures, 1).len() * cases(figures, 2).len();
+    has_all && (2..=3).contains(&axes) && columns <= MOST_COLUMNS
+}
+
+pub(super) fn size(figures: &SweepFigures) -> (u32, u32) {
+    let height = TOP + BLOCKS.len() as f64 * block_height(figures) + FOOT;
+    (SIZE.0, height as u32)
+}
+
+pub(super) fn draw(sheet: &mut Sheet, figures: &SweepFigures) {
+    let facts = &figures.facts;
+    sheet.title(&facts.plan);
+    let ink = Type::label(INK);
+    let names = cases(figures, 0).iter();
+    let widest = names.map(|name| sheet.room(name, ink)).fold(0.0, f64::max);
+    let left = MARGIN + widest.min(WIDEST) + GUTTER;
+    let (columns, groups) = (cases(figures, 1), cases(figures, 2));
+    let all = f64::from(SIZE.0) - MARGIN - left - GUTTER * (groups.len() - 1) as f64;
+    let width = all / (columns.len() * groups.len()) as f64;
+    let x = |group: usize, column: usize| {
+        left + width * (group * columns.len() + column) as f64 + GUTTER * group as f64
+    };
+    for (place, block) in BLOCKS.iter().enumerate() {
+        let top = TOP + place as f64 * block_height(figures);
+        sheet.text((MARGIN, top), block.label, Anchor::Start, ink.bold());
+        let most = (0..facts.cells.len()).filter_map(|cell| value(figures, cell, block));
+        let most = most.fold(0.0, f64::max);
+        let head = top + ROW * (facts.axes.len() - 1) as f64;
+        for (group, name) in groups.iter().enumerate() {
+            let middle = x(group, 0) + width * columns.len() as f64 / 2.0;
+            sheet.text((middle, head - ROW), name, Anchor::Middle, ink);
+            for (column, name) in columns.iter().enumerate() {
+                let at = (x(group, column) + width / 2.0, head);
+                let name = sheet.clip(name, Type::label(MUTED), width);
+                sheet.text(at, &name, Anchor::Middle, Type::label(MUTED));
+            }
+        }
+        for (row, name) in cases(figures, 0).iter().enumerate() {
+            let from = head + ROW * (row as f64 + 0.6);
+            let middle = from + ROW / 2.0;
+            let name = sheet.clip(name, ink, WIDEST);
+            sheet.text((left - GUTTER / 2.0, middle), &name, Anchor::End, ink);
+            for (group, column) in pairs(groups.len(), columns.len()) {
+                let wanted = [row, column, group];
+                let cell = facts
+                    .cells
+                    .iter()
+                    .position(|cell| wanted.starts_with(&cell.cases));
+                let value = cell.and_then(|cell| value(figures, cell, block));
+                let (x, share) = (x(group, column), value.unwrap_or_default() / most.max(1e-9));
+                let end = (x + width - 1.0, from + ROW - 1.0);
+                // With the square root, small values can be told from 0.
+                let opacity = 0.05 + 0.45 * share.sqrt();
+                sheet.bar((x + 1.0, from + 1.0), end, SERIES[0], opacity);
+                let text = value.map_or_else(none, number);
+                sheet.text((x + width / 2.0, middle), &text, Anchor::Middle, ink);
+            }
+        }
+    }
+    let caption = format!(
+        "Columns: {}. Measured with {}.",
+        facts.axes[1].name,
+        runs(figures, &BLOCKS.map(|block| block.metric))
+    );
+    let at = (MARGIN, f64::from(size(figures).1) - 18.0);
+    sheet.text(at, &caption, Anchor::Start, Type::label(MUTED));
+}
+
+fn value(figures: &SweepFigures, cell: usize, block: &Block) -> Option<f64> {
+    Some(figures.figure(cell, block.metric)?.value? * block.factor)
+}
+
+fn pairs(groups: usize, columns: usize) -> impl Iterator<Item = (usize, usize)> {
+    (0..groups).flat_map(move |group| (0..columns).map(move |column| (group, column)))
+}
+
+/// The names of an axis's cases; one without a name if there is no such axis.
+fn cases(figures: &SweepFigures, axis: usize) -> &[String] {
+    const NONE: &[String] = &[String::new()];
+    let axis = figures.facts.axes.get(axis);
+    axis.map_or(NONE, |axis| &axis.cases)
+}
+
+fn block_height(figures: &SweepFigures) -> f64 {
+    ROW * (cases(figures, 0).len() as f64 + 4.2)
+}
+
+const MOST_COLUMNS: usize = 12;
+const TOP: f64 = 58.0;
+const FOOT: f64 = 26.0;
+const ROW: f64 = 24.0;
+const MARGIN: f64 = 16.0;
+const GUTTER: f64 = 16.0;
+const WIDEST: f64 = 200.0;
+
+#[cfg(test)]
+mod tests {
+    use crate::plot::render_sweep;
+    use std::collections::BTreeMap;
+    use tidemark_sweep::sweep::{Sample, SweepFigures, made};
+
+    #[test]
+    fn every_cell_has_a_number_for_every_figure_and_nothing_is_drawn_where_nobody_detects() {
+        let cell = |false_positives| {
+            let values = [("false_positives_per_minute", false_positives)];
+            let times: [(&str, &[u64]); 2] =
+                [("time_to_detect", &[6_000]), ("false_positive", &[300])];
+            BTreeMap::from([(1, Sample::made(&values, &times))])
+        };
+        let cells = [1.0, 2.5, 3.0, 4.0].map(cell).to_vec();
+        let drawn = |figures: &SweepFigures| {
+            let plots = render_sweep(figures).into_iter();
+            let mut plots = plots.filter(|plot| plot.name == "detection");
+            plots.next().map(|plot| plot.svg())
+        };
+        let svg = drawn(&SweepFigures::new(made::facts(), &cells)).expect("all figures are there");
+        // The sheet itself is one more.
+        assert_eq!(svg.matches("<rect").count(), 1 + 3 * 4);
+        assert!(svg.contains("\n2.5\n"), "{svg}");
+        assert_eq!(drawn(&made::figures()), None);
+    }
+}

@@ -1,0 +1,73 @@
+//! Plots of predictions beside measurements, and the axes that they share.
+
+pub(super) mod family;
+pub(super) mod freshness;
+
+use super::axis::logarithmic;
+use super::sheet::{Anchor, Axis, Frame, SERIES, Sheet, Type};
+use tidemark_metrics::figures::ZERO_AGE_MS;
+use tidemark_sweep::overlay::{Latencies, Overlay, Source};
+
+/// An axis of ages up to `oldest`. All ages up to [`ZERO_AGE_MS`] are at its first tick.
+fn ages(oldest: f64, label: &'static str) -> Axis {
+    let mut axis = logarithmic(ZERO_AGE_MS, oldest, label);
+    if let Some((_, name)) = axis.ticks.first_mut() {
+        name.insert_str(0, "≤ ");
+    }
+    axis
+}
+
+fn age(ms: f64) -> f64 {
+    ms.max(ZERO_AGE_MS).log10()
+}
+
+/// An axis of percentiles, placed by their number of nines, up to `most`.
+fn percentiles(most: f64, label: &'static str) -> Axis {
+    let marks = [
+        (0.0, "0"),
+        (0.5, "50"),
+        (0.9, "90"),
+        (0.99, "99"),
+        (0.999, "99.9"),
+        (0.9999, "99.99"),
+    ];
+    let ticks = marks.map(|(share, name)| (nines(share), name.to_owned()));
+    Axis {
+        from: 0.0,
+        until: most,
+        ticks: ticks
+            .into_iter()
+            .filter(|(at, _)| *at < most + 1e-9)
+            .collect(),
+        label,
+    }
+}
+
+/// The latencies between `least` and `most` nines, as (nines, ms).
+fn points(times: &Latencies, (least, most): (f64, f64)) -> Vec<(f64, f64)> {
+    let points = times.points.iter();
+    let points = points.map(|(share, ms)| (nines(*share), ms.max(SHORTEST_MS)));
+    let shown = least - 1e-9..most + 1e-9;
+    points.filter(|(at, _)| shown.contains(at)).collect()
+}
+
+fn nines(share: f64) -> f64 {
+    -(1.0 - share).log10()
+}
+
+fn told(overlay: &Overlay) -> &'static str {
+    match overlay.sources.iter().any(Source::is_predicted) {
+        true => ", predicted and measured",
+        false => "",
+    }
+}
+
+fn keys(sheet: &mut Sheet, frame: &Frame, overlay: &Overlay) {
+    for (place, (source, colour)) in overlay.sources.iter().zip(SERIES).enumerate() {
+        let at = (frame.right, 24.0 + 18.0 * place as f64);
+        sheet.text(at, &source.name, Anchor::End, Type::label(colour).bold());
+    }
+}
+
+/// Shorter latencies are drawn as this one.
+const SHORTEST_MS: f64 = 0.001;

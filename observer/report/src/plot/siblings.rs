@@ -1,0 +1,126 @@
+//! How many versions reads returned.
+
+use super::axis::linear;
+use super::sheet::{Anchor, Axis, INK, MUTED, SERIES, Sheet, Type};
+use tidemark_metrics::figures::{Figures, SiblingCount};
+use tidemark_stats::rate::FEW;
+use tidemark_stats::words;
+
+pub(super) fn applies(figures: &Figures) -> bool {
+    let counts = figures.siblings.iter();
+    let all: u64 = counts.clone().map(|count| count.reads).sum();
+    let mut several = counts.filter(|count| count.versions > 1);
+    all >= FEW && several.any(|count| count.reads > 0)
+}
+
+pub(super) fn draw(sheet: &mut Sheet, figures: &Figures) {
+    let all: u64 = figures.siblings.iter().map(|count| count.reads).sum();
+    let percent = |reads: u64| 100.0 * reads as f64 / all as f64;
+    let rows = rows(&figures.siblings);
+    let y = Axis {
+        from: rows.len() as f64,
+        until: 0.0,
+        ticks: Vec::new(),
+        label: "versions that a read returned",
+    };
+    let most = rows.iter().map(|row| row.reads).max().unwrap_or(1);
+    let x = linear(0.0, percent(most), 5.0, "% of the reads that succeeded");
+    let frame = sheet.frame("Siblings", (80.0, 170.0), &x, &y);
+    for (place, row) in rows.iter().enumerate() {
+        let (top, bottom) = (frame.y(place as f64 + 0.22), frame.y(place as f64 + 0.78));
+        let (middle, end) = (f64::midpoint(top, bottom), frame.x(percent(row.reads)));
+        let colour = if row.is_several { SERIES[1] } else { SERIES[0] };
+        sheet.bar((frame.left, top), (end, bottom), colour, 1.0);
+        sheet.text(
+            (frame.left - 10.0, middle),
+            &row.versions,
+            Anchor::End,
+            Type::label(INK),
+        );
+        let share = words::percent(row.reads as f64 / all as f64);
+        let text = format!("{} reads, {share}", words::count(row.reads));
+        sheet.text(
+            (end + 8.0, middle),
+            &text,
+            Anchor::Start,
+            Type::label(MUTED),
+        );
+    }
+}
+
+struct Row {
+    versions: String,
+    is_several: bool,
+    reads: u64,
+}
+
+/// A row for each number of versions that reads returned. If there are many, higher numbers share rows.
+fn rows(counts: &[SiblingCount]) -> Vec<Row> {
+    let counts = counts.iter().filter(|count| count.reads > 0);
+    let counts: Vec<_> = counts.collect();
+    let name = |versions: u64| match counts.len() {
+        0..=MOST => versions.to_string(),
+        _ => range(versions),
+    };
+    let rows = counts.chunk_by(|one, other| name(one.versions) == name(other.versions));
+    let rows = rows.map(|row| Row {
+        versions: name(row[0].versions),
+        is_several: row[0].versions > 1,
+        reads: row.iter().map(|count| count.reads).sum(),
+    });
+    rows.collect()
+}
+
+fn range(versions: u64) -> String {
+    let after = STARTS.partition_point(|start| *start <= versions);
+    let start = after.checked_sub(1).map_or(0, |place| STARTS[place]);
+    match STARTS.get(after) {
+        None => format!("{}+", words::count(start)),
+        Some(next) if start + 1 == *next => start.to_string(),
+        Some(next) => format!("{start}–{}", next - 1),
+    }
+}
+
+/// With more different numbers, higher ones share rows.
+const MOST: usize = 10;
+/// Where these rows begin.
+const STARTS: [u64; 12] = [1, 2, 3, 4, 5, 10, 20, 50, 100, 200, 500, 1_000];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, most reads of keys with many siblings share one row, or few different numbers do not have their own.
+    #[test]
+    fn higher_numbers_share_rows_only_if_there_are_many() {
+        let rows = |versions: &[u64]| {
+            let counts = versions.iter().map(|versions| SiblingCount {
+                versions: *versions,
+                reads: 2,
+            });
+            let rows = rows(&counts.collect::<Vec<_>>()).into_iter();
+            rows.map(|row| (row.versions, row.reads))
+                .collect::<Vec<_>>()
+        };
+        let named = |rows: &[(&str, u64)]| {
+            let rows = rows
+                .iter()
+                .map(|(name, reads)| ((*name).to_owned(), *reads));
+            rows.collect::<Vec<_>>()
+        };
+        assert_eq!(rows(&[1, 7, 40]), named(&[("1", 2), ("7", 2), ("40", 2)]));
+        let found = rows(&[0, 1, 2, 4, 5, 6, 9, 10, 19, 20, 100, 3_000]);
+        let expected = [
+            ("0", 2),
+            ("1", 2),
+            ("2", 2),
+            ("4", 2),
+            ("5–9", 6),
+            ("10–19", 4),
+            ("20–49", 2),
+            ("100–199", 2),
+            ("1,000+", 2),
+        ];
+        assert_eq!(found, named(&expected));
+    }
+}

@@ -1,0 +1,44 @@
+//! The report's timeline, which needs JavaScript. The other chapters show the same figures without it.
+
+use crate::timeline::{SCRIPT, Timeline};
+use maud::{Markup, PreEscaped, html};
+use serde_json::json;
+use tidemark_metrics::figures::Figures;
+
+pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
+    if timeline.is_empty() {
+        return html! {};
+    }
+    let (from, until) = (figures.whole.from_s, figures.whole.until_s);
+    let faults: Vec<_> = figures.phases.iter().filter(|phase| phase.fault).collect();
+    let spans = faults
+        .iter()
+        .map(|it| json!({ "name": it.name, "from": it.from_s, "until": it.until_s }));
+    let data = json!({ "timeline": timeline, "faults": spans.collect::<Vec<_>>(), "from": from, "until": until });
+    html! {
+        // A key or a name must not end the script.
+        script type="application/json" { (PreEscaped(data.to_string().replace('<', "\\u003c"))) }
+        div.controls {
+            button aria-pressed="true" { "Whole run" }
+            @for (place, fault) in faults.iter().enumerate().take(MOST_BUTTONS) {
+                button value=(place) aria-pressed="false" { (fault.name) }
+            }
+            label {
+                "Key "
+                select {
+                    option value="" { "all keys" }
+                    @for (place, key) in timeline.keys().enumerate() { option value=(place) { (key) } }
+                }
+            }
+        }
+        div.timeline role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
+        p.note {
+            "Point at a plot to read it, and drag across it to zoom in. Shaded areas are faults. The key list shows up to 200 keys, sorted by "
+            "stale reads. Unlike other chapters, these plots include reads of keys that had no completed write."
+            @if timeline.is_cut { " The plots end early, because stale.csv holds only the first million stale reads." }
+        }
+        script { (PreEscaped(SCRIPT)) (PreEscaped(include_str!("explore.js"))) }
+    }
+}
+
+const MOST_BUTTONS: usize = 12;

@@ -1,0 +1,73 @@
+//! The section and the verdict on changes of the members.
+
+use crate::table::table;
+use maud::{Markup, html};
+use tidemark_metrics::figures::{Figures, Measured, MemberChange};
+use tidemark_stats::rate::Rate;
+use tidemark_stats::words::{count, none, number, percent, seconds, share};
+
+pub(super) fn section(figures: &Figures) -> Markup {
+    let rows = figures.member_changes.iter().map(|change| {
+        let over = change.over_ideal().map_or_else(none, number);
+        [
+            change.name.clone(),
+            format!("{} {}", change.kind, change.about),
+            moved(&change.moved),
+            percent(change.ideal),
+            over,
+            seconds(change.took_s()),
+            seconds(change.from_s),
+            count(change.members),
+            count(change.sent_keys),
+            count(change.sent_bytes),
+        ]
+    });
+    html! {
+        @if !figures.member_changes.is_empty() {
+            (table(
+                ["change", "nodes", "moved", "ideal", "moved / ideal", "took", "requested at", "members before", "keys sent", "bytes sent"],
+                rows,
+            ))
+            p.note {
+                "Moved: the share of key copies that moved to a different node. Ideal: the share that has to move if keys are spread \
+                 evenly. Sent: what nodes handed over. This excludes client writes during the change. A key may be sent more than once."
+            }
+        }
+    }
+}
+
+pub(super) fn verdict(figures: &Figures) -> Vec<String> {
+    let changes = &figures.member_changes;
+    let longest = changes.iter().map(MemberChange::took_s).fold(0.0, f64::max);
+    let open = changes.iter().filter(|change| !change.is_complete).count();
+    let all = match changes.len() {
+        0 => return Vec::new(),
+        1 => "One membership change".to_owned(),
+        number => format!("{number} membership changes"),
+    };
+    let ended = match open {
+        0 => format!("took at most {}", seconds(longest)),
+        open => format!("were requested; {open} did not complete"),
+    };
+    let share = |change: &MemberChange| change.moved.known()?.share;
+    let moved: Option<f64> = changes.iter().map(share).sum();
+    let ideal: f64 = changes.iter().map(|change| change.ideal).sum();
+    let moved = moved.map_or_else(String::new, |moved| {
+        let over = number(moved / ideal);
+        format!(" and moved {over} times as many copies as ideally needed")
+    });
+    let missed = figures.rate("false_not_found").map(|missed| {
+        let found = match missed.count {
+            0 => "None".to_owned(),
+            missed => count(missed),
+        };
+        let of = count(missed.of);
+        format!("{found} of {of} reads found no value although the key had one.")
+    });
+    let changes = format!("{all} {ended}{moved}.");
+    missed.into_iter().chain([changes]).collect()
+}
+
+fn moved(copies: &Measured<Rate>) -> String {
+    copies.known().map_or_else(none, share)
+}

@@ -1,0 +1,348 @@
+//! The report of a run or a sweep: one self-contained HTML page.
+
+mod causes;
+mod diagram;
+mod explore;
+mod members;
+mod oracles;
+mod overlay;
+mod plain;
+pub mod promises;
+mod reads;
+mod section;
+mod showdown;
+mod sweep;
+pub mod verdict;
+
+pub use showdown::{Links, showdown_markdown, showdown_page};
+pub use sweep::{sweep_markdown, sweep_page};
+
+pub(crate) use overlay::text as overlay_text;
+
+use crate::plot::{self, Plot};
+use crate::story::Scene;
+use crate::timeline::Timeline;
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use promises::Promises;
+use tidemark_history::manifest::Manifest;
+use tidemark_metrics::figures::Figures;
+use tidemark_metrics::metric::Section;
+use tidemark_stats::words;
+
+/// Renders the report of a run, including its plots. `question` is what the plan asks, and `scenes` shows some of its stale
+/// reads. An empty `timeline` leaves the page without a script.
+#[must_use]
+pub fn page(
+    figures: &Figures,
+    question: &str,
+    (scenes, timeline): (&[Scene], &Timeline),
+    promises: &Promises,
+    manifest: &Manifest,
+) -> String {
+    let plots = plot::render(figures);
+    let shown = (scenes, timeline, plots.as_slice());
+    page_with_plots(figures, question, shown, promises, manifest)
+}
+
+/// Like [`page`], with plots that are drawn already. They may include those that need more than the figures.
+#[doc(hidden)]
+#[must_use]
+pub fn page_with_plots(
+    figures: &Figures,
+    question: &str,
+    (scenes, timeline, plots): (&[Scene], &Timeline, &[Plot]),
+    promises: &Promises,
+    manifest: &Manifest,
+) -> String {
+    let run = &figures.run;
+    // These chapters compare the times of several nodes.
+    let timed = |chapter: Markup| {
+        let bounds = figures.clocks.iter().map(|clock| clock.bound_ms);
+        let bound = bounds.reduce(f64::max).filter(|_| !chapter.0.is_empty());
+        html! {
+            @if let Some(bound) = bound {
+                p.note {
+                    "Clock error: times that nodes reported may be off by " (words::milliseconds(bound)) ", and times between two hosts by "
+                    (words::milliseconds(2.0 * bound)) "."
+                }
+            }
+            (chapter)
+        }
+    };
+    let chapters = [
+        ("Promises", promises::section(promises)),
+        ("Goals", oracles::goals(&figures.oracles)),
+        ("Theory", oracles::oracles(&figures.oracles)),
+        ("Explore", explore::section(figures, timeline)),
+        ("Stale reads", section::staleness(figures, plots)),
+        (
+            "Causes of stale reads",
+            causes::section(figures, scenes, manifest),
+        ),
+        ("Availability", section::service(figures, plots)),
+        (
+            "Visibility of writes",
+            timed(section::freshness(figures, plots)),
+        ),
+        ("Latency", section::latency(figures, plots)),
+        ("Siblings and clocks", section::versions(figures, plots)),
+        ("Anomalies", plain::table(figures, Section::Oddities)),
+        ("Session guarantees", reads::guarantees(figures)),
+        ("Write stability", reads::lifecycle(figures)),
+        ("Linearizability", reads::atomicity(figures)),
+        (
+            "Convergence and lost writes",
+            timed(section::aftermath(figures)),
+        ),
+        ("Replica divergence", timed(reads::divergence(figures))),
+        ("Sides of the partition", section::sides(figures)),
+        ("Membership changes", members::section(figures)),
+        ("Failure detection", timed(section::detection(figures))),
+        ("Repair", timed(section::repairs(figures))),
+        ("Cost", plain::table(figures, Section::Cost)),
+        ("Faults", section::faults(figures)),
+        ("Message delays", timed(section::legs(figures))),
+        ("Limitations", section::limits(figures)),
+        ("Reproduce this run", section::again(manifest)),
+        ("Plan", section::plan(manifest)),
+    ];
+    let sentences: Vec<_> = promises
+        .verdict()
+        .into_iter()
+        .chain(verdict::verdict(figures))
+        .collect();
+    let body = html! {
+        header {
+            h1 { (run.plan) }
+            p.muted { (verdict::facts(figures, manifest)) }
+        }
+        (section::verdict(question, &sentences))
+        (contents(chapters))
+    };
+    document(
+        &format!("{} · {} · seed {}", run.plan, run.backend, run.seed),
+        &body,
+    )
+}
+
+/// The chapters that are not empty, after a list of links to them.
+fn contents<'a>(chapters: impl IntoIterator<Item = (&'a str, Markup)>) -> Markup {
+    let chapters = chapters.into_iter();
+    let chapters: Vec<_> = chapters.filter(|(_, body)| !body.0.is_empty()).collect();
+    let anchor = |title: &str| {
+        let words = title.split(|c: char| !c.is_alphanumeric());
+        let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+        words.join("-").to_lowercase()
+    };
+    html! {
+        nav aria-label="Contents" {
+            @for (title, _) in &chapters { a href={ "#" (anchor(title)) } { (title) } }
+        }
+        @for (title, body) in &chapters {
+            section id=(anchor(title)) {
+                h2 { (title) }
+                (body)
+            }
+        }
+    }
+}
+
+fn document(title: &str, body: &Markup) -> String {
+    document_with(title, &html! {}, body)
+}
+
+/// A page in the style of the report, with more in its head.
+#[must_use]
+pub fn document_with(title: &str, head: &Markup, body: &Markup) -> String {
+    let markup = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                meta name="color-scheme" content="light dark";
+                title { (title) }
+                style { (PreEscaped(STYLE)) }
+                (head)
+            }
+            body { main { (body) } }
+        }
+    };
+    markup.into_string()
+}
+
+/// Embeds a plot with a text alternative. Empty if the plot was not drawn.
+fn figure(plots: &[Plot], name: &str, words: &str) -> Markup {
+    let drawn = plots.iter().find(|plot| plot.name == name);
+    html! {
+        @if let Some(plot) = drawn {
+            figure role="img" aria-label=(words) {
+                @if let Some(narrow) = plot.narrow_svg() { div.narrow { (svg(&narrow)) } }
+                div.scroll.wide { (svg(&plot.svg())) }
+            }
+        }
+    }
+}
+
+/// HTML does not need the namespace of embedded SVG.
+fn svg(text: &str) -> PreEscaped<String> {
+    PreEscaped(text.replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1))
+}
+
+/// The style sheet of all pages.
+const STYLE: &str = include_str!("style.css");
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::summary;
+    use tidemark_metrics::figures::Measured;
+    use tidemark_metrics::sample;
+
+    fn text(page: &str) -> String {
+        let body = &page[page.find("<body>").unwrap()..];
+        let mut text = String::new();
+        for part in body.split('<') {
+            text.push_str(part.split_once('>').map_or(part, |(_, text)| text));
+            text.push(' ');
+        }
+        text.replace("&lt;", "<")
+            .replace("&quot;", "\"")
+            .replace('\u{a0}', " ")
+    }
+
+    const QUESTION: &str = "How stale do reads get while one replica is cut off?";
+
+    fn sample() -> String {
+        page(
+            &sample::figures(),
+            QUESTION,
+            (&[], &Timeline::default()),
+            &Promises::default(),
+            &sample::manifest(),
+        )
+    }
+
+    #[test]
+    fn the_command_that_explains_a_read_is_called_like_the_run() {
+        let mut manifest = sample::manifest();
+        manifest.folder = "results/latest".to_owned();
+        let read = "c3.17".parse().unwrap();
+        for (replay, expected) in [
+            (
+                "tidemark run quickstart",
+                "tidemark why results/latest c3.17",
+            ),
+            (
+                "cargo run --release -- run quickstart",
+                "cargo run --release -- why results/latest c3.17",
+            ),
+        ] {
+            manifest.replay = replay.to_owned();
+            assert_eq!(manifest.why(read), expected);
+        }
+    }
+
+    #[test]
+    fn it_needs_no_network() {
+        let page = sample();
+        for word in ["http", "<script", "<link", "url(", "src="] {
+            assert!(!page.contains(word), "{word}");
+        }
+    }
+
+    #[test]
+    fn it_says_all_that_a_reader_needs() {
+        let text = text(&sample());
+        for words in [
+            "During “n3 is cut off”, 11.9% [10.8, 13.0] of 5,968 reads were stale",
+            "after n3 is cut off",
+            "tidemark run quickstart --backend real --seed 7",
+            "question = \"How stale do reads get",
+            QUESTION,
+            "reads of a key before its first complete write (31)",
+            "not enough data: 60 of 3,000 reads",
+            "n3 from all other nodes",
+            "StoreReply",
+        ] {
+            assert!(text.contains(words), "{words:?} is not in the page");
+        }
+    }
+
+    #[test]
+    fn every_figure_of_the_terminal_stands_in_the_page() {
+        let (figures, manifest) = (sample::figures(), sample::manifest());
+        let page = text(&page(
+            &figures,
+            QUESTION,
+            (&[], &Timeline::default()),
+            &Promises::default(),
+            &manifest,
+        ));
+        let summary = summary::text(&figures, "", &manifest, crate::style::Style::Plain);
+        let figures = summary
+            .split(|c: char| !c.is_ascii_digit() && c != '.')
+            .filter(|word| word.contains(|c: char| c.is_ascii_digit()));
+        for figure in figures {
+            assert!(
+                page.contains(figure.trim_matches('.')),
+                "{figure} is not in the page"
+            );
+        }
+    }
+
+    /// If this fails, someone who wrote on one node and read an old value on another takes read-your-writes for kept.
+    #[test]
+    fn it_says_whose_sessions_operations_by_hand_belong_to() {
+        let mut figures = sample::figures();
+        let said = "all those sent to the same node count as one session";
+        let page = |figures: &Figures| {
+            text(&page(
+                figures,
+                QUESTION,
+                (&[], &Timeline::default()),
+                &Promises::default(),
+                &sample::manifest(),
+            ))
+        };
+        assert!(!page(&figures).contains(said));
+        figures.run.by_hand = true;
+        assert!(page(&figures).contains(said));
+    }
+
+    #[test]
+    fn what_is_missing_is_told_with_its_reason() {
+        let mut figures = sample::figures();
+        let reason = "the plan kept no message events";
+        figures.legs = Measured::Missing(reason.to_owned());
+        figures.convergence = Measured::Missing(reason.to_owned());
+        figures.whole.operations_touched = Measured::Missing(reason.to_owned());
+        figures.freshness.curve.clear();
+        let text = text(&page(
+            &figures,
+            "",
+            (&[], &Timeline::default()),
+            &Promises::default(),
+            &sample::manifest(),
+        ));
+        assert_eq!(text.matches(reason).count(), 3);
+    }
+
+    #[test]
+    fn names_cannot_break_out_of_the_page() {
+        let mut figures = sample::figures();
+        figures.phases[1].name = "<b>&".to_owned();
+        figures.faults[0].name = "<b>&".to_owned();
+        let scenes = [crate::story::made::scene()];
+        assert!(
+            !page(
+                &figures,
+                "<b>",
+                (&scenes, &Timeline::default()),
+                &Promises::default(),
+                &sample::manifest()
+            )
+            .contains("<b>")
+        );
+    }
+}

@@ -1,0 +1,77 @@
+//! The tables of plain figures in the sections of a report.
+
+use crate::table::wordy;
+use maud::{Markup, html};
+use tidemark_metrics::figure::{Figure, Unit};
+use tidemark_metrics::figures::{Figures, Value};
+use tidemark_metrics::metric::{DEFINITIONS, Section};
+use tidemark_stats::words::{count, milliseconds, number, rate};
+
+/// The figures of a section that were measured, followed by their definitions. Empty if there are none.
+pub(super) fn table(figures: &Figures, section: Section) -> Markup {
+    let metrics = DEFINITIONS
+        .iter()
+        .filter(|metric| metric.section == section);
+    let known = metrics
+        .flat_map(|metric| metric.figures)
+        .filter_map(|figure| {
+            let value = figures.value(figure.name)?;
+            (value.count() > 0).then_some((figure, value))
+        });
+    let known: Vec<_> = known.collect();
+    let meanings = known
+        .iter()
+        .filter(|(figure, _)| !figure.meaning.is_empty());
+    let rows: Vec<_> = known
+        .iter()
+        .map(|(figure, value)| row(figure, value))
+        .collect();
+    let has_examples = rows.iter().any(|row| !row[EXAMPLES].is_empty());
+    let columns = if has_examples { HEADS.len() } else { EXAMPLES };
+    let heads = HEADS.into_iter().take(columns);
+    let rows = rows.into_iter().map(|row| row.into_iter().take(columns));
+    html! {
+        @if !known.is_empty() {
+            (wordy(heads, rows))
+            p.note {
+                @for (figure, _) in meanings { i { (figure.about()) } ": " (figure.meaning) ". " }
+            }
+        }
+    }
+}
+
+fn row(figure: &Figure<'_>, value: &Value) -> [String; HEADS.len()] {
+    let of = count(value.count());
+    let (told, of, examples) = match value {
+        Value::Share {
+            rate: share,
+            examples,
+        } => {
+            let of = format!("{} of {of}", count(share.count));
+            (rate(share), of, examples.join(", "))
+        }
+        Value::Mean { .. } => (said(figure, value.number()), of, String::new()),
+        Value::Spread(spread) => {
+            let most = said(figure, spread.map(|spread| spread.max));
+            let mean = said(figure, value.number());
+            (
+                format!("{mean} on average, {most} at most"),
+                of,
+                String::new(),
+            )
+        }
+    };
+    [figure.about(), told, of, examples]
+}
+
+fn said(figure: &Figure<'_>, value: Option<f64>) -> String {
+    let said: fn(f64) -> String = match figure.unit {
+        Unit::Milliseconds => milliseconds,
+        _ => number,
+    };
+    value.map(said).unwrap_or_default()
+}
+
+const HEADS: [&str; 4] = ["", "value", "observations", "for example"];
+/// The index of the last column, which is left out if no figure has examples.
+const EXAMPLES: usize = 3;

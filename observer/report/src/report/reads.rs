@@ -1,0 +1,197 @@
+//! The sections on what reads found: session guarantees, the fate of writes, and differences between replicas.
+
+use super::plain;
+use super::section::{TIMES, spread_row};
+use crate::table::{table, wordy};
+use maud::{Markup, html};
+use tidemark_metrics::figures::{Atomicity, Figures, GuaranteeFigures, Measured};
+use tidemark_metrics::metric::Section;
+use tidemark_stats::words::{count, milliseconds, number, rate, spread, spread_ms};
+
+/// Empty if no read could have broken a guarantee.
+pub(super) fn guarantees(figures: &Figures) -> Markup {
+    let could = |guarantee: &&GuaranteeFigures| guarantee.broken.of > 0;
+    let all = figures.guarantees.iter().filter(could);
+    let rows: Vec<_> = all.map(guarantee).collect();
+    html! {
+        @if !rows.is_empty() {
+            (wordy(["guarantee", "violated", "reads", "staleness p50 / p99", "missed writes p50 / max", "sessions", "worst session", "examples"], rows))
+            @if figures.run.by_hand {
+                p {
+                    "Manual operations have no client ID, so all those sent to the same node count as one session. Writing a value on one node \
+                     and then reading an older one on another does not count as a violation here."
+                }
+            }
+            p.note {
+                "Each client is a session, and each key is checked by itself. Read your writes: a read returns what the client wrote \
+                 before. Monotonic reads: a read never returns older data than the client has already read. Monotonic writes: anyone who \
+                 sees a client's write also sees that client's earlier writes. Writes follow reads: if a client reads A and then writes \
+                 B, any read that sees B also reflects A. Staleness: how long the client had known a value when a read missed it. \
+                 Single-value check: a read passes if at least one of its siblings is recent enough."
+            }
+        }
+    }
+}
+
+fn guarantee(guarantee: &GuaranteeFigures) -> [String; 8] {
+    let worst = guarantee.worst.first();
+    let words = guarantee
+        .name
+        .replace("_single_value", " (single-value check)");
+    [
+        words.replace('_', " "),
+        rate(&guarantee.broken),
+        format!(
+            "{} of {}",
+            count(guarantee.broken.count),
+            count(guarantee.broken.of)
+        ),
+        spread_ms(guarantee.t_ms.as_ref()),
+        spread(guarantee.k.as_ref()),
+        format!(
+            "{} of {}",
+            count(guarantee.sessions_broken),
+            count(guarantee.sessions)
+        ),
+        worst.map_or_else(String::new, |worst| {
+            format!("{}: {} of {}", worst.session, worst.broken, worst.of)
+        }),
+        some(&guarantee.witnesses),
+    ]
+}
+
+pub(super) fn lifecycle(figures: &Figures) -> Markup {
+    let writes = &figures.lifecycle;
+    let latencies = [
+        ("stable after", &writes.stable_latency_ms),
+        ("last seen after", &writes.lost_latency_ms),
+        ("inconsistency window", &writes.window_ms),
+    ];
+    let latencies = latencies.into_iter();
+    let latencies: Vec<_> = latencies
+        .filter_map(|(name, spread)| Some(spread_row(name.to_owned(), spread.as_ref()?)))
+        .collect();
+    html! {
+        @if writes.writes > 0 {
+            p {
+                "Of " (count(writes.writes)) " acknowledged writes, " (count(writes.stable)) " were returned by every later read, "
+                (count(writes.stale)) " only after some read had missed them. " (count(writes.lost))
+                " were missing from the last read of their key. Never read: " (count(writes.never_read)) "."
+                @if let Some(lost) = writes.lost_updates.as_ref().filter(|lost| lost.count > 0) {
+                    " " (count(lost.count)) " of " (count(lost.of)) " updates were lost to a concurrent update: "
+                    (some(&writes.lost_update_witnesses)) "."
+                }
+                @if writes.duplicates > 0 { " " (count(writes.duplicates)) " reads returned the same write as two siblings." }
+            }
+            @if !writes.witnesses.is_empty() { p.muted { "Examples of writes missing from the last read: " (some(&writes.witnesses)) "." } }
+            @if !latencies.is_empty() {
+                (table(TIMES, latencies))
+                p.note {
+                    "“Stable after” is how long it took until all reads saw a completed write. The inconsistency window covers only \
+                     writes that at least one read missed."
+                    @if writes.lost > 0 { " Last seen after: how long a write was visible before it disappeared from reads. Other \
+                    replicas may still hold it." }
+                }
+            }
+        }
+    }
+}
+
+/// Empty if every key had siblings, or none was used.
+pub(super) fn atomicity(figures: &Figures) -> Markup {
+    let scores = figures.atomicity.known();
+    let scores = scores.filter(|scores| scores.keys + scores.unexplained > 0);
+    html! {
+        @if let Some(scores) = scores {
+            p {
+                "Linearizable: " (count(scores.linearizable)) " of " (count(scores.keys + scores.unexplained + scores.with_siblings)) " keys"
+                @if scores.with_siblings > 0 {
+                    "; " (count(scores.with_siblings)) " had siblings and cannot be judged"
+                }
+                ". Keys for which every read returned one of the two latest values: " (count(scores.two_atomic)) " of " (count(scores.keys)) "."
+            }
+            (table(TIMES, atomicity_rows(scores)))
+            p.note {
+                "Γ: how much each operation's time span must be widened to make the key's history linearizable. It is above 0 for "
+                (rate(&scores.positive)) @if !scores.positive.is_thin() { " of " (count(scores.positive.of)) } " values"
+                @if let Some(worst) = &scores.worst { ", and highest for the value " (worst) }
+                ". Δ: how long an older value was still returned after a newer one was read. k: every read of the key \
+                 returned one of its k \
+                 latest values."
+                @if figures.run.clock_error_ms > 0.0 {
+                    " Γ and Δ up to " (milliseconds(figures.run.clock_error_ms)) " count as 0, because clients' clocks differ by that much."
+                }
+                @if scores.unexplained > 0 {
+                    " " (count(scores.unexplained)) " keys have no scores, because a read returned a value that no known write explains."
+                }
+                @if scores.k_at_least > 0 { " k may be higher for " (count(scores.k_at_least)) " keys." }
+                @if scores.at_least > 0 {
+                    " Γ may be higher for " (count(scores.at_least)) " values, because the checker stopped tracking them too early."
+                }
+                @if scores.late > 0 { " " (count(scores.late)) " reads of values dropped from memory are left out." }
+            }
+        }
+    }
+}
+
+fn atomicity_rows(scores: &Atomicity) -> impl Iterator<Item = [String; 8]> {
+    let times = [
+        ("Γ of values", &scores.gamma_ms),
+        ("Δ of keys", &scores.delta_ms),
+    ];
+    let times = times
+        .into_iter()
+        .filter_map(|(name, spread)| Some(spread_row(name.to_owned(), spread.as_ref()?)));
+    let k = scores.k.as_ref().map(|k| {
+        let [mean, p50, p90, p99, p999, max] =
+            [k.mean, k.p50, k.p90, k.p99, k.p999, k.max].map(number);
+        [
+            "k of keys".to_owned(),
+            count(k.count),
+            mean,
+            p50,
+            p90,
+            p99,
+            p999,
+            max,
+        ]
+    });
+    times.chain(k)
+}
+
+pub(super) fn divergence(figures: &Figures) -> Markup {
+    let divergence = figures.divergence.known();
+    let windows = [
+        (
+            "two replicas each lack a write that the other has",
+            divergence.and_then(|known| known.content_ms.as_ref()),
+        ),
+        (
+            "two replicas applied writes in opposite orders",
+            divergence.and_then(|known| known.order_ms.as_ref()),
+        ),
+    ];
+    let windows = windows.into_iter();
+    let windows: Vec<_> = windows
+        .filter_map(|(name, spread)| Some(spread_row(name.to_owned(), spread?)))
+        .collect();
+    html! {
+        (plain::table(figures, Section::Divergence))
+        @match &figures.divergence {
+            Measured::Known(known) => {
+                @if known.content_open + known.order_open > 0 {
+                    p {
+                        "At the end, " (count(known.content_open)) " pairs of replicas still differed: each lacked a write that the other had. "
+                        (count(known.order_open)) " pairs had applied writes in opposite orders."
+                    }
+                }
+            },
+            Measured::Missing(reason) => p.muted { "Not known: " (reason) "." },
+        }
+        @if !windows.is_empty() { (table(TIMES, windows)) }
+    }
+}
+
+fn some(witnesses: &[String]) -> String {
+    witnesses.join(", ")
+}

@@ -1,0 +1,256 @@
+//! The figures of a showdown: several systems under the same faults, and verdicts on what their authors claimed.
+
+use crate::table::Table;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::{Figure, Unit};
+use tidemark_metrics::oracle::Verdict;
+use tidemark_stats::words::{count, counted};
+use tidemark_sweep::sweep::Sample;
+use tidemark_sweep::sweep::words::{seeds, value};
+
+/// A matrix of systems and faults, and the claims that were tested.
+#[derive(Clone, Debug)]
+pub struct Showdown {
+    /// The cluster, load and network that all systems share, in words.
+    pub conditions: String,
+    /// The seeds that every cell ran with.
+    pub seeds: Vec<u64>,
+    /// The columns.
+    pub faults: Vec<Column>,
+    /// The rows.
+    pub systems: Vec<Row>,
+    /// What readers must know, such as which systems were left out.
+    pub notes: Vec<String>,
+    /// What the systems' authors claimed.
+    pub claims: Vec<Claim>,
+    /// How long it took, in words.
+    pub took: String,
+}
+
+/// A fault.
+#[derive(Clone, Debug)]
+pub struct Column {
+    /// Its name on the command line and in the terminal.
+    pub name: &'static str,
+    /// Its name in reports.
+    pub label: &'static str,
+    /// What happens, and when.
+    pub about: String,
+}
+
+/// A system under every fault.
+#[derive(Clone, Debug)]
+pub struct Row {
+    /// Its name.
+    pub name: &'static str,
+    /// How it replicates, in a few words.
+    pub about: &'static str,
+    /// The back-end that ran it.
+    pub backend: String,
+    /// The report that compares its cells, relative to the showdown's folder.
+    pub report: String,
+    /// A cell for each fault; `None` if the system does not support that fault.
+    pub cells: Vec<Option<Cell>>,
+}
+
+/// One system under one fault.
+#[derive(Clone, Debug)]
+pub struct Cell {
+    /// The figures in [`FIGURES`].
+    pub figures: [Counted; FIGURES.len()],
+    /// The report of each seed's run, relative to the showdown's folder.
+    pub reports: BTreeMap<u64, String>,
+    /// The command that repeats its runs.
+    pub replay: String,
+}
+
+/// A figure over seeds, with the counts behind it.
+#[derive(Clone, Debug)]
+pub struct Counted {
+    /// The value, its interval and the number of observations.
+    pub estimate: Estimate,
+    /// The numerator of a share, such as the number of stale reads; `None` for other figures.
+    pub hits: Option<u64>,
+}
+
+/// What the authors of a system claimed, and what runs say about it.
+#[derive(Clone, Debug)]
+pub struct Claim {
+    /// The claim, as a sentence.
+    pub text: String,
+    /// Whether the runs confirm or refute it.
+    pub verdict: Verdict,
+    /// Why, in a few sentences.
+    pub reason: String,
+    /// The figures behind the verdict.
+    pub table: Table,
+    /// The run that best supports the verdict, if there is one.
+    pub witness: Option<Witness>,
+}
+
+/// A run that shows why a claim is confirmed or refuted.
+#[derive(Clone, Debug)]
+pub struct Witness {
+    /// Its cell and seed, in words.
+    pub name: String,
+    /// Its report, relative to the showdown's folder.
+    pub report: String,
+    /// The command that repeats it.
+    pub replay: String,
+}
+
+/// A row of `matrix.csv`: one figure of one system under one fault.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub struct MatrixRow<'a> {
+    pub system: &'a str,
+    pub backend: &'a str,
+    pub fault: &'a str,
+    pub possible: bool,
+    pub metric: &'a str,
+    pub value: Option<f64>,
+    pub low: Option<f64>,
+    pub high: Option<f64>,
+    pub hits: Option<u64>,
+    pub count: Option<u64>,
+    pub seeds: Option<u64>,
+}
+
+impl Showdown {
+    /// One row for each system, fault and figure.
+    #[must_use]
+    pub fn rows(&self) -> Vec<MatrixRow<'_>> {
+        let mut rows = Vec::new();
+        for system in &self.systems {
+            for (fault, cell) in self.faults.iter().zip(&system.cells) {
+                rows.extend(FIGURES.iter().enumerate().map(|(place, (metric, _))| {
+                    let figure = cell.as_ref().map(|cell| &cell.figures[place]);
+                    let estimate = figure.map(|figure| &figure.estimate);
+                    MatrixRow {
+                        system: system.name,
+                        backend: &system.backend,
+                        fault: fault.name,
+                        possible: cell.is_some(),
+                        metric,
+                        value: estimate.and_then(|estimate| estimate.value),
+                        low: estimate.and_then(|estimate| estimate.low),
+                        high: estimate.and_then(|estimate| estimate.high),
+                        hits: figure.and_then(|figure| figure.hits),
+                        count: estimate.map(|estimate| estimate.count),
+                        seeds: estimate.map(|estimate| estimate.seeds),
+                    }
+                }));
+            }
+        }
+        rows
+    }
+
+    /// Identifies the showdown in one line.
+    pub(crate) fn facts(&self, started_utc: &str) -> String {
+        let cells = self.systems.iter().flat_map(|system| &system.cells);
+        let runs: usize = cells.flatten().map(|cell| cell.reports.len()).sum();
+        format!(
+            "{} × {} · {} · {} · took {} · {started_utc}",
+            counted(self.systems.len() as u64, "systems"),
+            counted(self.faults.len() as u64, "conditions"),
+            seeds(&self.seeds),
+            counted(runs as u64, "runs"),
+            self.took
+        )
+    }
+}
+
+impl Row {
+    /// Where it ran, in words.
+    pub(crate) fn place(&self) -> &'static str {
+        match self.backend.as_str() {
+            "sim" => "simulated",
+            _ => "real processes",
+        }
+    }
+}
+
+impl Counted {
+    /// Adds the counts of these runs to their estimate.
+    #[must_use]
+    pub fn new(estimate: Estimate, runs: &BTreeMap<u64, Sample>) -> Self {
+        let share = Figure::named(&estimate.metric).filter(|figure| figure.unit == Unit::Share);
+        let hits = share.map(|figure| {
+            let values = runs.values().map(|run| run.value(&figure));
+            values
+                .map(|(share, of)| (share.unwrap_or(0.0) * of as f64).round() as u64)
+                .sum()
+        });
+        Self { estimate, hits }
+    }
+
+    /// The counts in words: "12 of 4,480", or for a percentile "of 4,480".
+    #[must_use]
+    pub fn counts(&self) -> String {
+        let of = count(self.estimate.count);
+        match self.hits {
+            Some(hits) => format!("{} of {of}", count(hits)),
+            None => format!("of {of}"),
+        }
+    }
+
+    pub(crate) fn value(&self) -> String {
+        value(&self.estimate)
+    }
+
+    /// Whether a share is above 0.
+    pub(crate) fn is_seen(&self) -> bool {
+        self.hits.is_some_and(|hits| hits > 0)
+    }
+}
+
+impl Claim {
+    /// The verdict in one word.
+    pub(crate) fn word(&self) -> &'static str {
+        match self.verdict {
+            Verdict::Holds => "confirmed",
+            Verdict::Fails => "refuted",
+            Verdict::Unknown => "inconclusive",
+        }
+    }
+}
+
+/// The figures of a cell, each with its short name.
+pub const FIGURES: [(&str, &str); 6] = [
+    ("availability", "available"),
+    ("stale", "stale"),
+    ("lost_writes", "lost"),
+    ("siblings", "siblings"),
+    ("latency_get_ok_p99_ms", "read p99"),
+    ("latency_put_ok_p99_ms", "write p99"),
+];
+pub(crate) const QUESTION: &str = "What does each system do to its clients under the same faults?";
+pub(crate) const NOT_POSSIBLE: &str = "not possible";
+/// What the words in the matrix mean.
+pub(crate) const MEANINGS: [(&str, &str); 6] = [
+    ("available", "share of operations that succeeded"),
+    (
+        "stale",
+        "share of reads that missed a write which had completed before they started",
+    ),
+    (
+        "lost",
+        "share of acknowledged writes that no node holds at the end, and that no later write replaced",
+    ),
+    (
+        "siblings",
+        "share of reads that returned several concurrent versions",
+    ),
+    (
+        "p99",
+        "latency of successful operations; a write that needs a context includes its read",
+    ),
+    (
+        NOT_POSSIBLE,
+        "Tidemark cannot inject this fault into the servers of another store",
+    ),
+];
+pub(crate) const BACKENDS: &str = "Presets model the originals with Tidemark's own strategies; they do not run the originals' code. \
+    Simulated latencies include only the network. Real ones also include the disks and the load of the machine.";

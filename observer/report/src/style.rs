@@ -1,0 +1,34 @@
+//! How text is shown in a terminal: its width and its colours.
+
+/// Whether to print colours.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Style {
+    /// Plain text.
+    Plain,
+    /// With ANSI colours.
+    Colour,
+}
+
+impl Style {
+    pub(crate) fn paint(self, code: &str, text: &str) -> String {
+        match self {
+            Self::Plain => text.to_owned(),
+            Self::Colour => format!("\u{1b}[{code}m{text}\u{1b}[0m"),
+        }
+    }
+}
+
+pub(crate) fn clipped(text: &str, width: usize) -> String {
+    if text.chars().count() <= width {
+        return text.to_owned();
+    }
+    text.chars().take(width - 1).chain(['…']).collect()
+}
+
+pub(crate) const COLUMNS: usize = 100;
+
+pub(crate) const BOLD: &str = "1";
+
+pub(crate) const DIM: &str = "2";
+
+pub(crate) const YELLOW: &str = "33";

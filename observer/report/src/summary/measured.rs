@@ -1,0 +1,158 @@
+//! What `tidemark measure` found, for the terminal.
+
+use super::{ended, heading, latency};
+use crate::style::{COLUMNS, DIM, Style, YELLOW};
+use crate::table::table;
+use tidemark_history::manifest::Manifest;
+use tidemark_metrics::figures::{Figures, Measured};
+use tidemark_stats::rate::AgeBin;
+use tidemark_stats::words::{count, level, milliseconds, percent, rate, share};
+
+/// Returns how fresh reads were by the age of the write, in a sentence and in tables.
+#[must_use]
+pub fn measured(figures: &Figures, question: &str, manifest: &Manifest, style: Style) -> String {
+    let mut lines = vec![heading(question, style), String::new()];
+    let stale = &figures.whole.stale;
+    let failed = failed(figures);
+    let reads = if failed.is_empty() {
+        "reads"
+    } else {
+        "answered reads"
+    };
+    lines.extend(failed.iter().map(|line| style.paint(YELLOW, line)));
+    if stale.of == 0 {
+        lines.push("No read could be judged.".to_owned());
+    } else if stale.count == 0 && failed.is_empty() {
+        lines.push(format!(
+            "All {} reads were fresh, at every age.",
+            count(stale.of)
+        ));
+    } else if stale.count == 0 {
+        lines.push(format!(
+            "None of the {} {reads} was stale.",
+            count(stale.of)
+        ));
+    } else {
+        lines.push(sentence(figures));
+        lines.push(format!(
+            "In all, {} of {} {reads} were stale.",
+            share(stale),
+            count(stale.of)
+        ));
+    }
+    lines.push(String::new());
+    let bins = figures.freshness.curve.iter();
+    let rows = bins.filter(|bin| !bin.fresh.is_thin()).map(row);
+    let ages = table(["age of the write", "fresh", "reads"], rows);
+    lines.extend(ages.lines(COLUMNS, style));
+    lines.push(String::new());
+    lines.extend(latency(figures).lines(COLUMNS, style));
+    lines.push(String::new());
+    lines.extend(MEANINGS.map(|line| style.paint(DIM, line)));
+    lines.extend([
+        String::new(),
+        format!("report  {}/report.html", manifest.folder),
+        format!("repeat  {}", manifest.replay),
+    ]);
+    ended(&lines)
+}
+
+/// Says how many reads and writes failed, if any did.
+fn failed(figures: &Figures) -> Vec<String> {
+    let whole = &figures.whole;
+    let kinds = [
+        ("reads", whole.reads_available),
+        ("writes", whole.writes_available),
+    ];
+    let kinds = kinds
+        .into_iter()
+        .filter(|(_, succeeded)| succeeded.count < succeeded.of);
+    let lines = kinds.map(|(kind, succeeded)| {
+        let failed = succeeded.of - succeeded.count;
+        let share = percent(failed as f64 / succeeded.of as f64);
+        let (failed, all) = (count(failed), count(succeeded.of));
+        format!("{failed} of {all} {kind} failed ({share}). The figures below leave them out.")
+    });
+    lines.collect()
+}
+
+/// The highest probability for which the age is known, like “A read 25 ms after a write was fresh in 99% of cases.”
+fn sentence(figures: &Figures) -> String {
+    let levels = figures.freshness.t_visibility.iter().rev();
+    let mut known = levels.filter_map(|level| Some((level.p, *level.from_reads_ms.known()?)));
+    match known.next() {
+        Some((p, 0.0)) => format!(
+            "Reads right after a write were fresh in {} of cases.",
+            level(p)
+        ),
+        Some((p, ms)) => {
+            let (ms, p) = (milliseconds(ms), level(p));
+            format!("A read {ms} after a write was fresh in {p} of cases.")
+        }
+        None => {
+            let levels = &figures.freshness.t_visibility;
+            let why = levels.first().and_then(|level| match &level.from_reads_ms {
+                Measured::Missing(why) => Some(why.as_str()),
+                Measured::Known(_) => None,
+            });
+            format!(
+                "Reads did not become reliably fresh at any age ({}).",
+                why.unwrap_or("no reads")
+            )
+        }
+    }
+}
+
+fn row(bin: &AgeBin) -> [String; 3] {
+    let until = milliseconds(bin.until_ms);
+    let age = match bin.from_ms {
+        0.0 => format!("up to {until}"),
+        from => format!("{from} to {until}"),
+    };
+    [age, rate(&bin.fresh), count(bin.fresh.of)]
+}
+
+const MEANINGS: [&str; 2] = [
+    "fresh  share of reads that returned the write, or a newer one [95% interval]",
+    "       ages with fewer than 30 reads are only in the report",
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_metrics::sample;
+
+    fn said(levels: &[(usize, f64)]) -> String {
+        let mut figures = sample::figures();
+        for level in &mut figures.freshness.t_visibility {
+            level.from_reads_ms = Measured::Missing("never".to_owned());
+        }
+        for available in [
+            &mut figures.whole.reads_available,
+            &mut figures.whole.writes_available,
+        ] {
+            available.count = available.of;
+        }
+        for (place, ms) in levels {
+            figures.freshness.t_visibility[*place].from_reads_ms = Measured::Known(*ms);
+        }
+        let text = measured(&figures, "How?", &sample::manifest(), Style::Plain);
+        text.lines().nth(2).unwrap_or_default().to_owned()
+    }
+
+    #[test]
+    fn its_sentence_has_the_highest_level_that_is_known() {
+        assert_eq!(
+            said(&[(0, 20.0), (1, 25.0)]),
+            "A read 25 ms after a write was fresh in 90% of cases."
+        );
+        assert_eq!(
+            said(&[(0, 0.0)]),
+            "Reads right after a write were fresh in 50% of cases."
+        );
+        assert_eq!(
+            said(&[]),
+            "Reads did not become reliably fresh at any age (never)."
+        );
+    }
+}

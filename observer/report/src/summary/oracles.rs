@@ -1,0 +1,100 @@
+//! Goals and what theory expects, next to what was measured, for the terminal.
+
+use super::ended;
+use crate::style::{BOLD, COLUMNS, DIM, Style, YELLOW, clipped};
+use tidemark_metrics::oracle::{Checked, Verdict, WITHOUT_CAUSE};
+use tidemark_sweep::sweep::words::{estimate, expected, mark, verdict_of};
+
+/// Returns two lines for each goal, then for each oracle of theory; nothing if there are none.
+#[must_use]
+pub fn oracles(checked: &[Checked], style: Style) -> String {
+    let (goals, theory): (Vec<_>, Vec<_>) = checked.iter().partition(|one| one.oracle.goal);
+    let mut lines = Vec::new();
+    for (title, checked) in [("goals", goals), ("what theory expects", theory)] {
+        if !checked.is_empty() {
+            lines.extend([String::new(), style.paint(BOLD, title)]);
+            lines.extend(checked.into_iter().flat_map(|one| told(one, style)));
+        }
+    }
+    ended(&lines)
+}
+
+fn told(one: &Checked, style: Style) -> [String; 2] {
+    let cell = one.oracle.cell.as_deref();
+    let ablated = one.oracle.ablated.then_some(WITHOUT_CAUSE);
+    let place: Vec<_> = cell.into_iter().chain(ablated).collect();
+    let colon = if place.is_empty() { "" } else { ": " };
+    let about = format!("{}{colon}{}", place.join(" "), expected(&one.oracle));
+    let about = clipped(&format!("{}{about}", mark(one)), COLUMNS);
+    let line = format!("    {:<40} {}", estimate(&one.measured), verdict_of(one));
+    let line = match one.verdict {
+        Verdict::Holds => line,
+        Verdict::Fails | Verdict::Unknown => style.paint(YELLOW, &line),
+    };
+    [style.paint(DIM, &about), line]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_metrics::oracle::Oracle;
+    use tidemark_sweep::sweep::{SweepFigures, made};
+
+    /// If this fails, the terminal does not say whether an oracle holds.
+    #[test]
+    fn each_oracle_stands_with_what_was_measured() {
+        let mut facts = made::facts();
+        facts.oracles = vec![Oracle {
+            cell: Some("clustered · no fault".to_owned()),
+            metric: "stale".to_owned(),
+            value: Some(0.1),
+            formula: Some("1/10".to_owned()),
+            ablated: true,
+            ..Oracle::default()
+        }];
+        let figures = SweepFigures::new(facts, &made::samples());
+        let text = oracles(&figures.oracles, Style::Plain);
+        let expected = "clustered · no fault (cause removed): stale reads = 1/10 = 10.0%\n    10.0% [0.06, 19.9]";
+        assert!(text.contains(expected), "{text}");
+        assert!(text.ends_with(" holds\n"), "{text}");
+        assert_eq!(oracles(&[], Style::Plain), "");
+    }
+
+    /// If this fails, users cannot see whether a goal is met, or a missed goal counts as met.
+    #[test]
+    fn each_goal_is_met_missed_or_neither() {
+        let goal = |metric: &str, at_most| Oracle {
+            cell: Some("clustered · no fault".to_owned()),
+            metric: metric.to_owned(),
+            at_most: Some(at_most),
+            goal: true,
+            ..Oracle::default()
+        };
+        let mut facts = made::facts();
+        facts.oracles = vec![
+            goal("stale", 0.2),
+            goal("stale", 0.0),
+            goal("stale", 0.1),
+            goal("siblings", 0.1),
+            // Twelve reads are too few for a p99.
+            goal("latency_get_ok_p99_ms", 9.0),
+        ];
+        let figures = SweepFigures::new(facts, &made::samples());
+        let text = oracles(&figures.oracles, Style::Plain);
+        let lines: Vec<_> = text.lines().skip(2).collect();
+        for (pair, (sign, verdict)) in lines.chunks(2).zip([
+            ("✓ clustered · no fault: stale reads ≤ 20.0%", " met"),
+            ("✗ clustered · no fault: stale reads ≤ 0%", " missed"),
+            (
+                "? ",
+                " inconclusive: the interval includes the goal; more data may tell",
+            ),
+            ("? ", " inconclusive: no value"),
+            ("? ", " inconclusive with only 12 observations"),
+        ]) {
+            assert!(pair[0].starts_with(sign), "{text}");
+            assert!(pair[1].ends_with(verdict), "{text}");
+        }
+        assert_eq!(lines.len(), 10, "{text}");
+    }
+}

@@ -1,0 +1,21 @@
+//! Intervals, distributions and numbers in words.
+//!
+//! It knows nothing of runs, events or stores.
+//!
+//! Begin with [`rate::Rate`] and [`interval`].
+
+pub mod equivalence;
+pub mod interval;
+pub mod isotonic;
+pub mod jackknife;
+#[doc(hidden)]
+pub mod lookup;
+#[doc(hidden)]
+pub mod ranges;
+#[doc(hidden)]
+pub mod rate;
+#[doc(hidden)]
+pub mod spread;
+#[doc(hidden)]
+pub mod thinned;
+pub mod words;

@@ -1,0 +1,225 @@
+//! Formats figures for people, in the same way for reports, plots and the terminal.
+
+use crate::rate::{Rate, Spread};
+use tidemark_proto::event::Kind;
+
+/// Formats a count with thousands separators.
+#[must_use]
+pub fn count(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
+    for (place, digit) in digits.char_indices() {
+        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// Formats a count with its noun, which is given in the plural: "1 read", "2,718 reads".
+#[must_use]
+pub fn counted(number: u64, nouns: &str) -> String {
+    let noun = nouns.strip_suffix('s').filter(|_| number == 1);
+    format!("{} {}", count(number), noun.unwrap_or(nouns))
+}
+
+/// Formats a share in per cent, never rounding it to 0% or 100%.
+#[must_use]
+pub fn percent(share: f64) -> String {
+    format!("{}%", bare(share))
+}
+
+/// Formats a share in per cent with its interval, or as "3 of 12" if there are too few opportunities.
+#[must_use]
+pub fn rate(rate: &Rate) -> String {
+    match rate.share {
+        None => none(),
+        Some(_) if rate.is_thin() => format!("{} of {}", count(rate.count), count(rate.of)),
+        Some(share) => format!(
+            "{} [{}, {}]",
+            percent(share),
+            bare(rate.low),
+            bare(rate.high)
+        ),
+    }
+}
+
+/// Formats a share in per cent without its interval, or as "3 of 12" if there are too few opportunities.
+#[must_use]
+pub fn share(of: &Rate) -> String {
+    match of.share {
+        Some(share) if !of.is_thin() => percent(share),
+        Some(_) | None => self::rate(of),
+    }
+}
+
+/// Formats a probability in per cent, without trailing zeros.
+#[must_use]
+pub fn level(p: f64) -> String {
+    format!("{}%", trimmed(p * 100.0, 3))
+}
+
+/// Formats a time in milliseconds, or in seconds from 10 s on.
+#[must_use]
+pub fn milliseconds(ms: f64) -> String {
+    if ms >= 10_000.0 {
+        return seconds(ms / 1_000.0);
+    }
+    format!("{}{SPACE}ms", number(ms))
+}
+
+/// Formats a time in seconds, or in milliseconds below 10 ms.
+#[must_use]
+pub fn seconds(s: f64) -> String {
+    if s > 0.0 && s < 0.01 {
+        return milliseconds(s * 1_000.0);
+    }
+    format!("{}{SPACE}s", number(s))
+}
+
+/// Formats a number with about three digits.
+#[must_use]
+pub fn number(value: f64) -> String {
+    match value {
+        f64::INFINITY => "∞".to_owned(),
+        v if v >= 99.95 => count(v.round() as u64),
+        v if v >= 9.995 || v == 0.0 || v == v.round() => trimmed(v, 1),
+        v if v >= 0.0995 => trimmed(v, 2),
+        v => trimmed(v, 3),
+    }
+}
+
+/// Formats the median and the 99th percentile of times in milliseconds.
+#[must_use]
+pub fn spread_ms(spread: Option<&Spread>) -> String {
+    spread.map_or_else(none, |s| {
+        format!("{} / {}", milliseconds(s.p50), milliseconds(s.p99))
+    })
+}
+
+/// Formats the median and the maximum of a distribution.
+#[must_use]
+pub fn spread(spread: Option<&Spread>) -> String {
+    spread.map_or_else(none, |s| format!("{} / {}", number(s.p50), number(s.max)))
+}
+
+/// The plural noun for operations of this kind.
+#[must_use]
+pub fn kind(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Get => "reads",
+        Kind::Put => "writes",
+        Kind::Delete => "deletes",
+    }
+}
+
+/// The placeholder for a missing figure.
+#[must_use]
+pub fn none() -> String {
+    "–".to_owned()
+}
+
+/// Quotes each fault in the name of a phase.
+#[must_use]
+pub fn faults(phase: &str) -> String {
+    let quoted: Vec<_> = phase
+        .split(" + ")
+        .map(|fault| format!("“{fault}”"))
+        .collect();
+    quoted.join(" and ")
+}
+
+/// Formats a share in per cent, without the per cent sign.
+#[doc(hidden)]
+pub fn bare(share: f64) -> String {
+    format!("{:.*}", decimals(share), share * 100.0)
+}
+
+/// The number of decimals that keeps a share from being rounded to 0% or 100%.
+fn decimals(share: f64) -> usize {
+    match share.min(1.0 - share) {
+        edge if edge <= 0.0 => 0,
+        edge if edge >= 0.005 => 1,
+        edge if edge >= 0.000_1 => 2,
+        edge if edge >= 0.000_01 => 3,
+        _ => 5,
+    }
+}
+
+fn trimmed(value: f64, decimals: usize) -> String {
+    let text = format!("{value:.decimals$}");
+    if text.contains('.') {
+        text.trim_end_matches('0').trim_end_matches('.').to_owned()
+    } else {
+        text
+    }
+}
+
+/// A no-break space, which keeps a number and its unit on one line.
+pub const SPACE: char = '\u{a0}';
+
+/// Adds a capital letter and a full stop.
+#[doc(hidden)]
+pub fn sentence(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().into_iter().flat_map(char::to_uppercase);
+    first.chain(letters).chain(['.']).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rate as sample;
+
+    fn plain(text: &str) -> String {
+        text.replace(SPACE, " ")
+    }
+
+    #[test]
+    fn numbers_read_well() {
+        for (value, expected) in [
+            (0, "0"),
+            (999, "999"),
+            (1_480, "1,480"),
+            (1_234_567, "1,234,567"),
+        ] {
+            assert_eq!(plain(&count(value)), expected);
+        }
+        assert_eq!(counted(1, "reads"), "1 read");
+        assert_eq!(counted(2_718, "reads"), "2,718 reads");
+        for (value, expected) in [
+            (0.0, "0 ms"),
+            (0.0312, "0.031 ms"),
+            (0.83, "0.83 ms"),
+            (9.4, "9.4 ms"),
+            (41.26, "41.3 ms"),
+            (310.0, "310 ms"),
+            (5_610.2, "5,610 ms"),
+            (12_340.0, "12.3 s"),
+        ] {
+            assert_eq!(plain(&milliseconds(value)), expected);
+        }
+    }
+
+    #[test]
+    fn a_share_is_never_rounded_to_none_or_all() {
+        for (share, expected) in [
+            (0.0, "0%"),
+            (1.0, "100%"),
+            (0.114, "11.4%"),
+            (0.9996, "99.96%"),
+            (0.00004, "0.004%"),
+            (0.000_001, "0.00010%"),
+        ] {
+            assert_eq!(plain(&percent(share)), expected);
+        }
+    }
+
+    #[test]
+    fn a_rate_of_too_few_opportunities_says_so() {
+        assert_eq!(plain(&rate(&sample::rate(3, 12))), "3 of 12");
+        assert_eq!(rate(&sample::rate(0, 0)), "–");
+        assert!(plain(&rate(&sample::rate(712, 5_968))).starts_with("11.9% [10."));
+    }
+}

@@ -1,0 +1,229 @@
+//! What was predicted for a plan, beside what back-ends measured, cell by cell.
+
+mod distance;
+#[doc(hidden)]
+pub mod errors;
+mod rows;
+mod source;
+mod times;
+
+pub use distance::{Distance, Off, Quantile, reads_a_bin};
+pub use rows::{OverlayRow, QuantileRow, quantiles, rows};
+pub use source::{Bounded, Latencies, PREDICT, Point, Source};
+pub use times::Times;
+
+use serde::{Deserialize, Serialize};
+
+/// A cell of a sweep: its prediction, and what back-ends measured with the first seed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Overlay {
+    /// The cell's name; empty if the plan varies nothing.
+    pub cell: String,
+    /// The cell's first case, if it has several.
+    pub group: String,
+    /// The other cases.
+    pub case: String,
+    /// The prediction and the measurements, in the order of the back-ends.
+    pub sources: Vec<Source>,
+}
+
+/// An assumption of the model that a plan breaks.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Broken {
+    /// The assumption.
+    pub supposed: String,
+    /// What in the plan breaks it.
+    pub by: String,
+}
+
+/// The mean errors of one back-end over some cells.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Means {
+    /// The back-end.
+    pub source: String,
+    /// The error of t-visibility, over the cells in which a read may be stale.
+    pub visible: Option<Mean>,
+    /// The error of read latency.
+    pub reads: Option<Mean>,
+    /// The error of write latency.
+    pub writes: Option<Mean>,
+}
+
+/// A mean over cells, and the worst cell.
+#[derive(Clone, Debug, PartialEq)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub struct Mean {
+    pub cells: usize,
+    pub error: f64,
+    pub by_chance: f64,
+    pub worst: Off,
+}
+
+impl Overlay {
+    /// Returns the prediction, if there is one.
+    #[must_use]
+    pub fn predicted(&self) -> Option<&Source> {
+        self.sources.iter().find(|source| source.is_predicted())
+    }
+
+    /// Returns what back-ends measured.
+    pub fn measured(&self) -> impl Iterator<Item = &Source> {
+        let sources = self.sources.iter();
+        sources.filter(|source| !source.is_predicted())
+    }
+}
+
+/// Groups cells by their first case, in order.
+#[must_use]
+pub fn groups(overlays: &[Overlay]) -> Vec<(&str, Vec<&Overlay>)> {
+    let mut groups: Vec<(&str, Vec<&Overlay>)> = Vec::new();
+    for cell in overlays {
+        match groups.iter_mut().find(|(group, _)| *group == cell.group) {
+            Some((_, cells)) => cells.push(cell),
+            None => groups.push((&cell.group, vec![cell])),
+        }
+    }
+    groups
+}
+
+/// Returns the mean errors of each back-end over all cells.
+#[must_use]
+pub fn means(overlays: &[Overlay]) -> Vec<Means> {
+    let mut names: Vec<&str> = Vec::new();
+    for source in overlays.iter().flat_map(Overlay::measured) {
+        if !names.contains(&source.name.as_str()) {
+            names.push(&source.name);
+        }
+    }
+    let means = names.into_iter().map(|name| Means {
+        source: name.to_owned(),
+        visible: mean(overlays, name, |cell, source| {
+            let may_be_stale = cell.predicted()?.fresh_at_0?.value < 1.0;
+            source.distance?.visible.filter(|_| may_be_stale)
+        }),
+        reads: mean(overlays, name, |_, source| source.distance?.reads),
+        writes: mean(overlays, name, |_, source| source.distance?.writes),
+    });
+    means.collect()
+}
+
+fn mean(
+    overlays: &[Overlay],
+    name: &str,
+    off: impl Fn(&Overlay, &Source) -> Option<Off>,
+) -> Option<Mean> {
+    let of_cell = |cell: &Overlay| {
+        let source = cell.measured().find(|source| source.name == name)?;
+        off(cell, source)
+    };
+    let all: Vec<Off> = overlays.iter().filter_map(of_cell).collect();
+    let worst = all
+        .iter()
+        .max_by(|one, other| one.error.total_cmp(&other.error))?;
+    let mean = |of: fn(&Off) -> f64| all.iter().map(of).sum::<f64>() / all.len() as f64;
+    Some(Mean {
+        cells: all.len(),
+        error: mean(|off| off.error),
+        by_chance: mean(|off| off.by_chance),
+        worst: *worst,
+    })
+}
+
+/// Overlays for the tests of this crate and of reports.
+#[doc(hidden)]
+pub mod made {
+    use super::*;
+    use tidemark_metrics::sample;
+    use tidemark_predict::predict::{Legs, Model, Quorums, predict};
+
+    /// Three cells in two groups, each with a prediction and the sample run, as if the run's times had been stretched by 2.
+    #[doc(hidden)]
+    pub fn overlays() -> Vec<Overlay> {
+        let quorums = Quorums { n: 3, r: 1, w: 1 };
+        let legs = Legs::exponential(10.0, 1.0);
+        let prediction = predict(&Model::new(legs), quorums, 10_000, 1);
+        let figures = sample::figures();
+        let even = || (1..=20_000).map(|step| step as f32 / 2_000.0);
+        let times = Times::new(even(), even());
+        let run = Source::measured((&figures, &times), 2.0, Some(&prediction));
+        let broken = vec![Broken {
+            supposed: "nothing fails".to_owned(),
+            by: "fault: n3 is <cut> off".to_owned(),
+        }];
+        let sources = vec![Source::predicted(&prediction, broken), run];
+        let cells = [("one", "R = 1"), ("one", "R = 2"), ("two <b>", "R = 1")];
+        let cells = cells.map(|(group, case)| Overlay {
+            cell: format!("{group} · {case}"),
+            group: group.to_owned(),
+            case: case.to_owned(),
+            sources: sources.clone(),
+        });
+        cells.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_metrics::sample;
+
+    /// If this fails, a stretched run looks slower than its plan, or figures are in the wrong places.
+    #[test]
+    fn a_stretched_run_is_told_in_the_times_of_the_plan() {
+        let figures = sample::figures();
+        let overlay = &made::overlays()[0];
+        let (predicted, measured) = (&overlay.sources[0], &overlay.sources[1]);
+        assert!(predicted.is_predicted() && !measured.is_predicted());
+        let arrivals = figures.freshness.arrivals.known().unwrap();
+        let fresh = measured.fresh_at_0.map(|figure| figure.value);
+        assert_eq!(fresh, arrivals.at_zero.share);
+        let stretched = figures.freshness.t_visibility.iter();
+        let stretched = stretched.filter(|point| point.p == 0.999);
+        let stretched = stretched.filter_map(|point| point.from_arrivals_ms.known());
+        let expected = stretched.map(|ms| ms / 2.0).next();
+        assert_eq!(measured.visible_p999_ms.map(|it| it.value), expected);
+        assert_eq!(
+            measured.curve[0].age_ms,
+            figures.freshness.curve[0].mean_ms / 2.0
+        );
+        assert!(predicted.fresh_at_0.is_some() && predicted.visible_p999_ms.is_some());
+        assert!(measured.distance.is_some() && predicted.distance.is_none());
+    }
+
+    /// If this fails, a mean covers the wrong cells, or a row lacks its prediction.
+    #[test]
+    fn cells_have_rows_groups_and_means() {
+        let mut overlays = made::overlays();
+        let groups = groups(&overlays).into_iter();
+        let sizes: Vec<_> = groups.map(|(name, cells)| (name, cells.len())).collect();
+        assert_eq!(sizes, [("one", 2), ("two <b>", 1)]);
+        let rows: Vec<_> = rows(&overlays).collect();
+        assert_eq!(rows.len(), 3);
+        assert!(rows.iter().all(|row| row.fresh_at_0_predicted.is_some()));
+        assert_eq!(quantiles(&overlays).count(), 3 * 20);
+        let off = |error| {
+            Some(Off {
+                error,
+                by_chance: 0.1,
+            })
+        };
+        for (cell, error) in overlays.iter_mut().zip([0.1, 0.6, 0.2]) {
+            let distance = cell.sources[1].distance.as_mut().unwrap();
+            (distance.reads, distance.visible) = (off(error), off(error));
+        }
+        // If no read can be stale, t-visibility is always 0.
+        overlays[1].sources[0].fresh_at_0.as_mut().unwrap().value = 1.0;
+        let means = means(&overlays);
+        assert_eq!(means.len(), 1);
+        let [reads, visible] =
+            [&means[0].reads, &means[0].visible].map(|mean| mean.clone().unwrap());
+        assert!(
+            (reads.error - 0.3).abs() < 1e-12 && reads.worst.error == 0.6,
+            "{reads:?}"
+        );
+        assert!(
+            (visible.error - 0.15).abs() < 1e-12 && visible.cells == 2,
+            "{visible:?}"
+        );
+    }
+}

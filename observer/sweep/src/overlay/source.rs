@@ -1,0 +1,203 @@
+//! The figures of a plan from one source: a prediction, or a back-end that ran the plan.
+
+use super::Broken;
+use super::distance::{Distance, Quantile, quantiles};
+use super::times::Times;
+use serde::{Deserialize, Serialize};
+use tidemark_metrics::figures::Figures;
+use tidemark_predict::predict::{Prediction, Quorums, Sorted};
+use tidemark_stats::rate::{AgeBin, Rate};
+
+/// The figures from one source. Times are milliseconds of the plan: if a run's times were stretched, they are scaled back.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Source {
+    /// `predict`, or the back-end's name.
+    pub name: String,
+    /// The number of write–read pairs behind the figures on freshness.
+    pub pairs: u64,
+    /// P(fresh | age), youngest first.
+    pub curve: Vec<Point>,
+    /// P(fresh | 0) by arrivals: how likely a read is fresh at the moment when a write completes.
+    pub fresh_at_0: Option<Bounded>,
+    /// t-visibility at 99.9% by arrivals: the age from which 99.9% of reads see a write.
+    pub visible_p999_ms: Option<Bounded>,
+    /// Latencies of reads.
+    pub reads: Latencies,
+    /// Latencies of writes.
+    pub writes: Latencies,
+    /// What was measured at the predicted quantiles of t*; empty without a prediction.
+    pub quantiles: Vec<Quantile>,
+    /// The distance from the prediction; `None` without one.
+    pub distance: Option<Distance>,
+    /// N, R and W, if this is a prediction.
+    pub quorums: Option<Quorums>,
+    /// The model's assumptions that the plan breaks, if this is a prediction.
+    #[serde(default)]
+    pub broken: Vec<Broken>,
+}
+
+/// A figure and its 95% interval.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub struct Bounded {
+    pub value: f64,
+    pub interval: Option<(f64, f64)>,
+}
+
+/// A point of a freshness curve, and its 95% interval.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub struct Point {
+    pub age_ms: f64,
+    pub fresh: f64,
+    pub low: f64,
+    pub high: f64,
+}
+
+/// Latencies of successful operations.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Latencies {
+    /// The number of operations.
+    pub count: u64,
+    /// The distribution as (share of operations, ms), up to the last percentile for which there are enough operations.
+    pub points: Vec<(f64, f64)>,
+}
+
+impl Source {
+    /// Creates a source from a prediction.
+    #[must_use]
+    pub fn predicted(prediction: &Prediction, broken: Vec<Broken>) -> Self {
+        let visible = &prediction.visible;
+        let farthest = visible.quantile(0.9999).max(1.0);
+        let ages = (0..=CURVE_POINTS).map(|step| {
+            let step = f64::from(step) / f64::from(CURVE_POINTS);
+            // Evenly spaced on the logarithmic axis, from 0.1 ms.
+            0.1 * libm::pow(farthest / 0.1, step)
+        });
+        let point = |age_ms| {
+            let fresh = visible.rate_up_to(age_ms);
+            Point {
+                age_ms,
+                fresh: fresh.share.unwrap_or_default(),
+                low: fresh.low,
+                high: fresh.high,
+            }
+        };
+        let last = (visible.quantile(LAST), visible.interval(LAST));
+        Self {
+            name: PREDICT.to_owned(),
+            pairs: visible.count() as u64,
+            curve: std::iter::once(0.0).chain(ages).map(point).collect(),
+            fresh_at_0: share(&visible.rate_up_to(0.0)),
+            visible_p999_ms: Some(Bounded {
+                value: last.0,
+                interval: Some(last.1),
+            }),
+            reads: Latencies::of(&prediction.reads),
+            writes: Latencies::of(&prediction.writes),
+            quantiles: Vec::new(),
+            distance: None,
+            quorums: Some(prediction.quorums),
+            broken,
+        }
+    }
+
+    /// Creates a source from a run whose times were stretched by `scale`, and compares it with the prediction, if there is one.
+    #[must_use]
+    pub fn measured(
+        (figures, times): (&Figures, &Times),
+        scale: f64,
+        prediction: Option<&Prediction>,
+    ) -> Self {
+        let freshness = &figures.freshness;
+        let curve: Vec<AgeBin> = freshness
+            .curve
+            .iter()
+            .map(|bin| AgeBin {
+                from_ms: bin.from_ms / scale,
+                until_ms: bin.until_ms / scale,
+                mean_ms: bin.mean_ms / scale,
+                ..*bin
+            })
+            .collect();
+        let arrivals = freshness.arrivals.known();
+        let mut points = freshness.t_visibility.iter();
+        let last = points.find(|point| (point.p - LAST).abs() < 1e-9);
+        let last = last.and_then(|point| {
+            let interval = point.from_arrivals_interval_ms;
+            Some(Bounded {
+                value: point.from_arrivals_ms.known()? / scale,
+                interval: interval.map(|(low, high)| (low / scale, high / scale)),
+            })
+        });
+        let thick = curve.iter().filter(|bin| !bin.fresh.is_thin());
+        let quantiles = match (arrivals, prediction) {
+            (Some(arrivals), Some(prediction)) => quantiles(arrivals, scale, prediction),
+            // Without arrivals, reads are compared at the ages that they had.
+            (None, Some(prediction)) => thick
+                .clone()
+                .map(|bin| Quantile {
+                    age_ms: bin.mean_ms,
+                    predicted: prediction.fresh_at(bin.mean_ms),
+                    measured: bin.fresh.share.unwrap_or_default(),
+                    low: bin.fresh.low,
+                    high: bin.fresh.high,
+                })
+                .collect(),
+            (_, None) => Vec::new(),
+        };
+        Self {
+            name: figures.run.backend.clone(),
+            pairs: arrivals.map_or(0, |arrivals| arrivals.pairs),
+            fresh_at_0: arrivals.and_then(|arrivals| share(&arrivals.at_zero)),
+            visible_p999_ms: last,
+            distance: prediction
+                .map(|prediction| Distance::new(prediction, (&curve, arrivals), &quantiles, times)),
+            curve: thick
+                .map(|bin| Point {
+                    age_ms: bin.mean_ms,
+                    fresh: bin.fresh.share.unwrap_or_default(),
+                    low: bin.fresh.low,
+                    high: bin.fresh.high,
+                })
+                .collect(),
+            reads: Latencies::of(&times.reads),
+            writes: Latencies::of(&times.writes),
+            quantiles,
+            quorums: None,
+            broken: Vec::new(),
+        }
+    }
+
+    /// Whether this is a prediction.
+    #[must_use]
+    pub fn is_predicted(&self) -> bool {
+        self.name == PREDICT
+    }
+}
+
+impl Latencies {
+    fn of(times: &Sorted) -> Self {
+        let told = PERCENTILES.into_iter().filter(|p| times.tells(*p));
+        Self {
+            count: times.count() as u64,
+            points: told.map(|p| (p, times.quantile(p))).collect(),
+        }
+    }
+}
+
+fn share(rate: &Rate) -> Option<Bounded> {
+    Some(Bounded {
+        value: rate.share?,
+        interval: Some((rate.low, rate.high)),
+    })
+}
+
+/// The name of the prediction among the sources.
+pub const PREDICT: &str = "predict";
+const CURVE_POINTS: u32 = 200;
+const LAST: f64 = 0.999;
+const PERCENTILES: [f64; 18] = [
+    0.01, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.98, 0.99, 0.995, 0.998, 0.999,
+    0.9995, 0.9999,
+];

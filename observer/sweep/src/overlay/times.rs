@@ -1,0 +1,58 @@
+//! The latencies of a run's reads and writes, one by one. A histogram with three digits would be too coarse: at 150 ms it is
+//! off by a large part of the millisecond or two by which such operations differ.
+
+use std::io::Read;
+use tidemark_history::history::{HistoryError, Operations};
+use tidemark_metrics::figures::Figures;
+use tidemark_predict::predict::Sorted;
+use tidemark_proto::event::{Kind, Outcome};
+use tidemark_proto::time::nanoseconds;
+use tidemark_stats::spread::MS;
+
+/// Latencies of the load's successful operations in the measured time, from their intended starts, in milliseconds of the plan.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Times {
+    pub(crate) reads: Sorted,
+    pub(crate) writes: Sorted,
+}
+
+impl Times {
+    /// Reads the latencies from a run's table of operations. The run's times were stretched by `scale`.
+    ///
+    /// # Errors
+    /// Returns an error if `table` is not a table of operations.
+    pub fn of(figures: &Figures, table: impl Read, scale: f64) -> Result<Self, HistoryError> {
+        let started = figures.run.from_s;
+        let (mut reads, mut writes) = (Vec::new(), Vec::new());
+        let mut operations = Operations::new(table)?;
+        while let Some(operation) = operations.next()? {
+            // The run's report says how many rows are unreadable.
+            let Ok((_, operation)) = operation else {
+                continue;
+            };
+            let counts = operation.outcome == Outcome::Ok
+                && operation.purpose.is_measured()
+                && operation.invoked.as_secs_f64() >= started;
+            if !counts {
+                continue;
+            }
+            let latency = operation.returned.saturating_sub(operation.intended);
+            let ms = (nanoseconds(latency) as f64 / MS / scale) as f32;
+            match operation.kind {
+                Kind::Get => reads.push(ms),
+                Kind::Put | Kind::Delete => writes.push(ms),
+            }
+        }
+        Ok(Self::new(reads, writes))
+    }
+
+    pub(crate) fn new(
+        reads: impl IntoIterator<Item = f32>,
+        writes: impl IntoIterator<Item = f32>,
+    ) -> Self {
+        Self {
+            reads: Sorted::new(reads.into_iter().collect()),
+            writes: Sorted::new(writes.into_iter().collect()),
+        }
+    }
+}

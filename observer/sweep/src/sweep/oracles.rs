@@ -1,0 +1,74 @@
+//! Checks each oracle of a sweep against the figures of its cell.
+
+use crate::sweep::SweepFigures;
+use tidemark_metrics::oracle::Checked;
+
+pub(crate) fn check(figures: &SweepFigures) -> Vec<Checked> {
+    let facts = &figures.facts;
+    let checked = facts.oracles.iter().map(|oracle| {
+        let cell = match &oracle.cell {
+            None => Some(0),
+            Some(label) => facts.cells.iter().position(|cell| cell.label == *label),
+        };
+        oracle.check(cell.and_then(|cell| figures.figure(cell, &oracle.metric).cloned()))
+    });
+    checked.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sweep::made;
+    use tidemark_metrics::oracle::{Oracle, Verdict};
+
+    #[test]
+    fn each_oracle_meets_the_figures_of_its_own_cell() {
+        let mut facts = made::facts();
+        // By hand: the means are 0.04 with the interval [0, 0.09], and 0.10.
+        let of = |cell: &str| Oracle {
+            cell: Some(cell.to_owned()),
+            ..oracle(Some(0.01), None, None)
+        };
+        facts.oracles = vec![
+            of("spread · no fault"),
+            Oracle {
+                at_least: Some(0.0),
+                at_most: Some(0.05),
+                value: None,
+                ..of("clustered · no fault")
+            },
+            Oracle {
+                metric: "siblings".to_owned(),
+                ..of("spread · no fault")
+            },
+        ];
+        // The share is 1 with every seed, over 300 observations: Wilson's interval is [0.987, 1].
+        for at_least in [0.98, 0.99] {
+            facts.oracles.push(Oracle {
+                metric: "availability".to_owned(),
+                value: None,
+                at_least: Some(at_least),
+                goal: true,
+                ..of("spread · no fault")
+            });
+        }
+        let figures = SweepFigures::new(facts, &made::samples());
+        let verdicts: Vec<_> = figures.oracles.iter().map(|one| one.verdict).collect();
+        use Verdict::{Fails, Holds, Unknown};
+        let expected = [Holds, Fails, Unknown, Holds, Unknown];
+        assert_eq!(verdicts, expected);
+        let clustered = figures.oracles[1].measured.value.expect("it is known");
+        assert!((clustered - 0.1).abs() < 1e-9, "{clustered}");
+    }
+
+    fn oracle(value: Option<f64>, at_least: Option<f64>, at_most: Option<f64>) -> Oracle {
+        Oracle {
+            cell: Some("spread · no fault".to_owned()),
+            metric: "stale".to_owned(),
+            value,
+            at_least,
+            at_most,
+            ..Oracle::default()
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! The figures and distributions that a sweep keeps of each run or prediction.
+
+use super::steps::Steps;
+use hdrhistogram::Histogram;
+use std::collections::BTreeMap;
+use tidemark_metrics::figure::{DURING, Figure, OverSeeds, T_STAR, Unit};
+use tidemark_metrics::figures::{Figures, SummaryRow, WHOLE};
+use tidemark_metrics::hlog;
+use tidemark_metrics::hlog::HlogError;
+use tidemark_metrics::rows::rows;
+use tidemark_proto::time::nanoseconds;
+use tidemark_stats::interval::wilson;
+use tidemark_stats::spread::NEVER;
+
+/// A run of a sweep, or a prediction.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Sample {
+    values: BTreeMap<String, Known>,
+    histograms: BTreeMap<String, Steps>,
+    /// Whether this is a prediction, whose trials are independent.
+    is_predicted: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+struct Known {
+    value: Option<f64>,
+    interval: Option<(f64, f64)>,
+    count: u64,
+}
+
+impl Sample {
+    /// Takes the figures of a run and its `histograms.hlog`. `scale` is the factor by which the run stretched the plan's times;
+    /// figures are converted back to the plan's time.
+    ///
+    /// # Errors
+    /// `hlog` is not a valid histogram log.
+    pub fn new(figures: &Figures, hlog: &str, scale: f64) -> Result<Self, HlogError> {
+        Self::of_rows(rows(figures), hlog, scale)
+    }
+
+    /// Like [`Sample::new`], from the rows of a run's `summary.csv`.
+    #[doc(hidden)]
+    pub fn of_rows(rows: Vec<SummaryRow>, hlog: &str, scale: f64) -> Result<Self, HlogError> {
+        let known = rows.into_iter().filter_map(|row| {
+            let figure = Figure::named(&row.metric);
+            let factor = figure.map_or(1.0, |it| factor(it.unit, scale));
+            let name = match row.phase.as_str() {
+                WHOLE => row.metric.clone(),
+                phase if figure.is_some_and(|it| it.has_phases()) => {
+                    format!("{}{DURING}{phase}", row.metric)
+                }
+                _ => return None,
+            };
+            let known = Known {
+                value: row.value.map(|value| value * factor),
+                interval: row
+                    .low
+                    .zip(row.high)
+                    .map(|(low, high)| (low * factor, high * factor)),
+                count: row.count,
+            };
+            Some((name, known))
+        });
+        Ok(Self {
+            values: known.collect(),
+            histograms: steps(hlog, scale)?,
+            is_predicted: false,
+        })
+    }
+
+    /// Takes the distributions of a prediction.
+    ///
+    /// # Errors
+    /// `hlog` is not a valid histogram log.
+    pub fn predicted(hlog: &str) -> Result<Self, HlogError> {
+        Ok(Self {
+            histograms: steps(hlog, 1.0)?,
+            is_predicted: true,
+            ..Self::default()
+        })
+    }
+
+    /// The value of a figure, and the number of observations behind it.
+    #[must_use]
+    pub fn value(&self, figure: &Figure<'_>) -> (Option<f64>, u64) {
+        let times = |name| self.histogram(name).filter(|times| times.len() > 0);
+        let known = || {
+            let known = self.values.get(figure.name).copied().unwrap_or_default();
+            (known.value, known.count)
+        };
+        match figure.over_seeds {
+            OverSeeds::FreshAt(age) => times(T_STAR).map_or_else(known, |times| {
+                let fresh = times.through(nanoseconds(age.0));
+                (Some(fresh as f64 / times.len() as f64), times.len())
+            }),
+            OverSeeds::Quantile(name, quantile) if self.is_predicted => {
+                times(name).map_or((None, 0), |times| (Some(times.at(quantile)), times.len()))
+            }
+            OverSeeds::Quantile(..) | OverSeeds::Mean | OverSeeds::FreshAfter(_) => known(),
+        }
+    }
+
+    pub(super) fn interval(&self, figure: &Figure<'_>) -> Option<(f64, f64)> {
+        if !self.is_predicted {
+            return self.values.get(figure.name)?.interval;
+        }
+        let (value, count) = self.value(figure);
+        match figure.over_seeds {
+            OverSeeds::FreshAt(_) => Some(wilson(value?, count as f64)),
+            OverSeeds::Quantile(name, quantile) => {
+                let times = self.histogram(name)?;
+                let (low, high) = wilson(quantile, count as f64);
+                value.map(|_| (times.at(low), times.at(high)))
+            }
+            OverSeeds::Mean | OverSeeds::FreshAfter(_) => None,
+        }
+    }
+
+    pub(super) fn histogram(&self, name: &str) -> Option<&Steps> {
+        self.histograms.get(name)
+    }
+}
+
+/// The distributions of a histogram log, in the plan's time.
+fn steps(hlog: &str, scale: f64) -> Result<BTreeMap<String, Steps>, HlogError> {
+    let histograms = hlog::read(hlog)?.into_iter();
+    let steps = histograms.map(|(name, times)| match scale == 1.0 {
+        true => (name, Steps::of(&times)),
+        false => (name, Steps::of(&shortened(&times, scale))),
+    });
+    Ok(steps.collect())
+}
+
+/// The factor that converts a figure of a stretched run back to the plan's time.
+fn factor(unit: Unit, scale: f64) -> f64 {
+    match unit {
+        Unit::Milliseconds | Unit::Seconds => 1.0 / scale,
+        Unit::PerSecond | Unit::PerMinute => scale,
+        Unit::Share | Unit::Points | Unit::Count => 1.0,
+    }
+}
+
+fn shortened(times: &Histogram<u64>, scale: f64) -> Histogram<u64> {
+    let mut all = Histogram::new(3).expect("three digits are within the limits");
+    for step in times.iter_recorded() {
+        let time = match step.value_iterated_to() {
+            time if time >= NEVER => time,
+            time => (time as f64 / scale) as u64,
+        };
+        all.record_n(time, step.count_at_value())
+            .expect("a histogram that resizes takes every value");
+    }
+    all
+}
+
+impl Sample {
+    #[cfg(test)]
+    pub(crate) fn within(mut self, intervals: &[(&str, (f64, f64))]) -> Self {
+        for (name, interval) in intervals {
+            let known = self.values.entry((*name).to_owned()).or_default();
+            known.interval = Some(*interval);
+        }
+        self
+    }
+
+    /// A run with these values, each from 100 observations, and these distributions in milliseconds.
+    #[doc(hidden)]
+    pub fn made(values: &[(&str, f64)], times: &[(&str, &[u64])]) -> Self {
+        let histogram = |times: &[u64]| {
+            let mut histogram = Histogram::new(3).expect("three digits are within the limits");
+            for ms in times {
+                histogram
+                    .record(ms * 1_000_000)
+                    .expect("a histogram that resizes takes every value");
+            }
+            histogram
+        };
+        Self {
+            values: values
+                .iter()
+                .map(|(name, value)| {
+                    let known = Known {
+                        value: Some(*value),
+                        interval: None,
+                        count: 100,
+                    };
+                    ((*name).to_owned(), known)
+                })
+                .collect(),
+            histograms: times
+                .iter()
+                .map(|(name, times)| ((*name).to_owned(), Steps::of(&histogram(times))))
+                .collect(),
+            is_predicted: false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stretched_times_are_shortened_again() {
+        let mut times = Histogram::new(3).unwrap();
+        for ms in [2, 4, 400] {
+            times.record(ms * 1_000_000).unwrap();
+        }
+        let times = Steps::of(&shortened(&times, 2.0));
+        let found = [0.3, 0.6, 1.0].map(|quantile| times.at(quantile));
+        for (found, expected) in found.into_iter().zip([1.0, 2.0, 200.0]) {
+            assert!((found / expected - 1.0).abs() < 2e-3, "{found}");
+        }
+        assert_eq!(factor(Unit::PerSecond, 2.0), 2.0);
+    }
+
+    /// By hand, for 1,000 trials: 0.9 ± 1.96 · √(0.09 / 1,000).
+    #[test]
+    fn a_prediction_has_the_intervals_of_its_trials() {
+        let times: Vec<u64> = (1..=1_000).collect();
+        let sample = Sample {
+            is_predicted: true,
+            ..Sample::made(&[], &[(T_STAR, &times), ("latency_get_ok", &times)])
+        };
+        let figure = |name| Figure::named(name).unwrap();
+        let fresh = figure("fresh_at_900ms");
+        assert!((sample.value(&fresh).0.unwrap() - 0.9).abs() < 2e-3);
+        let (low, high) = sample.interval(&fresh).unwrap();
+        assert!((high - low - 0.0372).abs() < 2e-3, "{low} {high}");
+        let p50 = figure("latency_get_ok_p50_ms");
+        assert!((sample.value(&p50).0.unwrap() - 500.0).abs() < 1.0);
+        let (low, high) = sample.interval(&p50).unwrap();
+        assert!((high - low - 62.0).abs() < 2.0, "{low} {high}");
+    }
+}

@@ -1,0 +1,103 @@
+//! A distribution of times, reduced to the buckets that are not empty. A sweep holds several for each of its runs.
+
+use hdrhistogram::Histogram;
+use tidemark_stats::spread::MS;
+
+/// The upper end of each bucket in nanoseconds, with the number of observations up to it.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Steps(Vec<(u64, u64)>);
+
+impl Steps {
+    pub(super) fn of(histogram: &Histogram<u64>) -> Self {
+        let steps = histogram.iter_recorded();
+        Self::summed(steps.map(|step| (step.value_iterated_to(), step.count_at_value())))
+    }
+
+    /// All observations of several distributions.
+    pub(super) fn merged<'a>(all: impl Iterator<Item = &'a Self>) -> Self {
+        let mut counts: Vec<_> = all.flat_map(Self::counts).collect();
+        counts.sort_unstable();
+        let equal = counts.chunk_by(|one, other| one.0 == other.0);
+        Self::summed(equal.map(|equal| (equal[0].0, equal.iter().map(|it| it.1).sum())))
+    }
+
+    /// The number of observations.
+    pub(super) fn len(&self) -> u64 {
+        self.0.last().map_or(0, |(_, up_to)| *up_to)
+    }
+
+    /// The number of observations in the buckets that end at this time or earlier.
+    pub(super) fn up_to(&self, time: u64) -> u64 {
+        let passed = self.0.partition_point(|(end, _)| *end <= time);
+        self.0[..passed].last().map_or(0, |(_, up_to)| *up_to)
+    }
+
+    /// The number of observations up to the end of this time's bucket.
+    pub(super) fn through(&self, time: u64) -> u64 {
+        let ignored = (u64::BITS - time.leading_zeros()).saturating_sub(BUCKET_BITS);
+        self.up_to(time | ((1 << ignored) - 1))
+    }
+
+    /// A quantile in milliseconds; 0 without observations.
+    pub(super) fn at(&self, quantile: f64) -> f64 {
+        self.quantile(quantile, |time| self.up_to(time))
+            .unwrap_or(0) as f64
+            / MS
+    }
+
+    /// A quantile of some of these observations, in nanoseconds. `up_to` counts them. `None` if there are none.
+    pub(super) fn quantile(&self, quantile: f64, up_to: impl Fn(u64) -> u64) -> Option<u64> {
+        let all = Some(up_to(u64::MAX)).filter(|all| *all > 0)?;
+        let rank = ((quantile * all as f64).ceil() as u64).clamp(1, all);
+        Some(self.0[self.0.partition_point(|(end, _)| up_to(*end) < rank)].0)
+    }
+
+    fn summed(counts: impl Iterator<Item = (u64, u64)>) -> Self {
+        let sums = counts.scan(0, |sum, (end, count)| {
+            *sum += count;
+            Some((end, *sum))
+        });
+        let mut steps: Vec<_> = sums.collect();
+        steps.shrink_to_fit();
+        Self(steps)
+    }
+
+    fn counts(&self) -> impl Iterator<Item = (u64, u64)> {
+        let steps = self.0.iter();
+        steps.scan(0, |before, (end, up_to)| {
+            Some((*end, up_to - std::mem::replace(before, *up_to)))
+        })
+    }
+}
+
+/// A histogram with three significant digits tells times apart by their first 11 bits.
+const BUCKET_BITS: u32 = 11;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    proptest! {
+        /// If this fails, sweeps report other percentiles than the histograms of their runs.
+        #[test]
+        fn merged_steps_answer_as_a_histogram_does(
+            runs in vec(vec((0..40_u32, 0..4_096_u64), 1..30), 1..4),
+            quantile in 0.001..1.0_f64,
+            (shift, digits) in (0..40_u32, 0..4_096_u64),
+        ) {
+            let histogram = |times: &[(u32, u64)]| {
+                let mut histogram = Histogram::<u64>::new(3).unwrap();
+                times.iter().for_each(|(shift, digits)| histogram.record(digits << shift).unwrap());
+                histogram
+            };
+            let each: Vec<_> = runs.iter().map(|run| Steps::of(&histogram(run))).collect();
+            let (steps, all) = (Steps::merged(each.iter()), histogram(&runs.concat()));
+            prop_assert_eq!(steps.at(quantile), all.value_at_quantile(quantile) as f64 / MS);
+            for time in runs.concat().iter().chain([&(shift, digits)]).map(|(shift, digits)| digits << shift) {
+                prop_assert_eq!(steps.through(time), all.count_between(0, time));
+            }
+        }
+    }
+}
