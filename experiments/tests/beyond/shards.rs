@@ -189,7 +189,7 @@ fn a_job_array_has_only_the_missing_shards() {
     let mut other = Command::new("sh");
     other.args(["-c", &first.replace("FINGERPRINT=", "FINGERPRINT=0")]);
     assert!(ends(other.env("SLURM_ARRAY_TASK_ID", "1"), 4).contains("another version of tidemark"));
-    // The README's example has 80,000 runs.
+    // The manual's example has 80,000 runs.
     ends(
         &mut tidemark(
             folder.path(),
