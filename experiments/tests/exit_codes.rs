@@ -268,31 +268,6 @@ fn a_plan_is_told_what_it_takes_on_real_processes_and_simulated() {
     }
 }
 
-/// If this fails, the README shows an outdated error: `UPDATE=1 cargo test` rewrites it.
-#[test]
-fn the_readme_shows_an_error_as_it_is() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("mine.toml"), MISTAKEN).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tidemark"));
-    command
-        .args(["plan", "check", "mine.toml"])
-        .current_dir(folder.path());
-    let error = String::from_utf8(command.output().unwrap().stderr).unwrap();
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/README.md");
-    let readme = fs::read_to_string(path).unwrap();
-    let (before, rest) = readme.split_once(OPEN).unwrap();
-    let (_, after) = rest.split_once(CLOSE).unwrap();
-    let current = format!("{before}{OPEN}\n```text\n{error}```\n\n{CLOSE}{after}");
-    if std::env::var_os("UPDATE").is_some() {
-        fs::write(path, current).unwrap();
-    } else {
-        assert!(
-            readme == current,
-            "the README shows another error than:\n{error}"
-        );
-    }
-}
-
 fn tidemark(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tidemark"));
     command.args(arguments).env_remove("TIDEMARK_LOG");
@@ -305,17 +280,4 @@ backend  = "sim"
 duration = "2s"
 settle   = "500ms"
 fault    = []
-"#;
-const OPEN: &str = "<!-- error -->\n";
-const CLOSE: &str = "<!-- /error -->";
-const MISTAKEN: &str = r#"extends  = "quickstart"
-question = "What do stricter quorums buy?"
-duration = "30"
-
-[replication]
-r = 2
-w = 2
-
-[client]
-rout = "random"
 "#;

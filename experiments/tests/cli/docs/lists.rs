@@ -1,0 +1,114 @@
+//! The reference lists every strategy, built-in plan and figure.
+
+use super::{escaped, quote, read, table};
+use tidemark::list::{Guarantee, seams};
+use tidemark::plan::builtin;
+use tidemark_observer::figure::{Figure, Shown, Unit};
+
+/// If this fails, the manual lists strategies that do not exist, or lacks some.
+#[test]
+fn every_strategy_is_listed() {
+    let mut text = String::new();
+    for (seam, rows) in seams() {
+        text += &format!("## {seam}\n\n");
+        let has_guarantees = rows.iter().any(|(.., guarantees)| !guarantees.is_empty());
+        let rows = rows.iter().map(|(name, about, guarantees)| {
+            let guarantees: Vec<_> = guarantees.iter().map(guarantee).collect();
+            [format!("`{name}`"), escaped(about), guarantees.join("<br>")]
+        });
+        text += &if has_guarantees {
+            table(["kind", "what it is", "guarantees"], rows)
+        } else {
+            let rows = rows.map(|[name, about, _]| [name, about]);
+            table(["kind", "what it is"], rows)
+        };
+    }
+    quote("docs/reference/strategies.md", "seams", &text);
+}
+
+/// If this fails, the manual lists plans that do not exist, or lacks some. Write the setup of a new plan into its row.
+#[test]
+fn every_plan_is_listed() {
+    let link = |name: &str| format!("[`{name}`](../../experiments/plans/{name}.toml)");
+    for folder in ["anomalies", "systems"] {
+        let plans = builtin().filter(|(name, _)| name.starts_with(&format!("{folder}/")));
+        let rows = plans.map(|(name, question)| [link(name), question]);
+        quote(PLANS, folder, &table(["plan", "question"], rows));
+    }
+    // The setup is written by hand, so it is taken from the page.
+    let page = read(PLANS);
+    let setup = |name: &str| {
+        let start = format!("| {} |", link(name));
+        let row = page.lines().find(|line| line.starts_with(&start))?;
+        Some(row.rsplit('|').nth(1)?.trim().to_owned())
+    };
+    let plans = builtin().filter(|(name, _)| !name.contains('/'));
+    let rows =
+        plans.map(|(name, question)| [link(name), question, setup(name).unwrap_or_default()]);
+    let rows: Vec<_> = rows.collect();
+    let text = table(["plan", "question", "setup"], rows.clone());
+    quote(PLANS, "plans", &text);
+    for [name, _, setup] in rows {
+        assert!(!setup.is_empty(), "{PLANS} lacks the setup of {name}");
+    }
+}
+
+/// If this fails, the manual lists figures that do not exist, or lacks some.
+#[test]
+fn every_figure_is_listed() {
+    let mut text = String::new();
+    for (heading, about) in SECTIONS {
+        let figures = Figure::all().filter(|figure| section(figure) == heading);
+        let rows = figures.map(|figure| {
+            let (name, unit) = (format!("`{}`", figure.name), unit(figure.unit).to_owned());
+            [name, figure.about(), unit, escaped(figure.meaning)]
+        });
+        text += &format!("## {heading}\n\n{about}\n\n");
+        text += &table(["name", "label", "unit", "meaning"], rows);
+    }
+    quote("docs/reference/figures.md", "figures", &text);
+}
+
+fn guarantee((guarantee, conditions): &Guarantee) -> String {
+    match conditions.as_str() {
+        "" => format!("• {guarantee}"),
+        conditions => format!("• {guarantee} ({conditions})"),
+    }
+}
+
+fn section(figure: &Figure<'_>) -> &'static str {
+    let [(main, _), (errors, _), (further, _)] = SECTIONS;
+    match figure.shown {
+        Shown::Always => main,
+        Shown::IfAsked if figure.is_wrong => errors,
+        Shown::IfAsked => further,
+    }
+}
+
+fn unit(unit: Unit) -> &'static str {
+    match unit {
+        Unit::Share => "share",
+        Unit::Milliseconds => "ms",
+        Unit::Seconds => "s",
+        Unit::PerMinute => "per minute",
+        Unit::PerSecond => "per second",
+        Unit::Count => "number",
+        Unit::Points => "difference of shares",
+    }
+}
+
+const PLANS: &str = "docs/reference/built-in-plans.md";
+const SECTIONS: [(&str, &str); 3] = [
+    (
+        "Main figures",
+        "The tables of a sweep show these figures whenever they have a value.",
+    ),
+    (
+        "Errors of the store",
+        "The verdict on a run reports any value above 0.",
+    ),
+    (
+        "Further figures",
+        "The tables of a sweep show these figures if the plan asks for them. CSV and JSON files always have them.",
+    ),
+];
