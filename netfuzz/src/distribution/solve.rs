@@ -7,7 +7,11 @@
 pub(super) fn solve(exceeding: impl Fn(f64) -> f64, share: f64, (low, high): (f64, f64)) -> f64 {
     // Tails fall by orders of magnitude, so their logarithm is closer to a line.
     let off = |ns| libm::log(exceeding(ns) / share);
-    let (mut a, mut b) = (high, low);
+    // Very heavy tails have quantiles that no duration holds, and that may be infinite.
+    if high > LONGEST_NS && off(LONGEST_NS) >= 0.0 {
+        return LONGEST_NS.max(low);
+    }
+    let (mut a, mut b) = (high.min(LONGEST_NS), low);
     let (mut off_a, mut off_b) = (off(a), off(b));
     if off_b <= 0.0 {
         return low;
@@ -45,3 +49,21 @@ pub(super) fn solve(exceeding: impl Fn(f64) -> f64, share: f64, (low, high): (f6
 const CLOSE: f64 = 1e-12;
 const LEAST_NS: f64 = 1e-6;
 const MOST_STEPS: u32 = 200;
+/// More than 3,000 years.
+const LONGEST_NS: f64 = 1e20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a mixture with a very heavy tail panics, or has wrong quantiles.
+    #[test]
+    fn the_upper_end_may_be_infinite() {
+        let exceeding = |ns: f64| libm::pow(ns, -0.1);
+        for high in [1e200, f64::INFINITY] {
+            let found = solve(exceeding, 0.1, (1.0, high));
+            assert!((found / 1e10 - 1.0).abs() < 1e-9, "{found}");
+            assert!(solve(exceeding, 1e-3, (1.0, high)) >= LONGEST_NS);
+        }
+    }
+}
