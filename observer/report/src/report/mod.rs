@@ -80,11 +80,8 @@ pub fn page_with_plots(
             causes::section(figures, scenes, manifest),
         ),
         ("Availability", section::service(figures, plots)),
-        (
-            "Visibility of writes",
-            timed(section::freshness(figures, plots)),
-        ),
         ("Latency", section::latency(figures, plots)),
+        (FIRST_FOLDED, timed(section::freshness(figures, plots))),
         ("Siblings and clocks", section::versions(figures, plots)),
         ("Anomalies", plain::table(figures, Section::Oddities)),
         ("Session guarantees", reads::guarantees(figures)),
@@ -117,7 +114,7 @@ pub fn page_with_plots(
             p.muted { (verdict::facts(figures, manifest)) }
         }
         (section::verdict(question, &sentences))
-        (contents(chapters))
+        (contents(chapters, Some(FIRST_FOLDED)))
     };
     document(
         &format!("{} · {} · seed {}", run.plan, run.backend, run.seed),
@@ -125,10 +122,17 @@ pub fn page_with_plots(
     )
 }
 
-/// The chapters that are not empty, after a list of links to them.
-fn contents<'a>(chapters: impl IntoIterator<Item = (&'a str, Markup)>) -> Markup {
-    let chapters = chapters.into_iter();
-    let chapters: Vec<_> = chapters.filter(|(_, body)| !body.0.is_empty()).collect();
+/// The chapters that are not empty, after a list of links to them. From `first_folded` on, only their titles show at first.
+fn contents<'a>(
+    chapters: impl IntoIterator<Item = (&'a str, Markup)>,
+    first_folded: Option<&str>,
+) -> Markup {
+    let mut is_folded = false;
+    let chapters = chapters.into_iter().map(|(title, body)| {
+        is_folded |= Some(title) == first_folded;
+        (title, body, is_folded)
+    });
+    let chapters: Vec<_> = chapters.filter(|(_, body, _)| !body.0.is_empty()).collect();
     let anchor = |title: &str| {
         let words = title.split(|c: char| !c.is_alphanumeric());
         let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
@@ -136,12 +140,20 @@ fn contents<'a>(chapters: impl IntoIterator<Item = (&'a str, Markup)>) -> Markup
     };
     html! {
         nav aria-label="Contents" {
-            @for (title, _) in &chapters { a href={ "#" (anchor(title)) } { (title) } }
+            @for (title, ..) in &chapters { a href={ "#" (anchor(title)) } { (title) } }
         }
-        @for (title, body) in &chapters {
-            section id=(anchor(title)) {
-                h2 { (title) }
-                (body)
+        @for (title, body, is_folded) in &chapters {
+            @if *is_folded {
+                // Browsers unfold the element that a link leads into.
+                details.chapter {
+                    summary { h2 { (title) } }
+                    section id=(anchor(title)) { (body) }
+                }
+            } @else {
+                section id=(anchor(title)) {
+                    h2 { (title) }
+                    (body)
+                }
             }
         }
     }
@@ -188,6 +200,8 @@ fn figure(plots: &[Plot], name: &str, words: &str) -> Markup {
 fn svg(text: &str) -> PreEscaped<String> {
     PreEscaped(text.replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1))
 }
+
+const FIRST_FOLDED: &str = "Visibility of writes";
 
 /// The style sheet of all pages.
 const STYLE: &str = include_str!("style.css");

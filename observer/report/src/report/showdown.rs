@@ -66,7 +66,7 @@ pub fn showdown_page(showdown: &Showdown, manifest: &Manifest) -> String {
             p.muted { (showdown.facts(&manifest.started_utc)) }
         }
         (section::verdict(QUESTION, &findings(showdown)))
-        (contents(chapters))
+        (contents(chapters, None))
     };
     document("showdown", &body)
 }

@@ -78,7 +78,7 @@ pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
         }
         (section::verdict(&figures.facts.question, &headline(figures)))
         @if let Some((name, words)) = opening { (figure(&plots, name, words)) }
-        (contents(chapters))
+        (contents(chapters, None))
     };
     document(&format!("{plan} · {}", figures.facts.backend), &body)
 }
