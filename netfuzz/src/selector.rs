@@ -1,7 +1,6 @@
 //! Selects the messages that a rule applies to: by link, method, direction, probability and number.
 
 use crate::draw::Draw;
-use crate::rule::Rule;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -54,18 +53,6 @@ impl Selector {
         self.every.is_none_or(|n| k.is_multiple_of(n))
             && self.first.is_none_or(|n| k <= n)
             && self.probability.is_none_or(|share| draw.happens(share))
-    }
-
-    /// Returns `true` if the rule affects any of the selected links between these participants.
-    #[must_use]
-    pub fn concerns_any(&self, rule: &dyn Rule, participants: &[NodeId]) -> bool {
-        let concerns = |from: NodeId, to: NodeId| {
-            from != to
-                && self.links.contains(from, to)
-                && (rule.concerns(from, to) || rule.concerns(to, from))
-        };
-        let to_any = |from: &NodeId| participants.iter().any(|to| concerns(*from, *to));
-        participants.iter().any(to_any)
     }
 
     /// Checks that the selector names requests between nodes and their replies only in pairs.
@@ -144,7 +131,8 @@ pub enum Links {
 }
 
 impl Links {
-    fn contains(&self, from: NodeId, to: NodeId) -> bool {
+    #[doc(hidden)]
+    pub fn contains(&self, from: NodeId, to: NodeId) -> bool {
         match self {
             Self::Peers => !has_client(from, to),
             Self::Clients => has_client(from, to),

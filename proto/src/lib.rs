@@ -1,5 +1,6 @@
 //! Everything that crosses process boundaries: identifiers, times, messages, events and registries.
 
+#[doc(hidden)]
 pub mod arrange;
 #[cfg(feature = "rpc")]
 pub mod clock;

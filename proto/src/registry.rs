@@ -13,7 +13,7 @@ pub type Options = Map<String, Value>;
 pub struct Entry<B: 'static> {
     /// The `kind` in plans.
     pub name: &'static str,
-    /// One sentence for `tidemark list` and the tables in the READMEs.
+    /// One sentence for `tidemark list` and the manual.
     pub about: &'static str,
     /// What it guarantees, under the [conditions](Promise::conditions) of each promise.
     pub promises: &'static [Promise],

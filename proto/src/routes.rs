@@ -1,13 +1,9 @@
 //! Serves several gRPC services on one listener.
-//!
-//! tonic's own router needs a web framework, and its server is compiled again for every caller. Both slow down the first build.
 
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::net::TcpListener;
-use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
@@ -17,21 +13,19 @@ use tonic::transport::{Error, Server};
 
 /// Services by name.
 #[derive(Clone, Default)]
-pub struct Routes(Arc<Vec<(&'static str, Handler)>>);
+pub struct Routes(tonic::service::Routes);
 
-type Handler = Arc<dyn Fn(Request<Body>) -> Answer + Send + Sync>;
 type Answer = BoxFuture<Response<Body>, Infallible>;
 
 impl Routes {
-    /// Adds a generated service. Those are always ready for a call.
+    /// Adds a generated service.
     #[must_use]
-    pub fn with<S>(mut self, service: S) -> Self
+    pub fn with<S>(self, service: S) -> Self
     where
-        S: Service<Request<Body>, Future = Answer> + NamedService + Clone + Send + Sync + 'static,
+        S: Service<Request<Body>, Response = Response<Body>, Error = Infallible, Future = Answer>,
+        S: NamedService + Clone + Send + Sync + 'static,
     {
-        let handler = Arc::new(move |request| service.clone().call(request));
-        Arc::make_mut(&mut self.0).push((S::NAME, handler));
-        self
+        Self(self.0.add_service(service))
     }
 
     /// Serves until `shutdown` completes and all connections are closed.
@@ -43,7 +37,7 @@ impl Routes {
         // An observer's receipt that waits to be sent with others widens the error bound of a clock's correction.
         let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
         Server::builder()
-            .serve_with_incoming_shutdown(self, incoming, shutdown)
+            .serve_with_incoming_shutdown(self.0.prepare(), incoming, shutdown)
             .await
     }
 }
@@ -58,10 +52,6 @@ impl Service<Request<Body>> for Routes {
     }
 
     fn call(&mut self, request: Request<Body>) -> Answer {
-        let asked = request.uri().path().split('/').nth(1);
-        match self.0.iter().find(|(name, _)| Some(*name) == asked) {
-            Some((_, handler)) => handler(request),
-            None => Box::pin(async { Ok(Status::unimplemented("no such service").into_http()) }),
-        }
+        Box::pin(self.0.call(request))
     }
 }

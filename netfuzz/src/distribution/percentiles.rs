@@ -8,7 +8,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
-use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::registry::OptionError;
 use tidemark_proto::span::Span;
 
@@ -100,7 +99,7 @@ impl TryFrom<Written> for Percentiles {
             }
             all.push(Known::new(percent, at));
         }
-        all.arrange_by(|one, other| one.percent.total_cmp(&other.percent));
+        all.sort_by(|one, other| one.percent.total_cmp(&other.percent));
         if all.len() < 2 {
             return Err(OptionError::new(
                 "one percentile does not determine the others; give two or more, like p50 and p99",

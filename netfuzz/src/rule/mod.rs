@@ -19,6 +19,7 @@ mod wave;
 use crate::draw::Draw;
 use crate::fate::Fate;
 use crate::packet::Packet;
+use crate::selector::Selector;
 use crate::spec::Spec;
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
@@ -79,6 +80,20 @@ pub trait Rule: Send + Sync {
     /// Returns the sides into which the rule splits the cluster; none if it does not.
     fn sides(&self) -> Vec<Side> {
         Vec::new()
+    }
+}
+
+impl Selector {
+    /// Returns `true` if the rule affects any of the selected links between these participants.
+    #[must_use]
+    pub fn concerns_any(&self, rule: &dyn Rule, participants: &[NodeId]) -> bool {
+        let concerns = |from: NodeId, to: NodeId| {
+            from != to
+                && self.links.contains(from, to)
+                && (rule.concerns(from, to) || rule.concerns(to, from))
+        };
+        let to_any = |from: &NodeId| participants.iter().any(|to| concerns(*from, *to));
+        participants.iter().any(to_any)
     }
 }
 

@@ -8,7 +8,6 @@ use crate::selector::{End, LinkPattern, check_participant, has_client, joined};
 use crate::spec::Spec;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -299,7 +298,7 @@ fn build(options: &Options, setting: Setting<'_>) -> Built {
     partition.check(setting.spec)?;
     let mut nodes: Vec<_> = nodes(setting.spec).collect();
     if partition.split == Some(Split::RandomHalves) {
-        nodes.arrange_by_key(|node| xxh3_64_with_seed(&node.bits().to_le_bytes(), setting.seed));
+        nodes.sort_by_key(|node| xxh3_64_with_seed(&node.bits().to_le_bytes(), setting.seed));
     }
     let spares = setting.spec.spares.clone();
     Ok(Box::new(Placed {

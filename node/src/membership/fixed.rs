@@ -8,7 +8,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::registry::{Entry, Options, parse, resolve, schema};
 use tidemark_proto::span::Span;
@@ -23,7 +22,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: |options: &Options, _: Seat| {
         let FixedOptions { down } = parse(options)?;
         let mut due: Vec<_> = down.into_iter().map(|(node, at)| (at.0, node)).collect();
-        due.arrange_by(|a, b| b.cmp(a));
+        due.sort_by(|a, b| b.cmp(a));
         Ok(Box::new(Fixed { due }))
     },
 };

@@ -7,7 +7,6 @@
 use super::{Build, Change, Partitioner, PreferenceList, Roster, position};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tidemark_proto::arrange::Arrange as _;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
 
@@ -73,7 +72,7 @@ fn build(
             }
         }
     }
-    taken.arrange_by(Ord::cmp);
+    taken.sort_by(Ord::cmp);
     Ok(Box::new(SlotRing { nodes: taken }))
 }
 

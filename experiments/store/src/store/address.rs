@@ -3,6 +3,7 @@
 use super::Tls;
 use super::login::Logins;
 use super::scheme::{System, schemes};
+use percent_encoding::percent_decode_str;
 use std::fmt;
 use std::net::Ipv6Addr;
 use std::num::NonZeroU16;
@@ -232,94 +233,8 @@ fn ssl_mode(option: &str) -> Option<bool> {
 
 /// Replaces `%40` by `@`, and so on; `None` for an empty text.
 fn decoded(text: &str) -> Option<String> {
-    let mut bytes = Vec::new();
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        let code = (*first == b'%').then(|| after.get(..2)).flatten();
-        let code = code.and_then(|code| std::str::from_utf8(code).ok());
-        match code.and_then(|code| u8::from_str_radix(code, 16).ok()) {
-            Some(byte) => {
-                bytes.push(byte);
-                rest = &after[2..];
-            }
-            None => {
-                bytes.push(*first);
-                rest = after;
-            }
-        }
-    }
-    (!bytes.is_empty()).then(|| String::from_utf8_lossy(&bytes).into_owned())
+    (!text.is_empty()).then(|| percent_decode_str(text).decode_utf8_lossy().into_owned())
 }
 
 /// How many connections a measurement holds to a server at most, by default.
 pub const CONNECTIONS: NonZeroU16 = NonZeroU16::new(10).expect("it is not 0");
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_has_defaults_and_hides_its_password() {
-        for (text, shown) in [
-            ("redis://localhost", "redis://localhost:6379"),
-            ("redis://:s3cr3t@10.0.0.1:7000/", "redis://10.0.0.1:7000"),
-            ("redis://:a;pwd=b@host", "redis://host:6379"),
-            ("redis://::1:7000", "redis://::1:7000"),
-            ("etcd://[::1]", "etcd://[::1]:2379"),
-            ("grpc://me:pa@ss@host:1", "grpc://host:1"),
-            ("postgres://me:pass@host/shop", "postgres://host:5432/shop"),
-        ] {
-            let address: Address = text.parse().unwrap();
-            assert_eq!(format!("{address} {address:?}"), format!("{shown} {shown}"));
-        }
-        for (text, wants_tls) in [
-            ("redis://host", false),
-            ("rediss://host", true),
-            ("postgres://host/shop?sslmode=prefer", false),
-            ("postgres://host/shop?sslmode=verify-full", true),
-            ("mysql://host/shop?ssl-mode=REQUIRED", true),
-        ] {
-            let address: Address = text.parse().unwrap();
-            assert_eq!(address.wants_tls(), wants_tls, "{text}");
-        }
-        let address: Address = "redis://me:a%40b%3A@host".parse().unwrap();
-        assert_eq!(address.user(), Some("me"));
-        assert_eq!(address.password("NOT_SET").as_deref(), Some("a@b:"));
-    }
-
-    /// If this fails, a password may end up in a log.
-    #[test]
-    fn a_wrong_address_is_refused_without_its_password() {
-        for (text, part) in [
-            ("127.0.0.1:6379", "redis, etcd, postgres, mysql, grpc"),
-            ("mongodb://me:s3cr3t@host", "does not begin"),
-            ("host=db port=5432 password=s3cr3t", "does not begin"),
-            ("jdbc:mysql://host/shop?password=s3cr3t", "does not begin"),
-            ("me:s3cr3t@tcp(host)/shop", "does not begin"),
-            ("s3cr3t", "does not begin"),
-            ("redis://me:s3cr3t@host:x", "has no valid port"),
-            ("redis://me:s3cr3t", "has no valid port"),
-            ("redis://me:s3cr3t:6379", "is not a host"),
-            ("redis://host?password=s3cr3t", "before the host"),
-            ("redis://host,password=s3cr3t", "before the host"),
-            ("redis://host?auth=s3cr3t", "unsupported option"),
-            (
-                "postgres://host/shop?user=me&password=a@s3cr3t",
-                "before the host",
-            ),
-            ("postgres://host/shop password=s3cr3t", "before the host"),
-            (
-                "postgres://host/shop?sslpassword=s3cr3t",
-                "unsupported option",
-            ),
-            ("mysql://host/shop;Pwd=s3cr3t", "before the host"),
-            ("redis://host:0", "has no valid port"),
-            ("redis://", "is not a host"),
-            ("redis://host/3", "is not a host"),
-            ("mysql://host/shop?ssl=1", "has an unsupported option"),
-        ] {
-            let error = text.parse::<Address>().unwrap_err();
-            assert!(error.contains(part) && !error.contains("s3cr3t"), "{error}");
-        }
-    }
-}

@@ -12,6 +12,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -194,31 +195,13 @@ fn respond(status: StatusCode, kind: &'static str, text: String) -> Answer {
 
 /// Writes a name so that it can be part of a path.
 pub(super) fn encoded(name: &str) -> String {
-    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || byte == b'-' {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    name.bytes().map(encode).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
+    utf8_percent_encode(name, ESCAPED).to_string()
 }
 
 /// Reads a part of a path.
 fn decoded(part: &str) -> String {
-    let mut pieces = part.split('%');
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        let code = piece.get(..2).map(|code| u8::from_str_radix(code, 16));
-        match code {
-            Some(Ok(byte)) => {
-                bytes.push(byte);
-                bytes.extend(&piece.as_bytes()[2..]);
-            }
-            Some(Err(_)) | None => {
-                bytes.push(b'%');
-                bytes.extend(piece.as_bytes());
-            }
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_decode_str(part).decode_utf8_lossy().into_owned()
 }
 
 const REQUESTS: &str = "GET /, GET /metrics, POST /links, PATCH or DELETE /links/<from>/<to>, POST /rules, PATCH or DELETE /rules/<name>";

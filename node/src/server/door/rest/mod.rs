@@ -1,6 +1,6 @@
 //! The REST front end: POST, GET and DELETE on `/d/{key}`, as `openapi.json` describes them.
 
-use super::front::{Front, hexadecimal, refusal, request};
+use super::front::{Front, refusal, request};
 use super::key;
 use crate::datatype::{self, Value};
 use crate::request::{
@@ -16,6 +16,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use percent_encoding::percent_decode_str;
 use serde_json::json;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -213,13 +214,7 @@ fn quorum(query: &str, name: &str, replicas: usize) -> Result<Option<u32>, Probl
 
 /// The store's key for a percent-encoded one. A `%` without two hexadecimal digits stands for itself.
 fn unescaped(text: &str, most: u32) -> Result<Bytes, Problem> {
-    let (mut text, mut key) = (text.as_bytes(), Vec::new());
-    while let Some((byte, rest)) = text.split_first() {
-        let escaped = hexadecimal(rest).filter(|_| *byte == b'%');
-        key.push(escaped.unwrap_or(*byte));
-        text = &rest[escaped.map_or(0, |_| 2)..];
-    }
-    let key = key::stored(&key);
+    let key = key::stored(&percent_decode_str(text).collect::<Vec<_>>());
     if key.len() > most as usize {
         let message = format!("the key has {} bytes; the limit is {most}", key.len());
         return Err(Problem(StatusCode::URI_TOO_LONG, message));
