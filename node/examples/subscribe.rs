@@ -1,9 +1,9 @@
 //! Subscribes to a simulated cluster while leaders change, nodes restart and partitions split, and checks that every acknowledged
 //! write arrives once and in order. Arguments: the number of changes (a million), the strategy (`raft`) and the seed (1).
 
-#[path = "../tests/harness/mod.rs"]
+#[path = "../tests/core/harness/mod.rs"]
 mod harness;
-#[path = "../tests/feed/subscription.rs"]
+#[path = "../tests/core/feed/subscription.rs"]
 mod subscription;
 
 use std::error::Error;

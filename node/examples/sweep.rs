@@ -6,7 +6,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a measurement reads the clock")]
 
-#[path = "../tests/harness/pair.rs"]
+#[path = "../tests/core/harness/pair.rs"]
 mod pair;
 
 use pair::{Pair, formula};

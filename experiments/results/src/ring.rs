@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn two_sides_share_all_keys_if_the_quorum_is_a_majority() {
         for seed in 1..=5 {
-            let (_, plan) = load("split", "sim", &[format!("seed={seed}")]).unwrap();
+            let (_, plan) = load("../plans/split.toml", "sim", &[format!("seed={seed}")]).unwrap();
             let sides = sides(&plan).unwrap();
             let told: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
             assert_eq!(told, [2, 3]);
@@ -260,7 +260,7 @@ mod tests {
             let few = sides[0].expected.unwrap();
             assert!((0.1..0.5).contains(&few), "{few}");
         }
-        let (_, alone) = load("quickstart", "sim", &[]).unwrap();
+        let (_, alone) = load("../plans/quickstart.toml", "sim", &[]).unwrap();
         assert_eq!(sides(&alone).unwrap(), []);
     }
 
@@ -269,7 +269,7 @@ mod tests {
     fn a_split_has_sides_and_its_bridge_reaches_every_key() {
         let fault = "fault=[{ at = '5s', for = '5s', partition = { split = 'bridge' } }]";
         let sets = [fault, "replication.w=3"].map(str::to_owned);
-        let (_, plan) = load("quickstart", "sim", &sets).unwrap();
+        let (_, plan) = load("../plans/quickstart.toml", "sim", &sets).unwrap();
         let sides = sides(&plan).unwrap();
         let told: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
         assert_eq!(told, [2, 1, 2]);
@@ -279,7 +279,7 @@ mod tests {
 
     fn figures(kind: &str, changes: (u16, u16)) -> RingFigures {
         let set = format!("partitioner.kind={kind}");
-        let (name, plan) = load("quickstart", "sim", &[set]).unwrap();
+        let (name, plan) = load("../plans/quickstart.toml", "sim", &[set]).unwrap();
         let sample = Sample::of(&plan, 10_000).unwrap();
         measure(&name, &plan, &sample, changes).unwrap()
     }

@@ -175,7 +175,7 @@ mod tests {
     /// If this fails, an ablation is listed beside the wrong anomaly, or an oracle that does not hold looks as if it did.
     #[test]
     fn an_ablation_stands_beside_the_anomaly_of_its_metric_and_what_does_not_hold_says_so() {
-        let sweep = sweep("anomalies/hint-overflow", None).unwrap();
+        let sweep = sweep("../plans/anomalies/hint-overflow.toml", None).unwrap();
         let nothing = vec![BTreeMap::new(); sweep.cells.len()];
         let table = table(&[SweepFigures::new(sweep.facts(), &nothing)]);
         let rows: Vec<_> = table.lines().skip(2).collect();

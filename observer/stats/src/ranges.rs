@@ -21,6 +21,7 @@ impl Ranges {
     }
 
     /// The number of ranges.
+    #[expect(clippy::len_without_is_empty, reason = "nothing asks that")]
     pub fn len(&self) -> usize {
         self.ranges.len()
     }

@@ -132,7 +132,7 @@ fn mean(
 /// Overlays for the tests of this crate and of reports.
 #[doc(hidden)]
 pub mod made {
-    use super::*;
+    use super::{Broken, Overlay, Source, Times};
     use tidemark_metrics::sample;
     use tidemark_predict::predict::{Legs, Model, Quorums, predict};
 

@@ -131,7 +131,7 @@ mod tests {
     /// Which node c2 asks in each millisecond of 200 s.
     fn asked(move_after: &str) -> Vec<NodeId> {
         let set = format!("client.move_after={move_after}");
-        let (_, plan) = load("quickstart", "sim", &[set]).unwrap();
+        let (_, plan) = load("../plans/quickstart.toml", "sim", &[set]).unwrap();
         let mut router = Router::new(&plan).unwrap();
         let ask = |ms| {
             router.choose(
@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn with_a_primary_writes_go_to_the_first_node_and_reads_to_all_others() {
         let sets = ["client.route=primary".to_owned()];
-        let (_, plan) = load("quickstart", "sim", &sets).unwrap();
+        let (_, plan) = load("../plans/quickstart.toml", "sim", &sets).unwrap();
         let mut router = Router::new(&plan).unwrap();
         let mut ask = |kind| router.choose(Duration::ZERO, NodeId::client(3), b"k", kind);
         assert_eq!(ask(Kind::Put), NodeId::node(1));
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn who_is_told_of_no_move_stays() {
-        let (_, plan) = load("quickstart", "sim", &[]).unwrap();
+        let (_, plan) = load("../plans/quickstart.toml", "sim", &[]).unwrap();
         let mut router = Router::new(&plan).unwrap();
         for second in 0..1_000 {
             for client in 1..=15 {

@@ -55,7 +55,7 @@ fn the_story_of_a_stale_read_is_current() {
 /// If this fails, the manual quotes an outdated verdict, or lists outdated formats and models.
 #[test]
 fn the_verdict_and_what_can_be_checked_are_current() {
-    let folder = top().join("experiments/tests/check");
+    let folder = top().join("experiments/tests/cli/check");
     let output = tidemark(&folder, "check late-read.edn");
     assert_eq!(output.status.code(), Some(1));
     let said = String::from_utf8(output.stdout).unwrap();

@@ -38,6 +38,7 @@ impl<'a> Operations<'a> {
     }
 
     /// The next operation; `None` at the end. After an outer error, the table cannot be read any further.
+    #[expect(clippy::should_implement_trait, reason = "reading can fail")]
     pub fn next(&mut self) -> Result<Option<Held<Operation>>, HistoryError> {
         let row = self.0.next()?;
         Ok(row.map(|mut row| {
@@ -68,6 +69,7 @@ impl<'a> Invocations<'a> {
     }
 
     /// The next invocation and its line; `None` at the end or at an incomplete last row.
+    #[expect(clippy::should_implement_trait, reason = "reading can fail")]
     pub fn next(&mut self) -> Result<Option<(u64, Invocation)>, HistoryError> {
         while let Some(mut row) = self.rows.next()? {
             row.whole()?;

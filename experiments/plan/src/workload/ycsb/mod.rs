@@ -331,7 +331,7 @@ mod tests {
     }
 
     fn file(name: &str) -> String {
-        format!("{}/tests/ycsb/{name}", env!("CARGO_MANIFEST_DIR"))
+        format!("{}/../tests/ycsb/{name}", env!("CARGO_MANIFEST_DIR"))
     }
 
     /// If this fails, a preset is not the workload that YCSB publishes under its letter.

@@ -1,0 +1,10 @@
+//! Tests of the command line, of plans as text, of the manual and of the source tree.
+
+mod addresses;
+mod check;
+mod docs;
+mod exit_codes;
+mod odd_input;
+mod plans;
+mod tidy;
+mod wrong_plans;

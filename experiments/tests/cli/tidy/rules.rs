@@ -1,0 +1,406 @@
+//! The rules: each takes sources and returns their offences.
+
+use crate::tidy::source::{Offence, Source, mentions};
+use std::collections::BTreeSet;
+
+/// A part of the tree, and what it must never import.
+struct Arrow {
+    part: &'static str,
+    /// The shells in it, which are exempt.
+    but: &'static [&'static str],
+    never: &'static [&'static str],
+}
+
+/// The table of imports in `docs/design/architecture.md`.
+const ARROWS: &[Arrow] = &[
+    Arrow {
+        part: "proto/",
+        but: &[],
+        never: &[
+            "tidemark_node",
+            "tidemark_netfuzz",
+            "tidemark_observer",
+            "tidemark",
+        ],
+    },
+    Arrow {
+        part: "node/",
+        but: &[],
+        never: &["tidemark_netfuzz", "tidemark_observer", "tidemark"],
+    },
+    Arrow {
+        part: "node/src/",
+        but: &["node/src/server/", "node/src/storage/lsm"],
+        never: &[
+            "tokio",
+            "tonic",
+            "Instant",
+            "SystemTime",
+            "thread::",
+            "rand::rng",
+            "crate::server",
+            "super::server",
+        ],
+    },
+    Arrow {
+        part: "netfuzz/",
+        but: &[],
+        never: &["tidemark_node", "tidemark_observer", "tidemark"],
+    },
+    Arrow {
+        part: "netfuzz/src/",
+        but: &["netfuzz/src/proxy/", "netfuzz/src/timer"],
+        never: &[
+            "tokio",
+            "tonic",
+            "Instant",
+            "SystemTime",
+            "thread::",
+            "rand::rng",
+        ],
+    },
+    Arrow {
+        part: "observer/",
+        but: &[],
+        never: &["tidemark_node", "tidemark_netfuzz", "tidemark"],
+    },
+    Arrow {
+        part: "observer/",
+        but: &["observer/history/src/service"],
+        never: &[
+            "tokio",
+            "tonic",
+            "Instant",
+            "SystemTime",
+            "thread::",
+            "rand::rng",
+        ],
+    },
+];
+
+/// The seams as `tidemark list` names them, each with its folder.
+pub(crate) const SEAMS: &[(&str, &str)] = &[
+    ("partitioner", "node/src/partitioner"),
+    ("versioning", "node/src/versioning"),
+    ("membership", "node/src/membership"),
+    ("replication", "node/src/replication"),
+    ("deletion", "node/src/deletion"),
+    ("repair", "node/src/repair"),
+    ("storage", "node/src/storage"),
+    ("network, fault", "netfuzz/src/rule"),
+    ("workload", "experiments/plan/src/workload"),
+    ("system", "experiments/adapters/src"),
+    ("system", "experiments/store/src/system"),
+];
+
+/// Every file opens with a sentence that says what it is.
+pub(crate) fn opening(source: &Source) -> Vec<Offence> {
+    let opens = source.text.starts_with("//! ");
+    let offence = || source.offence(1, "a file opens with //! and a sentence");
+    (!opens).then(offence).into_iter().collect()
+}
+
+pub(crate) fn size(source: &Source) -> Vec<Offence> {
+    let lines = source.lines().count();
+    let rule = format!("{lines} lines without tests; at most {LONGEST}: split it along a concept");
+    (lines > LONGEST)
+        .then(|| source.offence(1, rule))
+        .into_iter()
+        .collect()
+}
+
+/// No file or folder is named like a drawer for anything.
+pub(crate) fn name(source: &Source) -> Vec<Offence> {
+    let mut parts = source.path.split('/');
+    let drawer = parts.find(|part| DRAWERS.contains(&part.trim_end_matches(".rs")));
+    let offence = |drawer| source.offence(1, format!("{drawer} is a drawer that holds everything"));
+    drawer.map(offence).into_iter().collect()
+}
+
+/// No notes about work to do, debugging macros or ignored tests are left, not even in tests.
+pub(crate) fn leftovers(source: &Source) -> Vec<Offence> {
+    let mut offences = Vec::new();
+    for (number, (text, code)) in (1..).zip(source.text.lines().zip(source.code.lines())) {
+        let noted = NOTES.iter().find(|note| mentions(text, note));
+        let called = CALLS.iter().find(|call| code.contains(**call));
+        let left = noted.or(called);
+        offences.extend(left.map(|left| source.offence(number, format!("{left} on main"))));
+    }
+    offences
+}
+
+/// No `unwrap` outside tests.
+pub(crate) fn unwraps(source: &Source) -> Vec<Offence> {
+    let unwraps = source
+        .lines()
+        .filter(|(_, code)| code.contains(".unwrap()"));
+    unwraps
+        .map(|(line, _)| source.offence(line, "unwrap() outside tests; say why with expect"))
+        .collect()
+}
+
+/// No glob imports outside tests, except where a crate gathers the crates below its folder.
+pub(crate) fn globs(source: &Source) -> Vec<Offence> {
+    let gathers = ["experiments/src/lib.rs", "observer/src/lib.rs"].contains(&&*source.path);
+    let imports = source.imports().into_iter();
+    imports
+        .filter(|_| !gathers)
+        .filter(|(_, import)| import.contains('*'))
+        .map(|(line, import)| {
+            source.offence(line, format!("{import}: a glob import outside tests"))
+        })
+        .collect()
+}
+
+/// No part imports what `ARROWS` forbids.
+pub(crate) fn arrows(source: &Source) -> Vec<Offence> {
+    let mut offences = Vec::new();
+    for arrow in ARROWS.iter().filter(|arrow| arrow.holds(&source.path)) {
+        for (number, code) in source.lines() {
+            let taken = arrow.never.iter().filter(|never| mentions(code, never));
+            offences.extend(taken.map(|never| {
+                let but = arrow.but.join(", ");
+                let but = if but.is_empty() {
+                    but
+                } else {
+                    format!(" outside {but}")
+                };
+                source.offence(number, format!("{} never imports {never}{but}", arrow.part))
+            }));
+        }
+    }
+    offences
+}
+
+/// No manifest depends on a crate that its sources may not import.
+pub(crate) fn dependencies(path: &str, manifest: &str) -> Vec<Offence> {
+    let mut offences = Vec::new();
+    let whole = ARROWS.iter().filter(|arrow| arrow.but.is_empty());
+    for never in whole
+        .filter(|arrow| path.starts_with(arrow.part))
+        .flat_map(|arrow| arrow.never)
+    {
+        let name = never.replace('_', "-");
+        for (number, line) in (1..).zip(manifest.lines()) {
+            let key = line.split(['.', '=', ' ']).next().unwrap_or("");
+            if key.trim_matches('"') == name {
+                offences.push(Offence::new(
+                    path,
+                    number,
+                    format!("it never depends on {name}"),
+                ));
+            }
+        }
+    }
+    offences
+}
+
+/// No strategy imports another one of its seam.
+pub(crate) fn siblings(sources: &[Source]) -> Vec<Offence> {
+    let mut offences = Vec::new();
+    for (_, folder) in SEAMS {
+        let seam = folder.rsplit('/').next().unwrap_or(folder);
+        for (own, source) in strategies(folder, sources) {
+            for (other, _) in strategies(folder, sources).filter(|(other, _)| *other != own) {
+                let rule = format!("{own} imports {other}, a strategy of the same seam");
+                let ways =
+                    ["super", &format!("crate::{seam}")].map(|way| format!("{way}::{other}"));
+                let named = source
+                    .lines()
+                    .filter(|(_, code)| ways.iter().any(|way| mentions(code, way)));
+                offences.extend(named.map(|(line, _)| source.offence(line, &*rule)));
+                let groups = ["use super::{", &format!("use crate::{seam}::{{")].map(str::to_owned);
+                let grouped = source.imports().into_iter().filter(|(_, import)| {
+                    let rest = groups
+                        .iter()
+                        .find_map(|group| import.split_once(group.as_str()));
+                    rest.is_some_and(|(_, names)| mentions(names, other))
+                });
+                offences.extend(grouped.map(|(line, _)| source.offence(line, &*rule)));
+            }
+        }
+    }
+    offences
+}
+
+/// A seam lists exactly the strategies that have a file, and each file's ENTRY has the file's name.
+pub(crate) fn lists(sources: &[Source], listed: &[(&str, Vec<&str>)]) -> Vec<Offence> {
+    let mut offences = Vec::new();
+    for (seam, names) in listed {
+        let folders = SEAMS.iter().filter(|(known, _)| known == seam);
+        let files = || {
+            folders
+                .clone()
+                .flat_map(|(_, folder)| strategies(folder, sources))
+        };
+        let Some((_, folder)) = folders.clone().next() else {
+            offences.push(Offence::new(
+                "experiments/src/list.rs",
+                1,
+                format!("no folder is known for {seam:?}"),
+            ));
+            continue;
+        };
+        let list = format!("{folder}/mod.rs");
+        let kind = |file: &str| file.replace('_', "-");
+        for (file, source) in files() {
+            if !names.contains(&kind(file).as_str()) {
+                offences.push(source.offence(
+                    1,
+                    format!("ENTRIES of {list} does not have {:?}", kind(file)),
+                ));
+            }
+            let entry = format!("name: \"{}\",", kind(file));
+            if !source.text.contains(&entry) {
+                offences.push(source.offence(1, format!("its ENTRY does not say {entry}")));
+            }
+        }
+        for name in names {
+            if !files().any(|(file, _)| kind(file) == *name) {
+                offences.push(Offence::new(
+                    &list,
+                    1,
+                    format!("{name:?} of ENTRIES has no file of its name"),
+                ));
+            }
+        }
+    }
+    offences
+}
+
+/// Every file is reached from the first file of a crate.
+pub(crate) fn dead(sources: &[Source]) -> Vec<Offence> {
+    let mut reached: BTreeSet<&str> = BTreeSet::new();
+    let mut next: Vec<&Source> = sources.iter().filter(|source| source.is_crate()).collect();
+    while let Some(source) = next.pop() {
+        if !reached.insert(&source.path) {
+            continue;
+        }
+        for places in source.modules().iter().map(|module| source.places(module)) {
+            next.extend(sources.iter().filter(|other| places.contains(&other.path)));
+        }
+    }
+    let dead = sources
+        .iter()
+        .filter(|source| !reached.contains(source.path.as_str()));
+    dead.map(|source| source.offence(1, "no mod declares it: it is never compiled"))
+        .collect()
+}
+
+/// Nothing stands at the top of the repository except `TOP`.
+pub(crate) fn top(names: &[String]) -> Vec<Offence> {
+    let others = names.iter().filter(|name| !TOP.contains(&name.as_str()));
+    others
+        .map(|name| {
+            Offence::new(
+                name,
+                1,
+                format!("at the top there is only: {}", TOP.join(", ")),
+            )
+        })
+        .collect()
+}
+
+impl Arrow {
+    fn holds(&self, path: &str) -> bool {
+        path.starts_with(self.part) && !self.but.iter().any(|shell| path.starts_with(shell))
+    }
+}
+
+/// No cycle of imports is larger than a folder of a crate.
+pub(crate) fn cycles(part: &str, sources: &[Source]) -> Vec<Offence> {
+    let module = |source: &Source| {
+        let inside = source.path.strip_prefix(part)?;
+        let name = inside.split('/').next()?.trim_end_matches(".rs");
+        Some(name.to_owned()).filter(|name| name != "lib")
+    };
+    let inside = sources.iter().filter(|source| !source.is_test());
+    let inside: Vec<_> = inside
+        .filter_map(|source| Some((module(source)?, source)))
+        .collect();
+    let names: BTreeSet<_> = inside.iter().map(|(name, _)| name.clone()).collect();
+    let mut imports: BTreeSet<(&String, &String)> = BTreeSet::new();
+    for (name, source) in &inside {
+        let code: String = source.lines().map(|(_, line)| line.trim()).collect();
+        let others = names.iter().filter(|other| *other != name);
+        let is_top = source.path.matches('/').count() == part.matches('/').count();
+        let grouped = code.split("use crate::{").skip(1);
+        let grouped: Vec<_> = grouped.filter_map(|rest| rest.split(';').next()).collect();
+        let is_used = |other: &&String| {
+            mentions(&code, &format!("crate::{other}"))
+                || is_top && mentions(&code, &format!("super::{other}"))
+                || grouped.iter().any(|names| mentions(names, other))
+        };
+        imports.extend(others.filter(is_used).map(|other| (name, other)));
+    }
+    let mut reached = imports.clone();
+    loop {
+        let before = reached.len();
+        let further: Vec<_> = reached
+            .iter()
+            .flat_map(|(from, by)| {
+                let next = imports.iter().filter(move |(next, _)| next == by);
+                next.map(move |(_, to)| (*from, *to))
+            })
+            .collect();
+        reached.extend(further);
+        if reached.len() == before {
+            break;
+        }
+    }
+    let is_circular = |(from, to): &(&String, &String)| reached.contains(&(*to, *from));
+    let rule = |(from, to)| format!("{from} and {to} import each other, maybe through others");
+    let offences = imports.iter().copied().filter(is_circular).map(rule);
+    offences.map(|rule| Offence::new(part, 1, rule)).collect()
+}
+
+/// The strategies of a seam by name: a file with an `ENTRY`, or a folder with such a `mod.rs`. Other files are parts that
+/// strategies share.
+fn strategies<'a>(
+    folder: &'a str,
+    sources: &'a [Source],
+) -> impl Iterator<Item = (&'a str, &'a Source)> {
+    sources
+        .iter()
+        .filter(|source| !source.is_test() && source.code.contains("const ENTRY:"))
+        .filter_map(move |source| {
+            let file = source.path.strip_prefix(folder)?.strip_prefix('/')?;
+            let name = file
+                .strip_suffix("/mod.rs")
+                .or_else(|| file.strip_suffix(".rs"))?;
+            (name != "mod" && !name.contains('/')).then_some((name, source))
+        })
+}
+
+const LONGEST: usize = 500;
+const DRAWERS: &[&str] = &[
+    "utils", "util", "common", "types", "helpers", "helper", "misc",
+];
+// Split, so that this file does not break the rule itself.
+pub(crate) const NOTES: &[&str] = &[
+    concat!("TO", "DO"),
+    concat!("FIX", "ME"),
+    concat!("XX", "X"),
+];
+const CALLS: &[&str] = &["dbg!", "todo!", "unimplemented!", "#[ignore"];
+const TOP: &[&str] = &[
+    "Cargo.toml",
+    "Cargo.lock",
+    "proto",
+    "node",
+    "observer",
+    "netfuzz",
+    "experiments",
+    "results",
+    "docs",
+    "notebooks",
+    "deploy",
+    "README.md",
+    "CONTRIBUTING.md",
+    "LICENSE",
+    ".cargo",
+    ".ci",
+    ".git",
+    ".gitignore",
+    "target",
+];

@@ -1,0 +1,123 @@
+//! Mistakes that users make in plans, and the errors that they get. Every plan in `wrong_plans/` has one mistake (`many-mistakes`
+//! has several), and beside it is its error, which alone must be enough to correct the plan.
+//!
+//! To accept new errors, run `INSTA_UPDATE=always cargo test --workspace --test cli wrong_plans`, and read them.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use miette::GraphicalTheme;
+use std::fs;
+use tidemark::command::exit::Class;
+use tidemark::plan::{Draft, PlanErrors};
+
+#[test]
+fn every_wrong_plan_is_told_what_is_wrong_where_and_how_to_mend_it() {
+    let mut names: Vec<_> = fs::read_dir(FOLDER)
+        .unwrap()
+        .map(|file| file.unwrap().file_name().into_string().unwrap())
+        .filter_map(|file| Some(file.strip_suffix(".toml")?.to_owned()))
+        .collect();
+    names.sort();
+    assert!(names.len() >= 30, "only {} plans", names.len());
+    let mut settings = insta::Settings::clone_current();
+    settings.set_snapshot_path("../wrong_plans");
+    settings.set_prepend_module_to_snapshot(false);
+    settings.set_omit_expression(true);
+    for name in names {
+        let error = refused(&format!("{FOLDER}/{name}.toml"), &[]);
+        settings.bind(|| insta::assert_snapshot!(name, error));
+    }
+}
+
+#[test]
+fn a_change_on_the_command_line_is_told_what_is_wrong_with_it() {
+    let sets = [
+        "replication.w=4",
+        "client.route=nearest",
+        "client.rte=3",
+        "fault[0].at=30s",
+        "fault[1].at=3s",
+        "fault.at=3s",
+        "fault=[{ at = '5s', for = '2s', partition = { isolate = 'n9' } }]",
+        "cluster.nodes=2",
+        "client.rate.x=3",
+        "client..rate=3",
+        "nonsense",
+        "extends=strict",
+    ];
+    let errors = sets.map(|set| refused("quickstart", &[set.to_owned()]));
+    let mut settings = insta::Settings::clone_current();
+    settings.set_snapshot_path("../wrong_plans");
+    settings.set_prepend_module_to_snapshot(false);
+    settings.set_omit_expression(true);
+    settings.bind(|| insta::assert_snapshot!("on-the-command-line", errors.join("\n")));
+}
+
+/// If this fails, a plan runs although none of its writes can succeed.
+#[test]
+fn a_durable_quorum_needs_storage_that_syncs_before_it_acknowledges() {
+    let step = "workload={ kind = 'script', keys = 1, value_bytes = 1, \
+        step = [{ at = '2s', client = 'c1', do = 'put', durable = 1 }] }";
+    for (plan, set, reason) in [
+        (
+            "systems/riak",
+            "storage.sync=off",
+            "replication.durable_write is 2, but storage.sync is \"off\"",
+        ),
+        (
+            "systems/riak",
+            "storage.sync=interval",
+            "but storage.sync is \"interval\"",
+        ),
+        (
+            "systems/riak",
+            "storage.kind=memory",
+            "but storage.kind is \"memory\"",
+        ),
+        (
+            "quickstart",
+            step,
+            "workload.step[0].durable is 1, but storage.kind",
+        ),
+    ] {
+        let error = refused(plan, &[set.to_owned()]);
+        assert!(error.contains(reason), "{error}");
+    }
+    let cured = ["storage.sync=off", "replication.durable_write=0"].map(str::to_owned);
+    tidemark::plan::load("systems/riak", "sim", &cured).unwrap();
+}
+
+/// The error that a user gets for this plan, without colours.
+fn refused(plan: &str, sets: &[String]) -> String {
+    let loaded = Draft::read(plan, sets).and_then(|draft| {
+        draft.carriers()?;
+        draft.sweep("sim")
+    });
+    let Err(error) = loaded else {
+        panic!("{plan} {sets:?} was taken");
+    };
+    assert_eq!(Class::of(&error), Class::Plan, "{plan}: {error:#}");
+    let errors = error.downcast_ref::<PlanErrors>().unwrap();
+    for line in error.to_string().lines() {
+        assert!(
+            !line.ends_with('.'),
+            "{plan}: ends with a full stop: {line}"
+        );
+        if line.contains("this is not TOML") {
+            continue;
+        }
+        for jargon in [
+            "expected",
+            "invalid type",
+            "struct",
+            "variant",
+            "f64",
+            "u16",
+        ] {
+            assert!(!line.contains(jargon), "{plan}: {jargon} in: {line}");
+        }
+    }
+    errors.render(GraphicalTheme::unicode_nocolor(), 100)
+}
+
+const FOLDER: &str = "tests/wrong_plans";

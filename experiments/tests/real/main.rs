@@ -1,0 +1,14 @@
+//! Tests that start processes, and mostly wait for them.
+
+mod acknowledged;
+mod beyond;
+mod by_hand;
+mod deployment;
+mod fronts;
+mod heal;
+mod killed;
+mod missing;
+mod parity;
+mod programs;
+mod stores;
+mod systems;

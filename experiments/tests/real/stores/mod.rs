@@ -1,0 +1,639 @@
+//! Other people's stores: measured while they run, and run by a plan. A store that is not installed is skipped; `.ci/stores` installs all.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "processes are watched by the wall clock"
+)]
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+mod harm;
+
+use crate::missing::is_installed;
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+use tidemark::record::ClusterRecord;
+
+/// If this fails, the lag of a replica is not seen, or keys are left in the store.
+#[test]
+fn a_read_from_redis_is_stale_while_the_write_is_on_its_way() {
+    let Some(redis) = Redis::start() else { return };
+    let found = measure(&redis.urls(), &["--for", "4s", "--ages", "200ms"]);
+    let curve = found["freshness"]["curve"].as_array().unwrap();
+    let share = |from: f64, until: f64| {
+        let bins = curve.iter().filter(|bin| {
+            bin["from_ms"].as_f64().unwrap() >= from && bin["until_ms"].as_f64().unwrap() <= until
+        });
+        let counts = bins.map(|bin| (&bin["fresh"]["count"], &bin["fresh"]["of"]));
+        let counts = counts.map(|(fresh, of)| (fresh.as_f64().unwrap(), of.as_f64().unwrap()));
+        let (fresh, of) = counts.fold((0.0, 0.0), |all, one| (all.0 + one.0, all.1 + one.1));
+        assert!(of >= 10.0, "{found}");
+        fresh / of
+    };
+    // The link takes 50 ms. A busy machine may add to that, and may note late that a write was acknowledged.
+    assert!(share(0.0, 15.0) < 0.5, "{curve:?}");
+    assert!(share(100.0, 220.0) > 0.5, "{curve:?}");
+    assert_eq!(redis.keys(), 0);
+}
+
+/// If this fails, Ctrl-C leaves keys in somebody's store.
+#[test]
+fn ctrl_c_removes_the_keys_too() {
+    let Some(redis) = Redis::start() else { return };
+    let out = TempDir::new().unwrap();
+    let mut measuring = tidemark();
+    measuring
+        .arg("measure")
+        .args(redis.urls())
+        .args(["--for", "100s", "--out"]);
+    let mut measuring = measuring
+        .arg(out.path())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    until("keys are written", || redis.keys() > 10);
+    kill_process(Pid::from_child(&measuring), Signal::INT).unwrap();
+    assert_eq!(measuring.wait().unwrap().code(), Some(130));
+    assert_eq!(redis.keys(), 0);
+}
+
+/// If this fails, faults do not reach Redis, or its servers outlive the run.
+#[test]
+fn a_replica_of_redis_that_is_cut_off_is_stale() {
+    if !is_installed("redis-server") {
+        return;
+    }
+    let out = TempDir::new().unwrap();
+    let mut run = tidemark();
+    run.args([
+        "run",
+        "redis",
+        "--json",
+        "--set",
+        "duration=9s",
+        "--set",
+        "settle=0s",
+    ]);
+    run.args([
+        "--set",
+        "fault[0].at=3s",
+        "--set",
+        "fault[0].for=6s",
+        "--out",
+    ]);
+    let found = printed(run.arg(out.path()));
+    let stale = |phase: usize| {
+        let stale = &found["phases"][phase]["stale"];
+        assert!(stale["of"].as_u64() >= Some(50), "{found}");
+        stale["share"].as_f64().unwrap()
+    };
+    // Half of the reads go to the replica that is cut off, and soon all keys have changed.
+    assert!(stale(1) > stale(0) + 0.2, "{found}");
+    assert_eq!(found["phases"][1]["writes_available"]["share"], 1.0);
+    let causes = &found["causes"]["known"];
+    let rows = causes["rows"].as_array().unwrap().iter();
+    let cut = rows.filter(|row| row["cause"] == "cut" && row["fault"] == "n3 is cut off");
+    let cut: u64 = cut.filter_map(|row| row["reads"].as_u64()).sum();
+    assert_eq!(causes["is_likely"], true, "{causes}");
+    assert!(cut * 10 > causes["reads"].as_u64().unwrap() * 8, "{causes}");
+}
+
+/// If this fails, arrivals at the servers of Redis or etcd are missing.
+#[test]
+fn redis_and_etcd_tell_when_writes_arrive() {
+    let etcd = ["etcd", "--cell", "reads-serializable"];
+    for (program, plan) in [("redis-server", &["redis"][..]), ("etcd", &etcd)] {
+        if !is_installed(program) {
+            continue;
+        }
+        let out = TempDir::new().unwrap();
+        let mut run = tidemark();
+        run.arg("run")
+            .args(plan)
+            .args(["--json", "--set", "fault=[]"]);
+        run.args(["--set", "events=arrivals"]);
+        run.args(["--set", "duration=3s", "--set", "settle=1s"]);
+        let found = printed(run.arg("--out").arg(out.path()));
+        let lag = found["replication_lag"]["known"].as_array().unwrap();
+        assert_eq!(lag.len(), 3, "{program}: {found}");
+        for replica in lag {
+            let writes = replica["of"].as_u64().unwrap();
+            let arrived = replica["ms"]["count"].as_u64().unwrap();
+            assert!(arrived > writes * 9 / 10, "{program}: {lag:?}");
+        }
+    }
+}
+
+/// If this fails, MariaDB and MySQL cannot be measured, or not with a password and TLS.
+#[test]
+fn a_replica_of_mariadb_is_measured() {
+    if !is_installed("mariadbd") || !is_installed("openssl") {
+        return;
+    }
+    let data = TempDir::new().unwrap();
+    let keys = Keys::make(data.path());
+    let ports = [free_port(), free_port()];
+    let server = |number: usize, orders: &str| {
+        let folder = data.path().join(number.to_string());
+        let mut install = Command::new("mariadb-install-db");
+        install.args(["--no-defaults", "--user=root", "--skip-test-db"]);
+        install.arg(format!("--datadir={}", folder.display()));
+        assert!(install.output().unwrap().status.success());
+        let file = folder.join("orders.sql");
+        std::fs::write(&file, orders).unwrap();
+        let mut server = Command::new("mariadbd");
+        server.args(["--no-defaults", "--user=root", "--bind-address=127.0.0.1"]);
+        server.args([
+            "--log-bin",
+            "--socket=socket",
+            "--innodb-flush-log-at-trx-commit=0",
+        ]);
+        server.arg(format!("--datadir={}", folder.display()));
+        server.arg(format!("--init-file={}", file.display()));
+        server.arg(format!("--server-id={number}"));
+        server.arg(format!("--port={}", ports[number - 1]));
+        server.arg(format!("--ssl-cert={}", keys.cert));
+        server.arg(format!("--ssl-key={}", keys.key));
+        let server = Server::start(&mut server);
+        until("MariaDB listens", || {
+            TcpStream::connect(("127.0.0.1", ports[number - 1])).is_ok()
+        });
+        server
+    };
+    let _primary = server(
+        1,
+        "CREATE DATABASE shop;\nCREATE USER me@'%' IDENTIFIED BY 's3cr3t';\nGRANT ALL ON *.* TO me@'%';\n",
+    );
+    let follow = format!(
+        "CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={}, MASTER_USER='me', MASTER_PASSWORD='s3cr3t', MASTER_USE_GTID=slave_pos;\nSTART SLAVE;\n",
+        ports[0]
+    );
+    let _replica = server(2, &follow);
+    let urls = ports.map(|port| format!("mysql://me:s3cr3t@127.0.0.1:{port}/shop"));
+    let found = measure(&urls, &["--for", "2s", "--ca", &keys.ca]);
+    assert!(found["whole"]["stale"]["of"].as_u64() > Some(50), "{found}");
+    assert!(!found.to_string().contains("s3cr3t"), "{found}");
+
+    let out = TempDir::new().unwrap();
+    let mut reversed = tidemark();
+    reversed.args(["measure", &urls[1], &urls[0], "--out"]);
+    let refused = reversed.arg(out.path()).output().unwrap();
+    let reason = String::from_utf8(refused.stderr).unwrap();
+    assert!(reason.contains("it is a replica"), "{reason}");
+
+    let typo = [urls[0].clone(), urls[1].replace("s3cr3t", "typo")];
+    let (code, said) = harm::ended(harm::begin(&typo, &[], &out));
+    assert!(code == Some(6) && said.contains("Access denied"), "{said}");
+    let mut status = Command::new("mariadb");
+    status.args([
+        "--no-defaults",
+        "-h127.0.0.1",
+        "-ume",
+        "-ps3cr3t",
+        &format!("-P{}", ports[1]),
+    ]);
+    let status = status
+        .args(["-Ne", "SHOW GLOBAL STATUS LIKE 'Access_denied_errors'"])
+        .output();
+    assert_eq!(status.unwrap().stdout, b"Access_denied_errors\t1\n");
+}
+
+/// If this fails, a server that insists on TLS and on a client's certificate cannot be measured, or a stranger's server is trusted.
+#[test]
+fn redis_is_measured_over_tls() {
+    if !is_installed("redis-server") || !is_installed("openssl") {
+        return;
+    }
+    let data = TempDir::new().unwrap();
+    let keys = Keys::make(data.path());
+    let port = free_port();
+    let mut server = Command::new("redis-server");
+    server.args(["--port", "0", "--save", "", "--tls-port", &port.to_string()]);
+    server.args(["--tls-cert-file", &keys.cert, "--tls-key-file", &keys.key]);
+    server.args(["--tls-ca-cert-file", &keys.ca]);
+    let _server = Server::start(server.current_dir(data.path()));
+    until("Redis listens", || {
+        TcpStream::connect(("127.0.0.1", port)).is_ok()
+    });
+    let url = format!("rediss://127.0.0.1:{port}");
+    let own = ["--cert", &keys.cert, "--key", &keys.key];
+    let trusting = [&["--for", "4s", "--ca", &keys.ca], &own[..]].concat();
+    let found = measure(std::slice::from_ref(&url), &trusting);
+    assert!(found["whole"]["stale"]["of"].as_u64() > Some(10), "{found}");
+
+    let mut wary = tidemark();
+    wary.args(["measure", &url]).args(own).args(["--out"]);
+    let refused = wary.arg(data.path()).output().unwrap();
+    let reason = String::from_utf8(refused.stderr).unwrap();
+    assert!(reason.contains("UnknownIssuer"), "{reason}");
+}
+
+/// An authority, and a certificate for 127.0.0.1 that it has signed.
+struct Keys {
+    ca: String,
+    cert: String,
+    key: String,
+}
+
+impl Keys {
+    fn make(folder: &Path) -> Self {
+        let [ca, ca_key, cert, key] = ["ca.pem", "ca.key", "cert.pem", "key.pem"]
+            .map(|name| folder.join(name).display().to_string());
+        let make = |key: &str, cert: &str, more: &[&str]| {
+            let mut openssl = Command::new("openssl");
+            openssl.args(["req", "-x509", "-nodes", "-newkey", "ec"]);
+            openssl.args(["-pkeyopt", "ec_paramgen_curve:prime256v1"]);
+            openssl.args(["-keyout", key, "-out", cert]).args(more);
+            let made = openssl.output().unwrap();
+            assert!(made.status.success(), "{made:?}");
+        };
+        make(&ca_key, &ca, &["-subj", "/CN=authority"]);
+        let mut signed = vec!["-subj", "/CN=server", "-CA", &ca, "-CAkey", &ca_key];
+        signed.extend(["-addext", "subjectAltName=IP:127.0.0.1"]);
+        signed.extend(["-addext", "basicConstraints=critical,CA:FALSE"]);
+        make(&key, &cert, &signed);
+        Self { ca, cert, key }
+    }
+}
+
+/// If this fails, operations by hand on another store are missing from the report, or judged wrongly.
+#[test]
+fn redis_can_be_broken_by_hand() {
+    if !is_installed("redis-server") {
+        return;
+    }
+    let out = TempDir::new().unwrap();
+    let mut up = tidemark();
+    up.args(["cluster", "up", "redis", "--out"]).arg(out.path());
+    let _up = Server::start(up.stdin(Stdio::null()));
+    until("the cluster is up", || {
+        ClusterRecord::read(out.path()).is_ok()
+    });
+    let ask = |words: &[&str]| {
+        let mut ask = tidemark();
+        let said = ask.args(words).arg("--out").arg(out.path()).output();
+        String::from_utf8(said.unwrap().stdout).unwrap()
+    };
+    let read = ["get", "cart", "--node", "n3"];
+    ask(&["put", "cart", "apples"]);
+    until("the write arrives", || ask(&read).contains("apples"));
+    ask(&["cluster", "fault", "partition = { isolate = n3 }"]);
+    ask(&["put", "cart", "pears"]);
+    let stale = ask(&read);
+    assert!(stale.contains("apples"), "{stale}");
+    // From now on, a read of this value may have found either write.
+    ask(&["put", "cart", "apples"]);
+    ask(&read);
+    ask(&["cluster", "down"]);
+    let metrics = std::fs::read(out.path().join("latest/metrics.json")).unwrap();
+    let found: Value = serde_json::from_slice(&metrics).unwrap();
+    assert_eq!(found["phases"][1]["stale"]["count"], 1, "{found}");
+    assert_eq!(found["phases"][1]["stale"]["of"], 1, "{found}");
+}
+
+/// If this fails, users cannot run a server of their own.
+#[test]
+fn any_server_that_speaks_a_known_protocol_can_run() {
+    if !is_installed("redis-server") {
+        return;
+    }
+    let start = "exec redis-server --port $0 --bind 127.0.0.1 --save '' --dir $1 --repl-diskless-sync-delay 0 ${2:+--replicaof ${2/:/ }}";
+    let command =
+        serde_json::to_string(&["bash", "-c", start, "{port}", "{data}", "{primary}"]).unwrap();
+    let system = format!(
+        "system={{ kind = 'command', speaks = 'redis', has_primary = true, command = {command} }}"
+    );
+    let out = TempDir::new().unwrap();
+    let mut run = tidemark();
+    run.args(["run", "redis", "--json", "--set", &system]);
+    run.args(["--set", "duration=7s", "--set", "settle=0s"]);
+    run.args(["--set", "fault[0].at=3s", "--set", "fault[0].for=4s"]);
+    let found = printed(run.arg("--out").arg(out.path()));
+    let stale = |phase: usize| found["phases"][phase]["stale"]["share"].as_f64();
+    assert!(stale(1) > stale(0).map(|share| share + 0.2), "{found}");
+}
+
+/// If this fails, lost writes of a store that reports nothing itself are not found.
+#[test]
+fn a_redis_primary_without_persistence_empties_its_replicas() {
+    let sets = ["duration=8s", "fault[0].at=4s", "settle=4s"];
+    let Some(found) = lost("redis-restart", "no-persistence", &sets) else {
+        return;
+    };
+    let (lost, of) = found;
+    // Half of the load comes before the crash.
+    assert!(lost > of / 4 && lost < of, "{lost} of {of}");
+}
+
+/// If this fails, sentinels do not replace a primary that is cut off, or clients do not follow them.
+#[test]
+fn writes_to_a_redis_primary_that_was_replaced_are_lost() {
+    let sets = ["duration=13s", "fault[0].at=2s", "fault[0].for=9s"];
+    let Some(found) = lost("redis-sentinel", "as-installed", &sets) else {
+        return;
+    };
+    let (lost, of) = found;
+    // Each client writes 100 times per second. Lost is what c1 wrote from the cut, after 2 s, until its primary became a
+    // replica; the others wrote to the new primary.
+    assert!((300..1_250).contains(&lost), "{lost} of {of}");
+    assert!(of - lost > 700, "{lost} of {of}");
+}
+
+/// If this fails, Postgres does not replicate through the proxy, or its commit level has no effect.
+#[test]
+fn only_a_synchronous_standby_of_postgres_is_never_stale() {
+    if !is_installed("postgres") {
+        return;
+    }
+    let share = |cell: &str| {
+        let out = TempDir::new().unwrap();
+        let mut run = tidemark();
+        run.args(["run", "postgres", "--cell", cell, "--json", "--out"]);
+        run.arg(out.path());
+        run.args(["--set", "duration=4s", "--set", "settle=500ms"]);
+        let found = printed(&mut run);
+        let stale = &found["whole"]["stale"];
+        assert!(stale["of"].as_u64() >= Some(100), "{found}");
+        assert_eq!(found["lost_writes"]["known"]["lost"]["count"], 0);
+        stale["share"].as_f64().unwrap()
+    };
+    assert!(share("commit-local") > 0.3);
+    assert_eq!(share("commit-remote-apply"), 0.0);
+}
+
+/// Runs a cell of a plan; returns how many acknowledged writes were lost, and of how many.
+fn lost(plan: &str, cell: &str, sets: &[&str]) -> Option<(u64, u64)> {
+    if !is_installed("redis-server") {
+        return None;
+    }
+    let out = TempDir::new().unwrap();
+    let mut run = tidemark();
+    run.args(["run", plan, "--cell", cell, "--json", "--out"]);
+    run.arg(out.path());
+    run.args(sets.iter().flat_map(|set| ["--set", set]));
+    // At each step of a failover, a sentinel waits until its configuration is on disk. Other tests keep disks busy.
+    let in_memory = Path::new("/dev/shm");
+    if in_memory.is_dir() {
+        run.env("TMPDIR", in_memory);
+    }
+    let found = printed(&mut run);
+    let lost = &found["lost_writes"]["known"]["lost"];
+    let [lost, of] = ["count", "of"].map(|name| lost[name].as_u64());
+    Some((lost?, of?))
+}
+
+/// If this fails, the proxy or the client makes etcd look inconsistent, or reads are judged wrongly.
+#[test]
+fn linearizable_reads_from_etcd_are_never_stale() {
+    if !is_installed("etcd") {
+        return;
+    }
+    let out = TempDir::new().unwrap();
+    let mut run = tidemark();
+    run.args(["run", "etcd", "--cell", "reads-linearizable", "--json"]);
+    run.args(["--set", "duration=9s", "--set", "settle=1s"]);
+    run.args([
+        "--set",
+        "fault[0].at=3s",
+        "--set",
+        "fault[0].for=3s",
+        "--out",
+    ]);
+    let found = printed(run.arg(out.path()));
+    assert!(
+        found["whole"]["stale"]["of"].as_u64() >= Some(100),
+        "{found}"
+    );
+    assert_eq!(found["whole"]["stale"]["count"], 0);
+    let history = out.path().join("latest/history.jsonl");
+    let checked = tidemark().arg("check").arg(history).output().unwrap();
+    let checked = String::from_utf8(checked.stdout).unwrap();
+    assert!(checked.contains("every key is linearizable"), "{checked}");
+}
+
+#[test]
+fn a_server_that_cannot_be_used_is_named_without_its_password() {
+    let port = free_port();
+    let url = format!("redis://:s3cr3t@127.0.0.1:{port}");
+    let output = tidemark().args(["measure", &url]).output().unwrap();
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(6), "{error}");
+    assert!(
+        error.contains(&format!("127.0.0.1:{port} cannot be written to")),
+        "{error}"
+    );
+    assert!(!error.contains("s3cr3t"), "{error}");
+}
+
+/// A single server has no replica that could lag.
+#[test]
+fn etcd_alone_is_never_stale() {
+    if !is_installed("etcd") || !is_installed("etcdctl") {
+        return;
+    }
+    let data = TempDir::new().unwrap();
+    let [client, peer] = [free_port(), free_port()].map(|port| format!("http://127.0.0.1:{port}"));
+    let mut etcd = Command::new("etcd");
+    etcd.arg("--data-dir")
+        .arg(data.path())
+        .args(["--listen-client-urls", &client]);
+    etcd.args([
+        "--advertise-client-urls",
+        &client,
+        "--listen-peer-urls",
+        &peer,
+    ]);
+    etcd.args(["--initial-advertise-peer-urls", &peer]);
+    etcd.args(["--initial-cluster", &format!("default={peer}")]);
+    let _etcd = Server::start(&mut etcd);
+    let ask = |words: &[&str]| {
+        let mut ask = Command::new("etcdctl");
+        ask.env("ETCDCTL_API", "3").args(["--endpoints", &client]);
+        ask.args(words).output().unwrap()
+    };
+    until("etcd answers", || {
+        ask(&["endpoint", "health"]).status.success()
+    });
+    let url = client.replace("http", "etcd");
+    let found = measure(&[url], &["--for", "2s"]);
+    assert!(
+        found["whole"]["stale"]["of"].as_u64() >= Some(50),
+        "{found}"
+    );
+    assert_eq!(found["whole"]["stale"]["count"], 0);
+    let left = ask(&["get", "tidemark-", "--prefix", "--keys-only"]);
+    assert_eq!(String::from_utf8(left.stdout).unwrap().trim(), "");
+}
+
+/// If this fails, Tidemark's own nodes cannot be measured, or siblings count as stale reads.
+#[test]
+fn with_a_quorum_of_all_replicas_own_nodes_are_never_stale() {
+    let out = TempDir::new().unwrap();
+    let mut up = tidemark();
+    up.args([
+        "cluster",
+        "up",
+        "quickstart",
+        "--set",
+        "replication.w=3",
+        "--out",
+    ]);
+    let _up = Server::start(up.arg(out.path()).stdin(Stdio::null()));
+    until("the cluster is up", || {
+        ClusterRecord::read(out.path()).is_ok()
+    });
+    let nodes = ClusterRecord::read(out.path()).unwrap().nodes;
+    let urls: Vec<_> = nodes
+        .values()
+        .map(|node| format!("grpc://{node}"))
+        .collect();
+    let found = measure(&urls, &["--for", "2s", "--rate", "30"]);
+    assert!(
+        found["whole"]["stale"]["of"].as_u64() >= Some(20),
+        "{found}"
+    );
+    assert_eq!(found["whole"]["stale"]["count"], 0);
+    let down = tidemark()
+        .args(["cluster", "down", "--out"])
+        .arg(out.path())
+        .output();
+    assert!(down.unwrap().status.success());
+}
+
+/// A primary, and a replica behind a link that takes 50 ms.
+struct Redis {
+    ports: [u16; 2],
+    _servers: [Server; 3],
+    _data: TempDir,
+}
+
+impl Redis {
+    fn start() -> Option<Self> {
+        if !is_installed("redis-server") {
+            return None;
+        }
+        let data = TempDir::new().unwrap();
+        let ports = [free_port(), free_port()];
+        let server = |port: u16, more: &[&str]| {
+            let mut server = Command::new("redis-server");
+            server.args(["--port", &port.to_string(), "--bind", "127.0.0.1"]);
+            server.args(["--save", "", "--repl-diskless-sync-delay", "0"]);
+            Server::start(server.args(more).current_dir(data.path()))
+        };
+        let primary = server(ports[0], &[]);
+        let (proxy, link) = slow_link(ports[0]);
+        let replica = server(ports[1], &["--replicaof", "127.0.0.1", &link]);
+        let this = Self {
+            ports,
+            _servers: [primary, replica, proxy],
+            _data: data,
+        };
+        until("the replica follows", || {
+            this.ask(1, &["INFO", "replication"])
+                .contains("master_link_status:up")
+        });
+        Some(this)
+    }
+
+    fn urls(&self) -> Vec<String> {
+        let urls = self
+            .ports
+            .iter()
+            .map(|port| format!("redis://127.0.0.1:{port}"));
+        urls.collect()
+    }
+
+    fn keys(&self) -> u64 {
+        self.ask(0, &["DBSIZE"]).trim().parse().unwrap()
+    }
+
+    fn ask(&self, server: usize, words: &[&str]) -> String {
+        let port = self.ports[server].to_string();
+        let said = Command::new("redis-cli")
+            .args(["-p", &port])
+            .args(words)
+            .output();
+        String::from_utf8(said.unwrap().stdout).unwrap()
+    }
+}
+
+/// Starts the fault proxy with a link to this port that takes 50 ms, and returns the port of the link.
+fn slow_link(port: u16) -> (Server, String) {
+    let folder = TempDir::new().unwrap();
+    let rules = folder.path().join("rules.toml");
+    let link = format!(r#"link = [{{ kind = "tcp", upstream = "127.0.0.1:{port}" }}]"#);
+    let rule = r#"rule = [{ latency = { constant = "50ms" } }]"#;
+    std::fs::write(&rules, format!("{link}\n{rule}")).unwrap();
+    let mut proxy = tidemark();
+    proxy.args(["netfuzz", "run", "--api", "127.0.0.1:0"]);
+    let mut proxy = proxy.arg(rules).stdout(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(proxy.stdout.take().unwrap()).lines();
+    let mut listeners = lines.map_while(Result::ok).filter_map(|line| {
+        let (_, listener) = line.split_once("c1 -> n1 listens on 127.0.0.1:")?;
+        Some(listener.split(',').next()?.to_owned())
+    });
+    let listener = listeners.next().expect("the link listens");
+    (Server(proxy), listener)
+}
+
+/// A process that ends with the test.
+struct Server(Child);
+
+impl Server {
+    fn start(command: &mut Command) -> Self {
+        let quiet = command.stdout(Stdio::null()).stderr(Stdio::null());
+        Self(quiet.spawn().unwrap())
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // It may have ended by itself.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn measure(urls: &[String], more: &[&str]) -> Value {
+    let out = TempDir::new().unwrap();
+    let mut measure = tidemark();
+    measure
+        .arg("measure")
+        .args(urls)
+        .args(more)
+        .args(["--json", "--out"]);
+    printed(measure.arg(out.path()))
+}
+
+fn printed(command: &mut Command) -> Value {
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command.output().unwrap();
+    assert!(status.success(), "{}", String::from_utf8_lossy(&stderr));
+    serde_json::from_slice(&stdout).unwrap()
+}
+
+fn tidemark() -> Command {
+    Command::new(env!("CARGO_BIN_EXE_tidemark"))
+}
+
+fn free_port() -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.local_addr().unwrap().port()
+}
+
+fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !is_so() {
+        assert!(Instant::now() < deadline, "not within a minute: {what}");
+        sleep(Duration::from_millis(50));
+    }
+}

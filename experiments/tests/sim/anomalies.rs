@@ -1,0 +1,102 @@
+//! The plans of anomalies and partitions: theory holds with few seeds, and the table of anomalies is up to date.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use crate::effort::effort;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use tidemark::anomalies::{Request, carry_out, expectations, names, sweep, table};
+use tidemark::backend::Progress;
+use tidemark_observer::oracle::Verdict;
+use tidemark_observer::sweep::SweepFigures;
+
+/// If this fails, an anomaly is not what its plan says, or occurs without its cause.
+#[test]
+fn what_theory_expects_of_each_anomaly_holds_with_few_seeds() {
+    for name in names() {
+        // Enough for rare anomalies to occur, and few enough to be quick.
+        let seeds = if name == "slow-not-dead" { 40 } else { 5 };
+        let figures = carried_out(&format!("anomalies/{name}"), effort(seeds / 5, seeds));
+        // With a fifth of these seeds, an oracle may stay undecided.
+        effort::<fn(&SweepFigures)>(none_fails, hold)(&figures);
+    }
+}
+
+/// If this fails, a side serves other keys than those with a quorum there, or a sloppy quorum misses some after detection.
+#[test]
+fn each_side_of_a_partition_serves_what_placement_and_detection_give_it() {
+    for name in ["split", "split-sloppy"] {
+        let figures = carried_out(name, 8);
+        hold(&figures);
+        let at = |metric| figures.figure(0, metric).unwrap().value.unwrap();
+        let placed = at("side_1_placed") + at("side_2_placed");
+        assert!((placed - 1.0).abs() < 1e-9, "{name}: {placed}");
+    }
+}
+
+#[test]
+fn each_anomaly_has_oracles_with_and_without_its_cause() {
+    for name in names() {
+        let oracles = sweep(&format!("anomalies/{name}"), None).unwrap().oracles;
+        for ablated in [false, true] {
+            let has = oracles.iter().any(|oracle| oracle.ablated == ablated);
+            assert!(has, "{name} has no oracle with ablated = {ablated}");
+        }
+    }
+}
+
+/// If this fails, the committed table is outdated: put the output of `tidemark anomalies` between the marks.
+#[test]
+fn the_table_of_anomalies_is_of_the_plans_that_there_are() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/plans/anomalies/README.md");
+    let readme = std::fs::read_to_string(path).unwrap();
+    let (_, rest) = readme.split_once("<!-- anomalies -->\n").unwrap();
+    let (committed, _) = rest.split_once("<!-- /anomalies -->").unwrap();
+    let committed: Vec<_> = committed.lines().filter(|line| !line.is_empty()).collect();
+    let mut expected: Vec<_> = table(&[]).lines().map(str::to_owned).collect();
+    for name in names() {
+        expected.extend(expectations(
+            &sweep(&format!("anomalies/{name}"), None).unwrap(),
+        ));
+    }
+    assert_eq!(committed.len(), expected.len(), "{expected:#?}");
+    for (row, expected) in committed.iter().zip(&expected) {
+        assert!(row.starts_with(expected), "{row}\nis not of\n{expected}");
+        assert!(!row.contains("**"), "it does not hold: {row}");
+    }
+}
+
+fn carried_out(plan: &str, seeds: usize) -> SweepFigures {
+    let out = tempfile::tempdir().unwrap();
+    let request = Request {
+        seeds: NonZeroUsize::new(seeds),
+        out: out.path().to_owned(),
+        jobs: None,
+    };
+    let progress = Arc::new(Progress::default());
+    carry_out(plan, &request, &progress).unwrap().unwrap()
+}
+
+fn hold(figures: &SweepFigures) {
+    assert!(!figures.oracles.is_empty(), "{}", figures.facts.plan);
+    for one in &figures.oracles {
+        assert_eq!(
+            one.verdict,
+            Verdict::Holds,
+            "{}: {one:#?}",
+            figures.facts.plan
+        );
+    }
+}
+
+fn none_fails(figures: &SweepFigures) {
+    let failed = figures
+        .oracles
+        .iter()
+        .find(|one| one.verdict == Verdict::Fails);
+    assert!(
+        !figures.oracles.is_empty() && failed.is_none(),
+        "{}: {failed:#?}",
+        figures.facts.plan
+    );
+}

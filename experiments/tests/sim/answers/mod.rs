@@ -1,0 +1,165 @@
+//! Small plans whose right answer is known, run in the simulator as a user would run them.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use serde_json::Value;
+use std::process::Command;
+use tempfile::TempDir;
+
+/// If this fails, a write that timed out hides stale reads in a store that keeps one value.
+#[test]
+fn a_read_of_an_overwritten_write_is_stale_even_if_that_write_timed_out() {
+    for versioning in ["versioning.kind=last-write", "versioning.kind=vote"] {
+        let goal = ["--goal", "stale <= 0%", "--set", versioning];
+        let run = Run::of("sim/answers/timed-out-write", &goal);
+        assert_eq!(run.code, Some(9), "{}", run.text);
+        let figures = run.figures();
+        let stale = &figures["whole"]["stale"];
+        assert_eq!([&stale["count"], &stale["of"]], [100, 100], "{versioning}");
+        let own = &figures["guarantees"][0];
+        assert_eq!(own["name"], "read_your_writes");
+        assert_eq!(own["broken"]["count"], 100);
+        let why = run.then("why");
+        assert!(
+            why.contains("It is stale") && why.contains("was not acknowledged, but it is older"),
+            "{why}"
+        );
+        let checked = run.then("check");
+        assert!(
+            checked.contains("100 of 100 keys not linearizable"),
+            "{checked}"
+        );
+    }
+}
+
+/// If this fails, reads are blamed for missing a write that was never acknowledged.
+#[test]
+fn no_read_must_return_a_write_that_timed_out() {
+    let run = Run::of(
+        "sim/answers/failed-write-then-reads",
+        &["--cell", "none-fastest-two"],
+    );
+    let figures = run.figures();
+    let stale = &figures["whole"]["stale"];
+    assert_eq!([&stale["count"], &stale["of"]], [0, 900]);
+    assert!(run.summary("seen_then_gone") > 0.0);
+}
+
+/// If this fails, a node that has seen few responses does not speculate.
+#[test]
+fn speculation_helps_from_the_start() {
+    let available =
+        |more: &[&str]| Run::of("sim/answers/cassandra-speculation", more).summary("availability");
+    let fixed = available(&["--set", "replication.speculate_after=20ms"]);
+    let learned = available(&[]);
+    assert!(
+        fixed > 0.88 && learned > fixed - 0.005,
+        "{learned} against {fixed}"
+    );
+}
+
+/// If this fails, reads through the log crowd out the writes.
+#[test]
+fn reads_through_a_narrow_log_are_about_as_available_as_by_read_index() {
+    let available = |reads| {
+        Run::of("found/resent-reads-and-a-leave", &["--set", reads]).summary("availability")
+    };
+    let (logged, indexed) = (
+        available("replication.reads=leader"),
+        available("replication.reads=read-index"),
+    );
+    assert!(
+        indexed > 0.9 && logged > indexed - 0.02,
+        "{logged} against {indexed}"
+    );
+}
+
+/// If this fails, the store is blamed for a plan in which no sweep can end.
+#[test]
+fn convergence_is_not_judged_if_no_sweep_can_end() {
+    let run = Run::of("sim/answers/sweep-shorter-than-round-trip", &[]);
+    assert_eq!(run.code, Some(10), "{}", run.text);
+    assert!(
+        run.text.contains("a round trip takes longer"),
+        "{}",
+        run.text
+    );
+    let patient = Run::of(
+        "sim/answers/sweep-shorter-than-round-trip",
+        &["--set", "repair[0].timeout=3s"],
+    );
+    assert_eq!(patient.code, Some(0), "{}", patient.text);
+}
+
+/// If this fails, Raft is blamed for a network on which no leader lasts.
+#[test]
+fn convergence_is_not_judged_without_a_stable_leader() {
+    for plan in [
+        "sim/answers/leaders-never-last",
+        "sim/answers/leases-never-last",
+        "sim/answers/votes-come-too-late",
+    ] {
+        let run = Run::of(plan, &[]);
+        assert_eq!(run.code, Some(10), "{}", run.text);
+        assert!(run.text.contains("lost or late heartbeats"), "{}", run.text);
+    }
+}
+
+/// If this fails, the store is blamed for answering messages that a fault has held for minutes.
+#[test]
+fn convergence_is_not_judged_while_delayed_messages_arrive() {
+    let run = Run::of("sim/answers/throttled-for-minutes", &[]);
+    assert_eq!(run.code, Some(10), "{}", run.text);
+    assert!(run.text.contains("a fault delayed"), "{}", run.text);
+}
+
+struct Run {
+    out: TempDir,
+    code: Option<i32>,
+    text: String,
+}
+
+impl Run {
+    fn of(plan: &str, more: &[&str]) -> Self {
+        let out = TempDir::new().unwrap();
+        let mut run = Command::new(env!("CARGO_BIN_EXE_tidemark"));
+        run.args(["run", &format!("tests/{plan}.toml")]).args(more);
+        let output = run.arg("--out").arg(out.path()).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(out.path().join("latest").exists(), "{text}");
+        let code = output.status.code();
+        Self { out, code, text }
+    }
+
+    fn read(&self, file: &str) -> String {
+        std::fs::read_to_string(self.out.path().join("latest").join(file)).unwrap()
+    }
+
+    fn figures(&self) -> Value {
+        serde_json::from_str(&self.read("metrics.json")).unwrap()
+    }
+
+    /// A figure of the whole run.
+    fn summary(&self, metric: &str) -> f64 {
+        let (table, start) = (
+            self.read("summary.csv"),
+            format!("{},{metric},", tidemark_observer::figures::WHOLE),
+        );
+        let row = table
+            .lines()
+            .find_map(|line| line.strip_prefix(&start))
+            .unwrap();
+        row.split(',').next().unwrap().parse().unwrap()
+    }
+
+    /// What a command says about the run.
+    fn then(&self, command: &str) -> String {
+        let mut then = Command::new(env!("CARGO_BIN_EXE_tidemark"));
+        let output = then
+            .arg(command)
+            .arg(self.out.path().join("latest"))
+            .output()
+            .unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    }
+}

@@ -1,0 +1,23 @@
+//! Tests that run plans in the simulator.
+
+mod anomalies;
+mod answers;
+mod causes;
+mod comparisons;
+mod determinism;
+mod durability;
+mod effort;
+mod elastic;
+mod endings;
+mod fuzz;
+mod logs;
+mod machines;
+mod negative;
+mod overlay;
+mod overload;
+mod predictions;
+mod scripts;
+mod sweeps;
+mod updates;
+mod wars;
+mod ycsb;

@@ -1,0 +1,70 @@
+//! Messages about logs that have valid checksums, but make no sense.
+
+use crate::log::net::{Net, n};
+use rand::Rng as _;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use tidemark_node::chance::{below, stream};
+use tidemark_node::input::Input;
+use tidemark_proto::message::{Message, Method};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// If this fails, a peer can crash a node, at once or at its next start.
+#[test]
+fn a_message_that_means_nothing_ends_no_node() {
+    let mut said: BTreeMap<Method, Vec<Message>> = BTreeMap::new();
+    for parcel in busy().delivered {
+        let messages = said.entry(parcel.message.method()).or_default();
+        messages.push(parcel.message);
+    }
+    let said: Vec<_> = said.into_iter().collect();
+    let mut heard = BTreeSet::new();
+    for seed in 0..40 {
+        let (mut net, mut chance) = (Net::new(3, options()), stream(seed, "nonsense", n(1)));
+        for round in 0..200 {
+            let (method, messages) = &said[below(&mut chance, said.len())];
+            let mut envelope = messages[below(&mut chance, messages.len())].seal();
+            let mut body = envelope.body.to_vec();
+            let at = below(&mut chance, body.len());
+            match chance.next_u32() % 4 {
+                0 => drop(body.splice(at..=at, LARGEST)),
+                1 => body[at] = (chance.next_u32() % 8) as u8,
+                2 => body[at] ^= 1 << (chance.next_u32() % 8),
+                _ => {}
+            }
+            (envelope.checksum, envelope.body) = (xxh3_64(&body), body.into());
+            let [from, to] = [(); 2].map(|()| n(1 + below(&mut chance, 4) as u16));
+            if let Ok(message) = Message::open(*method, envelope) {
+                heard.insert(*method);
+                net.handle(to, Input::Message(from, message));
+            }
+            if round % 10 == 0 {
+                net.cluster.crash(from);
+                net.cluster.restart(from);
+                net.begin_put(to, &round.to_string(), "v");
+            }
+            net.run(1);
+        }
+    }
+    assert_eq!(heard.len(), 8, "{heard:?}");
+}
+
+/// A cluster that has elected leaders, split, and sent snapshots.
+fn busy() -> Net {
+    let mut net = Net::new(3, options());
+    for key in 0..40 {
+        net.cut_off(&[1 + key / 14]);
+        net.put(n(1 + key % 4), &key.to_string(), "v");
+    }
+    net
+}
+
+fn options() -> serde_json::Value {
+    json!({
+        "election": "20ms", "heartbeat": "10ms", "timeout": "50ms", "keep": 2, "batch": 2,
+        "split_keys": 8, "reassign_after": "40ms",
+    })
+}
+
+/// The largest number on the wire.
+const LARGEST: [u8; 10] = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01];

@@ -1,0 +1,15 @@
+//! Tests of a node's core, without sockets.
+
+mod conversation;
+mod elastic;
+mod feed;
+mod full_disk;
+mod harness;
+mod laws;
+mod log;
+mod membership;
+mod nonsense;
+mod paper;
+mod repair;
+mod scenarios;
+mod sweeping;

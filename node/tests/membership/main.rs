@@ -1,8 +1,0 @@
-//! Tests failure detection in virtual time: the promises of every strategy, and the claims of the papers.
-
-#[path = "../harness/mod.rs"]
-mod harness;
-
-mod claims;
-mod group;
-mod laws;

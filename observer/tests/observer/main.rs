@@ -1,0 +1,10 @@
+//! Tests of the crates below `observer/`, through their public paths.
+
+mod checkers;
+mod histories;
+mod laws;
+mod online;
+mod predictions;
+mod runs;
+mod script;
+mod tables;
