@@ -12,11 +12,11 @@ pub mod proxy;
 pub mod rule;
 pub mod schedule;
 pub mod selector;
-pub mod spec;
 #[cfg(feature = "proxy")]
 pub mod timer;
 
 pub use distribution::Distribution;
 pub use fate::{Corruption, Fate, RuleSet};
+pub use rule::spec;
 pub use schedule::{LaneId, Network};
 pub use spec::{Part, RuleSpec, Spec, SpecError};

@@ -5,6 +5,8 @@
 
 mod moments;
 
+pub use crate::detail::Detail;
+
 use crate::id::{Actor, NodeId, OperationId};
 use crate::message::Method;
 use crate::upkeep::Upkeep;
@@ -92,23 +94,6 @@ impl Event {
             Self::Fate(_) | Self::Sent { .. } | Self::Received { .. } => Detail::All,
         }
     }
-}
-
-/// How much of a run is kept. Each level includes those before it.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum Detail {
-    /// Operations, faults and milestones: enough for staleness, latency and availability.
-    None,
-    /// Also records refused requests, most background work, and every message affected by a fault.
-    Faults,
-    /// Also records when each write reached each replica. Needed to measure lost writes, convergence and arrival-based t-visibility.
-    Arrivals,
-    /// Also records every message and what happened to it, so one-way delays can be measured.
-    #[default]
-    All,
 }
 
 /// The type of a client's operation.

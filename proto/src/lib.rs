@@ -7,6 +7,7 @@ pub mod clock;
 #[cfg(feature = "rpc")]
 pub mod codec;
 pub mod connection;
+mod detail;
 pub mod event;
 pub mod frames;
 pub mod id;

@@ -13,19 +13,29 @@ use tonic::transport::{Error, Server};
 
 /// Services by name.
 #[derive(Clone, Default)]
-pub struct Routes(tonic::service::Routes);
+pub struct Routes {
+    router: tonic::service::Routes,
+    names: Vec<&'static str>,
+}
+
+/// Tells the router the types that follow from a service's future.
+#[derive(Clone)]
+struct Generated<S>(S);
 
 type Answer = BoxFuture<Response<Body>, Infallible>;
 
 impl Routes {
-    /// Adds a generated service.
+    /// Adds a generated service, unless there is one of its name. Those are always ready for a call.
     #[must_use]
-    pub fn with<S>(self, service: S) -> Self
+    pub fn with<S>(mut self, service: S) -> Self
     where
-        S: Service<Request<Body>, Response = Response<Body>, Error = Infallible, Future = Answer>,
-        S: NamedService + Clone + Send + Sync + 'static,
+        S: Service<Request<Body>, Future = Answer> + NamedService + Clone + Send + Sync + 'static,
     {
-        Self(self.0.add_service(service))
+        if !self.names.contains(&S::NAME) {
+            self.names.push(S::NAME);
+            self.router = self.router.add_service(Generated(service));
+        }
+        self
     }
 
     /// Serves until `shutdown` completes and all connections are closed.
@@ -37,7 +47,7 @@ impl Routes {
         // An observer's receipt that waits to be sent with others widens the error bound of a clock's correction.
         let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
         Server::builder()
-            .serve_with_incoming_shutdown(self.0.prepare(), incoming, shutdown)
+            .serve_with_incoming_shutdown(self.router.prepare(), incoming, shutdown)
             .await
     }
 }
@@ -52,6 +62,24 @@ impl Service<Request<Body>> for Routes {
     }
 
     fn call(&mut self, request: Request<Body>) -> Answer {
-        Box::pin(self.0.call(request))
+        Box::pin(self.router.call(request))
+    }
+}
+
+impl<S: NamedService> NamedService for Generated<S> {
+    const NAME: &'static str = S::NAME;
+}
+
+impl<S: Service<Request<Body>, Future = Answer>> Service<Request<Body>> for Generated<S> {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = Answer;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Answer {
+        self.0.call(request)
     }
 }

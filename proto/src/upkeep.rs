@@ -1,6 +1,6 @@
 //! Upkeep: what nodes do for the cluster rather than for a client.
 
-use crate::event::Detail;
+use crate::detail::Detail;
 use crate::id::{NodeId, OperationId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

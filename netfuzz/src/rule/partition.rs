@@ -1,11 +1,11 @@
 //! Cuts links: isolates nodes, splits them into groups, or silences one direction.
 
+use super::spec::Spec;
 use super::{Build, Built, Line, Period, Rule, Setting, Side};
 use crate::draw::Draw;
 use crate::fate::Fate;
 use crate::packet::Packet;
 use crate::selector::{End, LinkPattern, check_participant, has_client, joined};
-use crate::spec::Spec;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_proto::id::{NodeId, Role};

@@ -3,11 +3,11 @@
 //! Reference: medians between 21 regions of AWS, published by cloudping.co; monthly averages between 11 metros of IBM Cloud to 5 October 2025,
 //! from the documentation of IBM Cloud VPC.
 
+use super::spec::Spec;
 use super::{Build, Built, Line, Rule, Setting};
 use crate::draw::Draw;
 use crate::fate::Fate;
 use crate::packet::Packet;
-use crate::spec::Spec;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

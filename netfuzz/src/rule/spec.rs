@@ -1,6 +1,6 @@
 //! The rules as plans write them in `[[network]]` and `[[fault]]`, and as the proxy receives them.
 
-use crate::rule::{Build, ENTRIES, Period};
+use super::{Build, ENTRIES, Period};
 use crate::selector::Selector;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
