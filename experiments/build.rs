@@ -20,9 +20,11 @@ fn checked_out() -> Option<String> {
     // Sources that were unpacked inside another repository are not of its commit.
     git(&["ls-files", "--error-unmatch", "build.rs"])?;
     // Cargo would run this script for every build if it watched a file that does not exist.
-    let log = git(&["rev-parse", "--git-path", "logs/HEAD"])?;
-    if Path::new(&log).exists() {
-        println!("cargo:rerun-if-changed={log}");
+    for name in ["HEAD", "logs/HEAD", "refs/heads", "reftable"] {
+        let path = git(&["rev-parse", "--git-path", name])?;
+        if Path::new(&path).exists() {
+            println!("cargo:rerun-if-changed={path}");
+        }
     }
     git(&["rev-parse", "HEAD"])
 }

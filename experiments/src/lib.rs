@@ -1,7 +1,7 @@
 //! The program `tidemark`, and its functions as a library. This crate has the command line, and gathers the crates beside it. Each of
 //! them uses only those to its left:
 //!
-//! `support` → `store` → `plan` → `harness` → `sim`, `real` → `fuzz` → `results` → `runner` → `live`
+//! `support` → `store` → `adapters`, `plan` → `harness` → `sim`, `real` → `fuzz` → `results` → `runner` → `live`
 //!
 //! It alone knows the `adapters` of other stores, the built-in plans and the commit, and hands them down in `bundle.rs`. It decides
 //! nothing about how a plan runs. Begin with [`run::run`], or with [`command`] for the command line.
@@ -78,10 +78,14 @@ pub mod backend {
 
 /// The folders of runs and sweeps.
 pub mod record {
-    pub use tidemark_harness::run_dir::ledger::{Begun, Ledger, Unwritable};
-    pub use tidemark_harness::run_dir::recorder::Recorder;
+    pub use tidemark_harness::run_dir::ledger::{Begun, Unwritable};
     pub use tidemark_harness::run_dir::{History, RunRecord};
     pub use tidemark_results::record::*;
+
+    /// Writes the history of a run whose events come from other processes.
+    pub type Ledger = tidemark_harness::run_dir::ledger::Ledger<Folder>;
+    /// Writes the history of a run whose events come from this process.
+    pub type Recorder = tidemark_harness::run_dir::recorder::Recorder<Folder>;
 }
 
 /// Carries out every cell of a plan with every seed.

@@ -31,6 +31,7 @@ pub mod oracle {
 /// The figures of many runs.
 pub mod sweep {
     pub use tidemark_metrics::estimate::Estimate;
+    #[doc(hidden)]
     pub use tidemark_metrics::figure::{OverSeeds, Shown, Unit};
     pub use tidemark_sweep::sweep::*;
 }

@@ -13,8 +13,7 @@ use std::fs;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use tidemark_history::history::FILES;
-use tidemark_history::history::{CLOCKS, Correction};
+use tidemark_history::history::{CLOCKS, Correction, FILES};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_plan::plan::Plan;
@@ -51,20 +50,13 @@ pub enum History {
     Removed,
 }
 
-pub(crate) fn every<T>(
-    open: impl FnMut(&&str) -> anyhow::Result<T>,
-) -> anyhow::Result<[T; FILES.len()]> {
-    let files = FILES.iter().map(open).collect::<anyhow::Result<Vec<_>>>()?;
-    let files = files.try_into().ok();
-    Ok(files.expect("as many files as there are names"))
-}
-
 /// A folder with the files of a run.
 #[derive(Clone, Debug)]
 pub struct RunDir {
-    pub path: PathBuf,
+    path: PathBuf,
 }
 
+#[doc(hidden)]
 impl RunDir {
     pub fn at(path: PathBuf) -> Self {
         Self { path }
@@ -153,4 +145,10 @@ impl RunDir {
         let path = self.path.join(name);
         fs::write(&path, text).with_context(|| path.display().to_string())
     }
+}
+
+fn every<T>(open: impl FnMut(&&str) -> anyhow::Result<T>) -> anyhow::Result<[T; FILES.len()]> {
+    let files = FILES.iter().map(open).collect::<anyhow::Result<Vec<_>>>()?;
+    let files = files.try_into().ok();
+    Ok(files.expect("as many files as there are names"))
 }

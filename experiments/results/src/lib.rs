@@ -1,6 +1,6 @@
 //! The folders of runs and sweeps: it analyses their histories, verifies promises, renders reports, and compares results.
 //!
-//! It starts no process, and does not know which back-end left a history.
+//! It starts no process, and does not know how a back-end works. Only verifying repeats a simulated run.
 //!
 //! Begin with [`record::Folder::analyse`].
 

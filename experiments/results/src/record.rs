@@ -1,4 +1,4 @@
-//! A run's folder: `results/<plan>/<UTC time>-<seed>/`. Nothing else writes below `results/`.
+//! A run's folder: `results/<plan>/<UTC time>-<seed>/`.
 
 #[doc(hidden)]
 pub mod analysis;
@@ -22,6 +22,7 @@ pub use stored::{Stored, point_latest};
 pub use sweep::{SweepFolder, SweepRecord};
 
 use anyhow::{Context as _, bail, ensure};
+use std::borrow::Borrow;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Deref;
@@ -42,6 +43,14 @@ use tidemark_sweep::overlay::Times;
 #[derive(Clone, Debug)]
 pub struct Folder(RunDir);
 
+#[doc(hidden)]
+impl Borrow<RunDir> for Folder {
+    fn borrow(&self) -> &RunDir {
+        self
+    }
+}
+
+#[doc(hidden)]
 impl Deref for Folder {
     type Target = RunDir;
 

@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_harness::backend::{Run, Steering};
-use tidemark_harness::run_dir::RunRecord;
 use tidemark_harness::run_dir::recorder::Recorder;
+use tidemark_harness::run_dir::{RunDir, RunRecord};
 use tidemark_metrics::observe::{Live, Observed};
 use tidemark_plan::plan::backends::{REAL, SIM};
 use tidemark_proto::event::Milestone;
@@ -91,7 +91,7 @@ fn in_virtual_time(run: &Run, folder: &Folder, mut live: Option<Live>) -> anyhow
         return programs::run(run, folder, &command, Time::Virtual, &mut ()).map(Executed::from);
     }
     check_memory(&run.plan)?;
-    let mut recorder = Recorder::create(folder)?;
+    let mut recorder = Recorder::<RunDir>::create(folder)?;
     let ended = simulate(run, &mut Pace::default(), &mut |event| {
         recorder.write(&event);
         if let Some(live) = &mut live {

@@ -5,22 +5,20 @@ mod shards;
 mod verdict;
 
 #[doc(hidden)]
-pub use progress::ctrlc;
-#[doc(hidden)]
-pub use progress::stopped_by_ctrlc;
+pub use progress::{ctrlc, stopped_by_ctrlc};
 #[doc(hidden)]
 pub use shards::{merge, sharded};
 
 use crate::backends::{ENTRIES, Executed};
-use tidemark_harness::backend::Run;
+use tidemark_harness::backend::{Run, jobs};
 use tidemark_metrics::observe::Observed;
-use tidemark_metrics::oracle::Check;
+use tidemark_metrics::oracle::{Check, Oracle, RUNNING, with_verdict};
 use tidemark_plan::plan::backends::PLANNED_FOR;
 use tidemark_results::record::analysis::Analysis;
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::name::shortened;
 use tidemark_support::program::{program, quoted};
-use tidemark_support::terminal::print;
+use tidemark_support::terminal::{escaped, print};
 
 use crate::sweep::{Jobs, carry_out};
 use anyhow::{Context as _, anyhow, bail};
@@ -30,9 +28,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tidemark_harness::backend::jobs;
 use tidemark_harness::run_dir::{History, RunRecord};
-use tidemark_metrics::oracle::{Oracle, RUNNING, with_verdict};
 use tidemark_plan::plan::{Carrier, Cell, Draft, Plan, Sweep};
 use tidemark_plan::workload::unhonoured;
 use tidemark_proto::event::Milestone;
@@ -43,7 +39,6 @@ use tidemark_report::summary;
 use tidemark_results::prediction::quorums;
 use tidemark_results::record::{Folder, SweepFolder, SweepRecord, point_latest};
 use tidemark_support::shard::Shard;
-use tidemark_support::terminal::escaped;
 use tidemark_sweep::overlay::PREDICT;
 use tidemark_sweep::sweep::Samples;
 use verdict::{complete, equivalent, judged, passed};

@@ -7,6 +7,7 @@
 mod api;
 mod nodes;
 mod results;
+mod signatures;
 mod surface;
 
 use std::collections::BTreeMap;

@@ -54,17 +54,13 @@ mod tail;
 mod write;
 
 #[doc(hidden)]
-pub use cell::Key;
-#[doc(hidden)]
-pub use cell::Word;
+pub use cell::{Key, Word};
 pub use clocks::{CLOCKS, ClockFigures, Correction};
 pub use order::Events;
 #[doc(hidden)]
 pub use order::rank;
 #[doc(hidden)]
-pub use read::Invocations;
-#[doc(hidden)]
-pub use read::Operations;
+pub use read::{Invocations, Operations};
 pub use row::HistoryError;
 pub use tail::Tail;
 pub use write::Tables;

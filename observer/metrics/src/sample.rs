@@ -216,7 +216,6 @@ pub fn figures() -> Figures {
     }
 }
 
-#[doc(hidden)]
 pub fn manifest() -> Manifest {
     Manifest {
         format: 1,
@@ -231,7 +230,6 @@ pub fn manifest() -> Manifest {
 }
 
 /// Messages of which a tenth were at least this late, and the last one that late, in milliseconds.
-#[doc(hidden)]
 pub fn late(p90: f64, max: f64) -> NamedValue {
     let late = spread(250_000, 0.3, [0.1, p90, max / 2.0, max, max]);
     value(LATENESS, Value::Spread(Some(late)))

@@ -1,6 +1,6 @@
 //! Shows figures to people: summaries for a terminal, HTML reports, plots, and the story of a stale read.
 //!
-//! It computes no figure, runs nothing, and writes no file.
+//! It knows neither plans nor back-ends, runs nothing, and writes no file. Figures come to it finished.
 //!
 //! Begin with [`report::page`] and [`summary::text`].
 

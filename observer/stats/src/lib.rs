@@ -1,6 +1,6 @@
 //! Intervals, distributions and numbers in words.
 //!
-//! It knows nothing of runs, events or stores.
+//! It reads no history, and knows no metric.
 //!
 //! Begin with [`rate::Rate`] and [`interval`].
 

@@ -84,7 +84,7 @@ pub struct AgeBin {
     pub isotonic: f64,
 }
 
-/// A rate of independent observations, for tests.
+/// A made-up rate, for tests.
 #[doc(hidden)]
 pub fn rate(count: u64, of: u64) -> Rate {
     let share = count as f64 / of as f64;

@@ -170,7 +170,7 @@ pub fn sentence(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rate as sample;
+    use crate::rate::rate as made_up;
 
     fn plain(text: &str) -> String {
         text.replace(SPACE, " ")
@@ -218,8 +218,8 @@ mod tests {
 
     #[test]
     fn a_rate_of_too_few_opportunities_says_so() {
-        assert_eq!(plain(&rate(&sample::rate(3, 12))), "3 of 12");
-        assert_eq!(rate(&sample::rate(0, 0)), "–");
-        assert!(plain(&rate(&sample::rate(712, 5_968))).starts_with("11.9% [10."));
+        assert_eq!(plain(&rate(&made_up(3, 12))), "3 of 12");
+        assert_eq!(rate(&made_up(0, 0)), "–");
+        assert!(plain(&rate(&made_up(712, 5_968))).starts_with("11.9% [10."));
     }
 }

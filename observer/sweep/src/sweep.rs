@@ -32,11 +32,7 @@ pub use finding::Across;
 #[doc(hidden)]
 pub use headline::headline;
 #[doc(hidden)]
-pub use verdict::Statement;
-#[doc(hidden)]
-pub use verdict::statements;
-#[doc(hidden)]
-pub use verdict::summaries;
+pub use verdict::{Statement, statements, summaries};
 
 use crate::overlay::{Overlay, PREDICT};
 use over_seeds::{estimate, groups, told};
@@ -45,10 +41,7 @@ use relabel::{Sides, guarded};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::Figure;
-#[doc(hidden)]
-use tidemark_metrics::figure::Shown;
-use tidemark_metrics::figure::Unit;
+use tidemark_metrics::figure::{Figure, Shown, Unit};
 use tidemark_metrics::oracle::{Checked, Oracle};
 use tidemark_stats::equivalence;
 use tidemark_stats::equivalence::Equivalence;

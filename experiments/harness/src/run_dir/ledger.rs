@@ -11,9 +11,11 @@ use super::growing::Growing;
 use super::{RunDir, every};
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _};
+use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tidemark_history::history::{CLOCKS, Correction, FILES, Tables};
@@ -24,7 +26,10 @@ use tidemark_proto::time::nanoseconds;
 use tokio::sync::watch;
 
 /// A history that grows with each receipt.
-pub struct Ledger {
+///
+/// `F` is the type of folder that its functions take. The crate `tidemark` offers it for its `Folder`.
+pub struct Ledger<F = RunDir> {
+    of: PhantomData<fn(&F)>,
     folder: PathBuf,
     tables: Tables<Growing>,
     /// Locked, because two writers would corrupt the history.
@@ -64,9 +69,10 @@ struct Settled {
     reached_ns: u64,
 }
 
-impl Ledger {
+impl<F: Borrow<RunDir>> Ledger<F> {
     /// Begins the history of a run, or continues it if its observer died. Also returns what is already written.
-    pub fn open(folder: &RunDir) -> anyhow::Result<(Self, Begun)> {
+    pub fn open(folder: &F) -> anyhow::Result<(Self, Begun)> {
+        let folder = folder.borrow();
         let path = path(folder);
         if !path.exists() {
             // The receipts come first: a history without them counts as complete, and cannot be continued.
@@ -106,13 +112,13 @@ impl Ledger {
 
     /// Whether the folder has an incomplete history.
     #[must_use]
-    pub fn is_open(folder: &RunDir) -> bool {
-        path(folder).exists()
+    pub fn is_open(folder: &F) -> bool {
+        path(folder.borrow()).exists()
     }
 
     /// Marks the history in the folder as complete.
-    pub fn close(folder: &RunDir) -> anyhow::Result<()> {
-        let path = path(folder);
+    pub fn close(folder: &F) -> anyhow::Result<()> {
+        let path = path(folder.borrow());
         fs::remove_file(&path).with_context(|| path.display().to_string())
     }
 
@@ -123,6 +129,7 @@ impl Ledger {
 
     fn over(folder: &RunDir, tables: Tables<Growing>, receipts: Growing, begun: &Begun) -> Self {
         Self {
+            of: PhantomData,
             folder: folder.path().to_owned(),
             tables,
             receipts,
@@ -178,7 +185,7 @@ impl Ledger {
     }
 }
 
-impl Sink for Ledger {
+impl<F: Borrow<RunDir> + 'static> Sink for Ledger<F> {
     fn take(&mut self, _source: &str, event: Event) {
         self.reached = self.reached.max(event.at());
         let written = self.tables.write(&event);

@@ -5,6 +5,7 @@ use anyhow::Context as _;
 use std::fs;
 use std::path::Path;
 
+#[doc(hidden)]
 impl RunDir {
     /// Copies a log into the folder, unless it is empty.
     pub fn keep_log(&self, log: &Path) -> anyhow::Result<()> {

@@ -5,6 +5,7 @@ use anyhow::Context as _;
 use std::fs::{self, File, TryLockError};
 use tidemark_plan::plan::Fault;
 
+#[doc(hidden)]
 impl RunDir {
     /// Marks the run as going on, until the result is dropped or the process dies.
     pub fn mark_running(&self) -> anyhow::Result<File> {

@@ -6,8 +6,6 @@ mod hand;
 mod service;
 mod welcome;
 
-#[doc(hidden)]
-pub use crate::control::fault;
 pub(crate) use controls::Controls;
 
 use crate::serve::show;

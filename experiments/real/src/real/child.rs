@@ -3,6 +3,7 @@
 use anyhow::Context as _;
 use rustix::process::{Signal, nice, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
@@ -12,8 +13,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_harness::run_dir::RunDir;
 use tidemark_harness::run_dir::ledger::{Begun, Ledger, Unwritable};
+use tidemark_harness::run_dir::{RunDir, RunRecord};
 use tidemark_history::service;
 use tidemark_history::service::Reporter;
 use tidemark_netfuzz::proxy;
@@ -172,6 +173,7 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
         }
         Start::Observer { folder } => {
             let folder = RunDir::at(folder);
+            folder.read_json::<RunRecord>("manifest.json")?;
             let ledger = Ledger::open(&folder)?;
             match observer(listener, &folder, ledger, ready, shutdown).await {
                 Err(error) if error.is::<Unwritable>() => say(Said::Failed(error.to_string())),
@@ -239,7 +241,7 @@ pub async fn netfuzz(
 pub async fn observer(
     listener: TcpListener,
     folder: &RunDir,
-    (ledger, begun): (Ledger, Begun),
+    (ledger, begun): (Ledger<impl Borrow<RunDir> + 'static>, Begun),
     ready: impl FnOnce() -> anyhow::Result<()>,
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {

@@ -13,9 +13,7 @@ mod observer;
 pub mod process;
 
 #[doc(hidden)]
-pub use cluster::Cluster;
-#[doc(hidden)]
-pub use cluster::Note;
+pub use cluster::{Cluster, Note};
 #[doc(hidden)]
 pub use load::Load;
 #[doc(hidden)]

@@ -14,32 +14,20 @@ mod tls;
 
 pub use address::Address;
 #[doc(hidden)]
-pub use address::CONNECTIONS;
-#[doc(hidden)]
-pub use address::may_hold_password;
+pub use address::{CONNECTIONS, may_hold_password};
 #[doc(hidden)]
 pub use attached::attach;
 #[doc(hidden)]
-pub use dial::Socket;
-#[doc(hidden)]
-pub use dial::is_silent;
+pub use dial::{Socket, is_silent};
 #[doc(hidden)]
 pub use idle::Idle;
 #[doc(hidden)]
 pub use login::NoLogin;
 #[doc(hidden)]
-pub use register::Registers;
-#[doc(hidden)]
-pub use register::Server;
-#[doc(hidden)]
-pub use register::found;
-#[doc(hidden)]
-pub use register::written;
-#[doc(hidden)]
-pub use tls::acceptor;
-#[doc(hidden)]
-pub use tls::provider;
+pub use register::{Registers, Server, found, written};
 pub use tls::{Encryption, Tls};
+#[doc(hidden)]
+pub use tls::{acceptor, provider};
 
 use std::pin::Pin;
 use std::time::Duration;

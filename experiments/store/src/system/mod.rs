@@ -8,11 +8,7 @@ pub mod tidemark;
 #[doc(hidden)]
 pub use maelstrom::EXAMPLES;
 #[doc(hidden)]
-pub use tidemark::Links;
-#[doc(hidden)]
-pub use tidemark::feed;
-#[doc(hidden)]
-pub use tidemark::kv;
+pub use tidemark::{Links, feed, kv};
 
 use crate::store::{Soon, Store};
 use anyhow::{Context as _, ensure};

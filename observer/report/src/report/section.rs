@@ -11,10 +11,9 @@ use tidemark_metrics::figures::{
 use tidemark_metrics::metric::Section;
 use tidemark_proto::event::Outcome;
 use tidemark_stats::rate::{FEW, Spread};
-use tidemark_stats::words::sentence;
 use tidemark_stats::words::{
-    count, kind, level, milliseconds, none, number, percent, rate, seconds, share, spread,
-    spread_ms,
+    count, kind, level, milliseconds, none, number, percent, rate, seconds, sentence, share,
+    spread, spread_ms,
 };
 
 /// The plan's question, and what the run or sweep says about it.

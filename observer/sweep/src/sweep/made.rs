@@ -1,8 +1,8 @@
 //! A small sweep with figures that can be worked out by hand, for the tests of this crate and of reports.
 
-use super::*;
+use super::{Axis, Cell, Sample, Samples, SweepFacts, SweepFigures};
+use std::collections::BTreeMap;
 
-#[doc(hidden)]
 pub fn facts() -> SweepFacts {
     let axis = |name: &str, cases: [&str; 2]| Axis {
         name: name.to_owned(),
@@ -32,7 +32,6 @@ pub fn facts() -> SweepFacts {
 }
 
 /// Clustered keys have 2.5 times as many stale reads; `<crashes>` cost a tenth of availability and nothing else.
-#[doc(hidden)]
 pub fn samples() -> Samples {
     let cell = |stale: [f64; 3], available: f64| {
         let runs = (1..).zip(stale).map(|(seed, stale)| {
@@ -58,7 +57,6 @@ pub fn samples() -> Samples {
 }
 
 /// Each of the four cells has this share of stale reads with every seed.
-#[doc(hidden)]
 pub fn stale(shares: [f64; 4]) -> SweepFigures {
     SweepFigures::new(facts(), &shares.map(steady).to_vec())
 }
