@@ -8,7 +8,5 @@ mod fronts;
 mod heal;
 mod killed;
 mod missing;
-mod parity;
-mod programs;
 mod stores;
 mod systems;

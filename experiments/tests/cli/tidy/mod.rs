@@ -57,6 +57,53 @@ fn nobody_imports_against_the_arrows() {
     report(imports.chain(manifests).chain(rules::siblings(&sources)));
 }
 
+/// If this fails, a crate depends on one of a later layer, or the node, the network or the observer on another part.
+#[test]
+fn crates_depend_only_on_earlier_layers() {
+    let observer = "proto stats history checker predict metrics sweep report observer";
+    let whole = format!(
+        "{observer} node netfuzz support store plan harness sim real fuzz results runner live"
+    );
+    // A crate may use those before it in the first chain that has it.
+    let chains = [
+        "proto node",
+        "proto netfuzz",
+        observer,
+        &whole,
+        "proto node store adapters",
+    ];
+    let sources = sources();
+    let folders = sources
+        .iter()
+        .filter_map(|it| it.path.strip_suffix("/src/lib.rs"));
+    for folder in folders.filter(|folder| *folder != "experiments") {
+        let name = folder.rsplit('/').next().unwrap();
+        let chain = chains
+            .iter()
+            .find(|chain| chain.split(' ').any(|it| it == name));
+        let earlier: Vec<_> = chain
+            .expect("every crate has a layer")
+            .split(' ')
+            .take_while(|it| *it != name)
+            .collect();
+        let manifest = fs::read_to_string(top().join(folder).join("Cargo.toml")).unwrap();
+        for line in manifest
+            .lines()
+            .filter_map(|line| line.strip_prefix("tidemark"))
+        {
+            let used = line
+                .trim_start_matches('-')
+                .split(['.', ' '])
+                .next()
+                .unwrap();
+            assert!(
+                earlier.contains(&used),
+                "{folder} depends on tidemark{line}"
+            );
+        }
+    }
+}
+
 #[test]
 fn modules_of_every_crate_import_each_other_one_way() {
     let sources = sources();

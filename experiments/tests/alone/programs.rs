@@ -11,6 +11,7 @@ use tempfile::TempDir;
 /// If this fails, a simulated run of somebody's program cannot be repeated.
 #[test]
 fn the_same_seed_gives_the_same_run() {
+    let _turn = crate::alone();
     if !is_installed("python3") {
         return;
     }
@@ -37,6 +38,7 @@ fn the_same_seed_gives_the_same_run() {
 /// If this fails, the node that users begin with is wrong, or is judged wrongly.
 #[test]
 fn each_example_keeps_its_promise_and_is_not_linearizable() {
+    let _turn = crate::alone();
     for (language, interpreter, file) in [
         ("python", "python3", "node.py"),
         ("javascript", "node", "node.js"),
@@ -79,6 +81,7 @@ fn each_example_keeps_its_promise_and_is_not_linearizable() {
 /// If this fails, a node that does nothing passes, or one that loses writes keeps its promise.
 #[test]
 fn a_node_that_answers_wrongly_does_not_pass() {
+    let _turn = crate::alone();
     if !is_installed("python3") {
         return;
     }
@@ -113,6 +116,7 @@ fn a_node_that_answers_wrongly_does_not_pass() {
 /// If this fails, a follower cannot pass a request on to its leader: the answer does not reach the client.
 #[test]
 fn a_request_that_a_node_forwards_is_answered() {
+    let _turn = crate::alone();
     if !is_installed("python3") {
         return;
     }
@@ -151,6 +155,7 @@ fn a_request_that_a_node_forwards_is_answered() {
 /// If this fails, a student is not told why their program does not run.
 #[test]
 fn a_program_that_does_not_take_part_is_explained() {
+    let _turn = crate::alone();
     if !is_installed("python3") {
         return;
     }
@@ -181,6 +186,7 @@ fn a_program_that_does_not_take_part_is_explained() {
 /// If this fails, a planned crash aborts the run when it kills a program in the middle of a line.
 #[test]
 fn a_line_that_a_crash_cuts_short_is_lost() {
+    let _turn = crate::alone();
     if !is_installed("python3") {
         return;
     }

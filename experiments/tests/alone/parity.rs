@@ -21,6 +21,7 @@ use tidemark_proto::id::NodeId;
 /// If this fails, the simulator and the processes no longer run the same experiment, so that neither can stand in for the other.
 #[test]
 fn both_back_ends_run_the_same_experiment() {
+    let _turn = crate::alone();
     let out = tempfile::tempdir().unwrap();
     let (sim, real) = (run("sim", out.path()), run("real", out.path()));
 
@@ -72,6 +73,7 @@ fn both_back_ends_run_the_same_experiment() {
 /// If this fails, the proxy and the simulator do not ask the same fault model.
 #[test]
 fn every_rule_gives_the_same_verdicts_in_both_back_ends() {
+    let _turn = crate::alone();
     let out = tempfile::tempdir().unwrap();
     let plan = out.path().join("rules.toml");
     std::fs::write(&plan, RULES).unwrap();
@@ -137,6 +139,7 @@ fn every_rule_gives_the_same_verdicts_in_both_back_ends() {
 /// If this fails, the same message takes longer on a throttled link in one back-end than in the other.
 #[test]
 fn a_throttled_link_counts_the_same_bytes_in_both_back_ends() {
+    let _turn = crate::alone();
     let out = tempfile::tempdir().unwrap();
     let [sim, real] = ["sim", "real"].map(|backend| {
         let out = out.path().join(backend);
@@ -179,6 +182,7 @@ fn a_throttled_link_counts_the_same_bytes_in_both_back_ends() {
 /// If this fails, equal results count as different, or the plan's figures are so extreme that no back-end could get them wrong.
 #[test]
 fn a_back_end_comes_to_the_same_as_itself() {
+    let _turn = crate::alone();
     let out = tempfile::tempdir().unwrap();
     let folders = ["one", "other"].map(|name| {
         let out = out.path().join(name);
@@ -220,6 +224,7 @@ fn a_back_end_comes_to_the_same_as_itself() {
 /// If this fails, real processes do not run every seed of a plan, or the exit code contradicts the table.
 #[test]
 fn a_plan_with_seeds_is_compared_figure_by_figure() {
+    let _turn = crate::alone();
     let out = tempfile::tempdir().unwrap();
     let plan = out.path().join("short.toml");
     std::fs::write(&plan, SHORT).unwrap();

@@ -1,0 +1,14 @@
+//! Tests whose processes must keep up with real time, or need much CPU time. They run one at a time.
+
+#[path = "../real/missing.rs"]
+mod missing;
+mod parity;
+mod programs;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Waits until no other test runs. Every test begins with this.
+fn alone() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}
