@@ -193,6 +193,8 @@ struct LastRead<'a> {
     answered: BTreeSet<NodeId>,
     /// Whether only this read's repairs changed the key.
     is_alone: bool,
+    /// Whether a replica has removed the key.
+    was_removed: bool,
     /// The repairs that were sent and have not arrived.
     under_way: i64,
 }
@@ -217,6 +219,7 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
                         read,
                         answered: read.coordinator.into_iter().collect(),
                         is_alone: read.attempts == 1,
+                        was_removed: false,
                         under_way: 0,
                     },
                 );
@@ -233,9 +236,13 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
     for event in &trial.events {
         let of = |operation: &OperationId| keys.get(operation).copied();
         match event {
-            Event::Stored(stored) if stored.method != Method::Repair => {
+            Event::Stored(stored) => {
                 if let Some(last) = last.get_mut(&stored.key) {
-                    last.is_alone &= stored.at < last.read.invoked;
+                    last.was_removed |= stored.versions.is_empty();
+                    // Without a tombstone, the late repair of an earlier read brings a deleted key back.
+                    let is_harmless = stored.method == Method::Repair
+                        && (stored.operation == last.read.id || !last.was_removed);
+                    last.is_alone &= is_harmless || stored.at < last.read.invoked;
                 }
             }
             Event::Invoked(write) => {
