@@ -1,0 +1,368 @@
+"""Measures whole commands beside those of a baseline, and prints a table of ratios.
+
+    python3 experiments/benches/commands.py target/release/tidemark --history porcupine/test_data/kv/c50-bad.txt
+    python3 experiments/benches/commands.py target/release/tidemark --lengths
+
+The two programs take turns, so that a change in the machine's speed affects both. CPU time is that of all processes that a
+command starts. Peak memory is that of the largest of them, and never below this script's own. It needs Linux.
+"""
+
+import argparse
+import ctypes
+import json
+import os
+import re
+import shlex
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+TARGET = TOP / "target"
+BASELINE = "56c0e26"
+NAMES = ["sweep", "sim", "no-history", "fuzz", "real", "check", "proxy"]
+BROKEN_KEY = re.compile(r"key .*(no linearizable order|not linearizable)")
+EXIT_INVALID, EXIT_BROKEN_PROMISE = 1, 9
+PR_SET_CHILD_SUBREAPER = 36
+
+
+@dataclass(frozen=True)
+class Command:
+    """The arguments of a program, and the exit codes that are no failure."""
+
+    words: tuple[str, ...]
+    codes: tuple[int, ...] = (0,)
+
+
+@dataclass(frozen=True)
+class Cost:
+    """What one run of a command took. A figure that it does not have is `None`."""
+
+    cpu_s: float
+    wall_s: float
+    memory_mb: float
+    files_mb: float
+    first_broken_key_s: float | None
+    operations: int | None
+    availability: float | None
+    code: int
+
+
+@dataclass(frozen=True)
+class Figure:
+    """A line of the table. Its ratio is above 1 if the program beats the baseline."""
+
+    title: str
+    of: Callable[[Cost], float | None]
+    more_is_better: bool = False
+
+
+@dataclass(frozen=True)
+class Row:
+    """A command, what the baseline runs for it, and its figures with their aims."""
+
+    command: Command
+    baseline: Command
+    figures: Sequence[tuple[Figure, str]]
+
+
+CPU = Figure("CPU time (s)", lambda cost: cost.cpu_s)
+WALL = Figure("wall time (s)", lambda cost: cost.wall_s)
+MEMORY = Figure("peak memory (MB)", lambda cost: cost.memory_mb)
+FILES = Figure("files (MB)", lambda cost: cost.files_mb)
+FIRST = Figure("first broken key (s)", lambda cost: cost.first_broken_key_s)
+OPERATIONS = Figure("operations", lambda cost: cost.operations, True)
+AVAILABILITY = Figure("availability", lambda cost: cost.availability, True)
+
+
+def simulated(seconds: int, *flags: str) -> Command:
+    words = f"run quickstart --backend sim --set duration={seconds}s".split()
+    return Command((*words, *flags))
+
+
+def rows(quick: bool, history: Path | None) -> dict[str, Row]:
+    """The rows that can be measured, by name."""
+    seconds, seeds = (20, 50) if quick else (2000, 2000)
+    sweep = Command(("run", "base-matrix", *(["--seeds", "1"] if quick else [])))
+    sim = simulated(seconds)
+    fuzz = Command(
+        ("fuzz", "--from", "1", "--seeds", str(seeds)), (0, EXIT_BROKEN_PROMISE)
+    )
+    rate = Figure("seeds per CPU-second", lambda cost: seeds / cost.cpu_s, True)
+    short = (
+        "--set duration=4s --set settle=1s --set fault[0].at=2s --set fault[0].for=1s"
+    )
+    real = Command(("run", "quickstart", *(short.split() if quick else [])))
+    rest = [(WALL, ""), (MEMORY, ""), (FILES, "")]
+    found = {
+        "sweep": Row(sweep, sweep, [(CPU, "5"), *rest]),
+        "sim": Row(
+            sim,
+            sim,
+            [(CPU, "3"), (WALL, ""), (MEMORY, "2"), (FILES, "1"), (OPERATIONS, "")],
+        ),
+        "no-history": Row(
+            simulated(seconds, "--no-history"),
+            sim,
+            [(CPU, "6"), (WALL, ""), (MEMORY, "2"), (FILES, ""), (OPERATIONS, "")],
+        ),
+        "fuzz": Row(fuzz, fuzz, [(rate, "3"), (CPU, ""), *rest]),
+        "real": Row(
+            real, real, [(CPU, "3"), *rest, (OPERATIONS, ""), (AVAILABILITY, "")]
+        ),
+    }
+    if history is not None:
+        check = Command(("check", str(history.resolve())), (EXIT_INVALID,))
+        figures = [(FIRST, "as soon as Porcupine"), (CPU, ""), (WALL, ""), (MEMORY, "")]
+        found["check"] = Row(check, check, figures)
+    return found
+
+
+def measure(program: Path, command: Command, scratch: Path) -> Cost:
+    """Runs a command in a folder of its own, and deletes that. Exits if the command fails."""
+    words = [str(program), *command.words]
+    with tempfile.TemporaryDirectory(dir=scratch, prefix="commands-") as folder:
+        began = time.monotonic()
+        first, lines = None, []
+        with subprocess.Popen(
+            words,
+            cwd=folder,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+        ) as child:
+            for line in child.stdout or []:
+                if first is None and BROKEN_KEY.match(line):
+                    first = time.monotonic() - began
+                lines.append(line)
+            code, cpu_s, memory_mb = wait_for_all(child.pid)
+            child.returncode = code
+        wall_s = time.monotonic() - began
+        if code not in command.codes:
+            sys.exit(f"{''.join(lines[-30:])}\n{shlex.join(words)}: exit code {code}")
+        files_mb = size(Path(folder)) / 1e6
+        operations, availability = outcome(Path(folder, "results/latest/metrics.json"))
+    print(f"{cpu_s:8.2f} CPU-s  {shlex.join(words)}", file=sys.stderr, flush=True)
+    return Cost(
+        cpu_s, wall_s, memory_mb, files_mb, first, operations, availability, code
+    )
+
+
+def adopt_orphans() -> None:
+    """Makes this process the parent of those that a command leaves behind, so that their time counts."""
+    one = ctypes.c_ulong(1)
+    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, one) != 0:
+        sys.exit(f"cannot adopt processes: {os.strerror(ctypes.get_errno())}")
+
+
+def wait_for_all(child: int) -> tuple[int, float, float]:
+    """Returns the child's exit code, and the CPU seconds and peak MB of all processes."""
+    _, status, usage = os.wait4(child, 0)
+    usages = [usage]
+    try:
+        while True:
+            usages.append(os.wait4(-1, 0)[2])
+    except ChildProcessError:
+        cpu_s = sum(usage.ru_utime + usage.ru_stime for usage in usages)
+        memory_mb = max(usage.ru_maxrss for usage in usages) * 1024 / 1e6
+        return os.waitstatus_to_exitcode(status), cpu_s, memory_mb
+
+
+def size(folder: Path) -> int:
+    """The bytes of all files in a folder. Links are not followed."""
+    walk = os.walk(folder)
+    paths = (Path(place, name) for place, _, names in walk for name in names)
+    return sum(path.lstat().st_size for path in paths)
+
+
+def outcome(metrics: Path) -> tuple[int | None, float | None]:
+    """The operations and availability of a single run. Exits if the run was cut short."""
+    figures = json.loads(metrics.read_text()) if metrics.exists() else {}
+    if "run" not in figures:
+        return None, None
+    if figures["run"]["ended"] != "ended":
+        sys.exit(f"a run did not reach its end: {figures['run']}")
+    return figures["run"]["operations"], figures["whole"]["availability"]["share"]
+
+
+def built_baseline() -> Path:
+    """Builds the baseline as its README says, unless that was done before."""
+    program = TARGET / f"baseline-{BASELINE}" / "tidemark"
+    if program.exists():
+        return program
+    program.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=program.parent) as folder:
+        archive, target = Path(folder, "source.tar"), Path(folder, "target")
+        # Settings of the compiler in the environment would make it another build.
+        settings = re.compile(r"CARGO_PROFILE_.*|.*RUSTFLAGS")
+        names = [name for name in os.environ if not settings.fullmatch(name)]
+        environment = {name: os.environ[name] for name in names}
+        environment["CARGO_TARGET_DIR"] = str(target)
+        for words in [
+            ["git", "-C", str(TOP), "archive", "--output", str(archive), BASELINE],
+            ["tar", "--extract", "--file", str(archive)],
+            ["cargo", "build", "--release"],
+        ]:
+            if subprocess.call(words, cwd=folder, env=environment) != 0:
+                sys.exit(f"the baseline cannot be built: {shlex.join(words)} failed")
+        (target / "release/tidemark").rename(program)
+    return program
+
+
+def number(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def print_line(*cells: str) -> None:
+    print(f"| {' | '.join(cells)} |", flush=True)
+
+
+def print_head(*titles: str) -> None:
+    print_line(*titles)
+    print_line(*["---"] * len(titles))
+
+
+def values(figure: Figure, costs: Sequence[Cost]) -> list[float]:
+    found = [value for value in map(figure.of, costs) if value is not None]
+    if len(found) < len(costs):
+        sys.exit(f"a command gave no figure for: {figure.title}")
+    return found
+
+
+def cells(figure: Figure, baseline: Sequence[Cost], own: Sequence[Cost]) -> list[str]:
+    """Both medians, and the median and range of the ratios within each round."""
+    old, new = values(figure, baseline), values(figure, own)
+    pairs = list(zip(new, old) if figure.more_is_better else zip(old, new))
+    ratio = ""
+    if all(below > 0 for _, below in pairs):
+        ratios = [above / below for above, below in pairs]
+        ratio = number(statistics.median(ratios))
+        if number(min(ratios)) != number(max(ratios)):
+            ratio += f" [{number(min(ratios))}, {number(max(ratios))}]"
+    return [number(statistics.median(old)), number(statistics.median(new)), ratio]
+
+
+def compare(options: argparse.Namespace) -> None:
+    """Measures the chosen rows with both programs, and prints the table."""
+    known = rows(options.quick, options.history)
+    chosen = [known[name] for name in options.rows if name in known]
+    baseline = options.baseline or (built_baseline() if chosen else None)
+    programs = {"baseline": baseline, "program": options.program}
+    # Rows with the same command share its runs.
+    costs: dict[tuple[str, Command], list[Cost]] = {}
+    for row in chosen:
+        costs["baseline", row.baseline], costs["program", row.command] = [], []
+    rounds = options.rounds or (1 if options.quick else 3)
+    for turn in range(rounds):
+        for side, command in reversed(costs) if turn % 2 else costs:
+            cost = measure(programs[side], command, options.scratch)
+            costs[side, command].append(cost)
+
+    print_head("command", "figure", "baseline", "program", "ratio", "aim")
+    for row in chosen:
+        old, new = costs["baseline", row.baseline], costs["program", row.command]
+        title = f"`{' '.join(Path(word).name for word in row.command.words)}`"
+        for figure, aim in row.figures:
+            print_line(title, figure.title, *cells(figure, old, new), aim)
+            title = ""
+    if "check" in options.rows and "check" not in known:
+        print_line("`check`", "not run: it needs `--history`", "", "", "", "")
+    if "proxy" in options.rows:
+        how = "not run here: `netfuzz/benches/proxies/run.sh` measures it"
+        aim = "1 times haproxy per CPU-second, at 1, 16 and 128 calls"
+        print_line("gRPC through the proxy", how, "", "", "", aim)
+    print(f"\nRounds: {rounds}. Figures are medians, with the range in brackets.")
+    print("A ratio above 1 means that the program beats the baseline.")
+    if options.quick:
+        print("The aims are for the full sizes, not for those of `--quick`.")
+    for (side, command), runs in costs.items():
+        if any(cost.code == EXIT_BROKEN_PROMISE for cost in runs):
+            words = shlex.join(command.words)
+            print(f"The {side} found a broken promise in `{words}`.", end=" ")
+            print("Its time includes shrinking the plan.")
+
+
+def lengths(options: argparse.Namespace) -> None:
+    """Prints the cost of ever longer simulated runs, with and without the history."""
+    durations = options.lengths or ([20, 40] if options.quick else [200, 2000, 20000])
+    figures = [OPERATIONS, CPU, WALL, MEMORY, FILES]
+    print_head("duration", "history", *(figure.title for figure in figures))
+    for history, flags in [("written", []), ("left out", ["--no-history"])]:
+        mb_per_second = 0.0
+        for seconds in sorted(durations):
+            head = f"{seconds:,} s", history
+            needed_mb = mb_per_second * seconds
+            if needed_mb * 1.1 > shutil.disk_usage(options.scratch).free / 1e6:
+                why = f"not run: no room for {number(needed_mb)} MB of files"
+                print_line(*head, why, *[""] * (len(figures) - 1))
+                continue
+            command = simulated(seconds, *flags)
+            costs = [
+                measure(options.program, command, options.scratch)
+                for _ in range(options.rounds or 1)
+            ]
+            mb_per_second = costs[0].files_mb / seconds
+            medians = (statistics.median(values(figure, costs)) for figure in figures)
+            print_line(*head, *map(number, medians))
+
+
+def existing(text: str) -> Path:
+    if not Path(text).is_file():
+        raise argparse.ArgumentTypeError(f"there is no file {text}")
+    return Path(text).resolve()
+
+
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"{text} is not a whole number above 0")
+    return int(text)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    add = parser.add_argument
+    add("program", type=existing, help="the `tidemark` to measure")
+    add(
+        "--baseline",
+        type=existing,
+        help=f"the `tidemark` to compare with; by default {BASELINE}, built once under target/",
+    )
+    add("--history", type=existing, help="Porcupine's test_data/kv/c50-bad.txt")
+    add("--rows", nargs="+", choices=NAMES, default=NAMES, help="by default all")
+    add("--rounds", type=positive, help="by default 3, or 1 with --quick or --lengths")
+    add("--quick", action="store_true", help="use small sizes")
+    add(
+        "--lengths",
+        nargs="*",
+        type=positive,
+        metavar="SECONDS",
+        help="measure only the program, on simulated runs of these durations; by default "
+        "200 2000 20000, or 150,000 to 15 million operations and up to 24 GB of files",
+    )
+    add(
+        "--scratch",
+        type=Path,
+        default=TARGET,
+        help="where results are written until they are deleted; by default target/",
+    )
+    options = parser.parse_args()
+    options.scratch.mkdir(parents=True, exist_ok=True)
+    adopt_orphans()
+    if options.lengths is None:
+        compare(options)
+    else:
+        lengths(options)
+
+
+if __name__ == "__main__":
+    main()
