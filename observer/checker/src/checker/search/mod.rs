@@ -15,6 +15,7 @@
 //! Reference: Wing and Gong, Testing and verifying concurrent objects, 1993, §3; Lowe, Testing for linearizability, 2017, §4
 //! (remembered configurations, a linked list of calls and returns).
 
+mod best;
 mod events;
 mod order;
 mod pending;
@@ -24,6 +25,7 @@ use super::budget::{Budget, Doubt};
 use super::model::{Model, Object, Pending};
 use super::report::{Finding, Verdict};
 use crate::recording::{Call, Recording};
+use best::Best;
 use events::{Definite, Event, Events, Links};
 use foldhash::fast::FixedState;
 use order::Order;
@@ -133,15 +135,6 @@ enum Cursor {
         group: u32,
         returning: u32,
     },
-}
-
-#[derive(Default)]
-struct Best {
-    /// The operation at whose return the search was stuck.
-    failing: Option<u32>,
-    path: Vec<usize>,
-    /// The length of the prefix that `path` still shares with the search's path.
-    shared: usize,
 }
 
 impl<'a> Calls<'a> {
@@ -418,54 +411,5 @@ impl Search {
         }
         self.best.shared = self.best.shared.min(self.path.len());
         cursor
-    }
-
-    /// Records how far the search came before it was stuck at the return of an operation.
-    fn stuck(&mut self, failing: u32) {
-        let place = |number| self.events.place_of_return(number);
-        if self
-            .best
-            .failing
-            .is_some_and(|best| place(best) >= place(failing))
-        {
-            return;
-        }
-        self.best.failing = Some(failing);
-        self.best.path.truncate(self.best.shared);
-        self.best
-            .path
-            .extend_from_slice(&self.path[self.best.shared..]);
-        self.best.shared = self.path.len();
-    }
-
-    fn failing(&self) -> Option<&Definite> {
-        self.best
-            .failing
-            .map(|number| &self.definite[number as usize])
-    }
-
-    /// The best path, followed by everything else that returned before the search was stuck, which is possible in any state.
-    fn prefix(&self) -> Vec<usize> {
-        let mut path = self.best.path.clone();
-        let Some(failing) = self.best.failing else {
-            path.extend_from_slice(&self.path[self.best.shared..]);
-            return path;
-        };
-        let place = |number: &u32| self.events.place_of_return(*number);
-        let mut placed = path.clone();
-        placed.sort_by(Ord::cmp);
-        let numbers = 0..self.definite.len() as u32;
-        let is_missing = |number: &u32| {
-            let index = self.definite[*number as usize].index;
-            place(number) < place(&failing) && placed.binary_search(&index).is_err()
-        };
-        let mut missing: Vec<u32> = numbers.filter(is_missing).collect();
-        missing.sort_by_key(place);
-        path.extend(
-            missing
-                .into_iter()
-                .map(|number| self.definite[number as usize].index),
-        );
-        path
     }
 }
