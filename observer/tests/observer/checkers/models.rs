@@ -3,6 +3,7 @@
 use crate::checkers::definition::{self, apply};
 use crate::checkers::laws::{Shares, searched};
 use crate::checkers::random::{Draft, Shape, all, drafts, law, recording};
+use crate::checkers::script::stories;
 use proptest::prelude::*;
 use tidemark_observer::checker::model::ENTRIES;
 use tidemark_observer::checker::{Budget, Model, Verdict, search};
@@ -198,4 +199,20 @@ fn many_operations_of_unknown_outcome_do_not_make_a_search_explode() {
         assert_eq!(finding.linearizable, Verdict::False, "{name}");
         assert_eq!(finding.failing, Some(failing), "{name}");
     }
+}
+
+/// If this fails, the search tries every order of appends that no read can tell apart.
+#[test]
+fn appends_that_are_overwritten_unseen_do_not_make_a_search_explode() {
+    let appends: String = (0..12)
+        .map(|number| format!("p{number} append x \"{number}\" 0..10\n"))
+        .collect();
+    let rest = "p1 write x \"a\" 20..30\np1 read x \"a7\" 40..50";
+    let recording = &stories(&format!("== unseen\n{appends}{rest}\n= x:"))[0].recording;
+    let model = Model::new("kv-append", None).unwrap();
+    let mut never = || false;
+    let mut budget = Budget::new(1 << 20, &mut never);
+    let finding = search(recording, &all(recording), &model, &mut budget);
+    assert_eq!(finding.linearizable, Verdict::False);
+    assert_eq!((finding.failing, finding.prefix.len()), (Some(13), 13));
 }

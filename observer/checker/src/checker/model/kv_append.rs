@@ -4,6 +4,7 @@ use super::{Admitted, Entry, Object, Pending};
 use crate::recording::{Call, Value};
 use foldhash::fast::FixedState;
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 pub(super) const ENTRY: Entry = Entry {
@@ -22,28 +23,28 @@ const TEXT: Admitted = Admitted {
     admits: |value| matches!(value, Value::Text(_)),
 };
 
-/// A state is the number of a text and of how it came about. Equal texts may have several numbers, which costs time but is
-/// correct.
+/// A state is a text as far as reads can tell: all texts that no read begins with are one state, since appending never makes
+/// them readable again. So a search does not try every order of appends that are overwritten unseen.
 struct Text {
     calls: Vec<Access>,
+    /// The texts that reads returned, sorted, so that those with the same beginning are neighbours.
+    returned: Vec<Arc<str>>,
     states: Vec<State>,
-    /// The state that results from appending a call's piece to another state, or to nothing.
-    numbers: HashMap<(Option<u32>, u32), u32, FixedState>,
-    /// Whether a state's text is a prefix of what a read returned.
-    begins: HashMap<(u32, u32), bool, FixedState>,
+    numbers: HashMap<State, u32, FixedState>,
 }
 
 enum Access {
-    /// `None` if the read did not return a text.
-    Read(Option<Arc<str>>),
-    Write(Arc<str>),
+    /// The place of its text in `returned`; `None` if the read did not return a text.
+    Read(Option<usize>),
+    /// The state that it leaves.
+    Write(u32),
     Append(Arc<str>),
 }
 
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct State {
-    /// The state that the last piece was appended to; `None` if that piece is the whole text.
-    before: Option<u32>,
-    piece: Arc<str>,
+    /// The places in `returned` of the texts that begin with this one.
+    begins: Range<usize>,
     length: usize,
 }
 
@@ -53,90 +54,94 @@ fn object(initial: &Value, calls: &[&Call]) -> Box<dyn Object> {
         Value::Nil | Value::Integer(_) | Value::List(_) => None,
     };
     let expect = |value| text(value).expect("the model admits texts only");
-    let accesses = calls.iter().map(|access| match access {
-        Call::Read(Some(value)) => Access::Read(text(value)),
-        Call::Write(value) => Access::Write(expect(value)),
-        Call::Append(value) => Access::Append(expect(value)),
-        Call::Read(None) | Call::Cas(..) | Call::Add(_) => {
-            unreachable!("the model does not support {access}")
-        }
+    let returned = calls.iter().filter_map(|call| match call {
+        Call::Read(value) => value.as_ref().and_then(text),
+        Call::Write(_) | Call::Append(_) | Call::Cas(..) | Call::Add(_) => None,
     });
-    let piece = expect(initial);
-    let beginning = State {
-        before: None,
-        length: piece.len(),
-        piece,
+    let mut returned: Vec<_> = returned.collect();
+    returned.sort_unstable();
+    let empty = State {
+        begins: 0..returned.len(),
+        length: 0,
     };
-    Box::new(Text {
-        calls: accesses.collect(),
-        states: vec![beginning],
+    let mut object = Text {
+        calls: Vec::with_capacity(calls.len()),
+        returned,
+        states: Vec::new(),
         numbers: HashMap::default(),
-        begins: HashMap::default(),
-    })
+    };
+    // The first state to get a number is the initial one.
+    object.number(object.appended(&empty, &expect(initial)));
+    for call in calls {
+        let access = match call {
+            Call::Read(Some(value)) => {
+                Access::Read(text(value).and_then(|text| object.returned.binary_search(&text).ok()))
+            }
+            Call::Write(value) => {
+                Access::Write(object.number(object.appended(&empty, &expect(value))))
+            }
+            Call::Append(value) => Access::Append(expect(value)),
+            Call::Read(None) | Call::Cas(..) | Call::Add(_) => {
+                unreachable!("the model does not support {call}")
+            }
+        };
+        object.calls.push(access);
+    }
+    Box::new(object)
 }
 
 impl Text {
-    fn put(&mut self, before: Option<u32>, call: u32, piece: Arc<str>) -> u32 {
-        let next = self.states.len() as u32;
-        let state = *self.numbers.entry((before, call)).or_insert(next);
-        if state == next {
-            let length = before.map_or(0, |before| self.states[before as usize].length);
-            self.states.push(State {
-                before,
-                length: length + piece.len(),
-                piece,
-            });
+    fn appended(&self, state: &State, piece: &str) -> State {
+        let length = state.length + piece.len();
+        let compare = |text: &Arc<str>| {
+            text.as_bytes()[state.length..length.min(text.len())].cmp(piece.as_bytes())
+        };
+        let texts = &self.returned[state.begins.clone()];
+        let before = texts.partition_point(|text| compare(text).is_lt());
+        let count = texts[before..].partition_point(|text| compare(text).is_eq());
+        if count == 0 {
+            return UNREAD;
         }
-        state
+        let first = state.begins.start + before;
+        State {
+            begins: first..first + count,
+            length,
+        }
     }
 
-    fn is_beginning(&mut self, state: u32, read: u32) -> bool {
-        let Access::Read(Some(text)) = &self.calls[read as usize] else {
-            return false;
-        };
-        // Walk back to a state whose answer is known, then forward again to fill in the others.
-        let mut unknown = Vec::new();
-        let mut known = true;
-        let mut at = Some(state);
-        while let Some(state) = at {
-            if let Some(begins) = self.begins.get(&(state, read)) {
-                known = *begins;
-                break;
-            }
-            unknown.push(state);
-            at = self.states[state as usize].before;
-        }
-        for state in unknown.into_iter().rev() {
-            let State { piece, length, .. } = &self.states[state as usize];
-            let stands = text.as_bytes().get(length - piece.len()..*length);
-            known = known && stands == Some(piece.as_bytes());
-            self.begins.insert((state, read), known);
-        }
-        known
+    fn number(&mut self, state: State) -> u32 {
+        *self.numbers.entry(state).or_insert_with_key(|state| {
+            self.states.push(state.clone());
+            self.states.len() as u32 - 1
+        })
     }
 }
 
 impl Object for Text {
     fn step(&mut self, state: u32, call: u32) -> Option<u32> {
+        let held = &self.states[state as usize];
         match &self.calls[call as usize] {
-            Access::Read(Some(text)) => {
-                let is_as_long = text.len() == self.states[state as usize].length;
-                (is_as_long && self.is_beginning(state, call)).then_some(state)
+            Access::Read(Some(place)) => {
+                let is_as_long = self.returned[*place].len() == held.length;
+                (is_as_long && held.begins.contains(place)).then_some(state)
             }
             Access::Read(None) => None,
-            Access::Write(text) => {
-                let text = text.clone();
-                Some(self.put(None, call, text))
-            }
-            Access::Append(text) => {
-                let text = text.clone();
-                Some(self.put(Some(state), call, text))
-            }
+            Access::Write(state) => Some(*state),
+            Access::Append(_) if *held == UNREAD => Some(state),
+            Access::Append(piece) => Some(self.number(self.appended(held, piece))),
         }
     }
 
     fn may_lead(&mut self, state: u32, read: u32) -> bool {
-        self.is_beginning(state, read)
+        let begins = &self.states[state as usize].begins;
+        matches!(&self.calls[read as usize], Access::Read(Some(place)) if begins.contains(place))
+    }
+
+    fn is_noticed(&self, call: u32) -> bool {
+        match self.calls[call as usize] {
+            Access::Write(state) => self.states[state as usize] != UNREAD,
+            Access::Read(_) | Access::Append(_) => true,
+        }
     }
 
     fn overwrites(&self, call: u32) -> bool {
@@ -148,8 +153,12 @@ impl Object for Text {
     }
 
     fn bytes(&self) -> usize {
-        self.states.len() * (size_of::<State>() + ENTRY_BYTES) + self.begins.len() * ENTRY_BYTES
+        self.states.len() * (size_of::<State>() + 2 * size_of::<(State, u32)>())
     }
 }
 
-const ENTRY_BYTES: usize = 32;
+/// Any text that no read begins with.
+const UNREAD: State = State {
+    begins: 0..0,
+    length: 0,
+};
