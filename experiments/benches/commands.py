@@ -201,17 +201,18 @@ def built_baseline() -> Path:
     program.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=program.parent) as folder:
         archive, target = Path(folder, "source.tar"), Path(folder, "target")
-        # Settings of the compiler in the environment would make it another build.
+        manifest = Path(folder, "Cargo.toml")
+        # Compiler settings in the environment, or in this checkout's `.cargo`, would make it another build.
         settings = re.compile(r"CARGO_PROFILE_.*|.*RUSTFLAGS")
         names = [name for name in os.environ if not settings.fullmatch(name)]
         environment = {name: os.environ[name] for name in names}
         environment["CARGO_TARGET_DIR"] = str(target)
         for words in [
             ["git", "-C", str(TOP), "archive", "--output", str(archive), BASELINE],
-            ["tar", "--extract", "--file", str(archive)],
-            ["cargo", "build", "--release"],
+            ["tar", "--extract", "--file", str(archive), "--directory", folder],
+            ["cargo", "build", "--release", "--manifest-path", str(manifest)],
         ]:
-            if subprocess.call(words, cwd=folder, env=environment) != 0:
+            if subprocess.call(words, cwd="/", env=environment, stdout=sys.stderr) != 0:
                 sys.exit(f"the baseline cannot be built: {shlex.join(words)} failed")
         (target / "release/tidemark").rename(program)
     return program
