@@ -7,6 +7,8 @@ pub struct Budget<'a> {
     memory: usize,
     is_over: &'a mut dyn FnMut() -> bool,
     unasked: usize,
+    /// The steps before the last question.
+    asked: u64,
     was_over: bool,
 }
 
@@ -25,13 +27,14 @@ pub enum Doubt {
 }
 
 impl<'a> Budget<'a> {
-    /// Lets the search of each key hold `memory` bytes, until `is_over` returns true. With too little memory, searches end
+    /// Lets searches hold `memory` bytes together, until `is_over` returns true. A search that needs more by itself ends
     /// without a verdict. `is_over` is called about once a millisecond.
     pub fn new(memory: usize, is_over: &'a mut dyn FnMut() -> bool) -> Self {
         Self {
             memory,
             is_over,
             unasked: 0,
+            asked: 0,
             was_over: false,
         }
     }
@@ -40,13 +43,27 @@ impl<'a> Budget<'a> {
     pub(crate) fn spend(&mut self, steps: usize) -> Result<(), Doubt> {
         self.unasked += steps;
         if self.unasked >= STEPS_BETWEEN_QUESTIONS {
-            self.unasked = 0;
+            self.asked += std::mem::take(&mut self.unasked) as u64;
             self.was_over = self.was_over || (self.is_over)();
         }
         if self.was_over {
             return Err(Doubt::Time);
         }
         Ok(())
+    }
+
+    /// The steps counted so far.
+    pub(crate) fn spent(&self) -> u64 {
+        self.asked + self.unasked as u64
+    }
+
+    /// Lets the time be up from now on.
+    pub(crate) fn end(&mut self) {
+        self.was_over = true;
+    }
+
+    pub(crate) fn memory(&self) -> usize {
+        self.memory
     }
 
     /// Sorts long arrays in parts and checks the time in between. The final sort only has to merge the sorted parts.

@@ -8,6 +8,7 @@ mod report;
 mod score;
 mod search;
 mod shrink;
+mod turns;
 mod zones;
 
 pub use budget::{Budget, Doubt};
@@ -17,18 +18,34 @@ pub use score::stream::{Score, Scores, Stream};
 pub use search::search;
 pub use shrink::shrink;
 
-use crate::recording::Recording;
+use crate::recording::{Recording, Times};
 use foldhash::fast::FixedState;
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
+use std::ops::ControlFlow;
 use std::sync::Arc;
+use turns::Turns;
 use zones::{Clustered, Clusters};
 
-/// Checks every key of a recording against a model, as far as the budget allows. Fails if the model does not support an
-/// operation.
+/// Checks every key of a recording against a model, as far as the budget allows. Keys that need a search take turns. Fails if the
+/// model does not support an operation.
 pub fn check(
     recording: &Recording,
     model: &Model,
     budget: &mut Budget<'_>,
+) -> Result<Report, ModelError> {
+    check_and_tell(recording, model, budget, &mut |_, _| {
+        ControlFlow::Continue(())
+    })
+}
+
+/// Does what [`check`] does, and tells `broken` of each key as soon as it is found not to be linearizable. If that breaks, the key
+/// gets its scores, and then the budget's time is up.
+#[doc(hidden)]
+pub fn check_and_tell(
+    recording: &Recording,
+    model: &Model,
+    budget: &mut Budget<'_>,
+    broken: &mut dyn FnMut(&str, &Finding) -> ControlFlow<()>,
 ) -> Result<Report, ModelError> {
     let mut keys = Keys::default();
     for (index, operation) in recording.operations.iter().enumerate() {
@@ -38,46 +55,94 @@ pub fn check(
         }
         keys.add(index, &operation.key);
     }
-    let keys = keys.operations;
-    let mut verdicts = Vec::with_capacity(keys.len());
-    // Verdicts come first, in case there is not enough time for the scores.
-    for (_, operations) in &keys {
-        verdicts.push(place(recording, operations, model, budget));
+    let mut findings = Findings {
+        times: recording.times,
+        broken,
+        unscored: VecDeque::new(),
+        reports: Vec::new(),
+    };
+    let mut turns = Turns::new(recording, model);
+    for (key, operations) in keys.operations {
+        match without_search(recording, &operations, model, budget) {
+            Some((finding, clusters)) => findings.add(key, finding, clusters, budget),
+            None => turns.add(key, operations),
+        }
     }
-    let reports = keys.into_iter().zip(verdicts);
-    let reports = reports.map(|((key, _), (finding, clusters))| {
-        let mut report = KeyReport::new(finding);
-        report.score(clusters, recording.times, budget);
-        (key, report)
-    });
-    Ok(Report::new(reports.collect()))
+    let unscored = match model.is_register() {
+        true => Unscored::ValuesRepeat,
+        false => Unscored::NoRegister,
+    };
+    // Verdicts come first, in case there is not enough time for the scores. Beside long searches, the scores get a turn too.
+    while let Some(steps) = turns.round(budget, |key, finding, budget| {
+        findings.add(key, finding, Err(unscored), budget);
+    }) {
+        findings.score(steps, budget);
+    }
+    findings.score(u64::MAX, budget);
+    Ok(Report::new(findings.reports.into_iter().collect()))
 }
 
-/// Looks for a linearization of one key's operations in the fastest way. Also returns their clusters, or why there are none.
-fn place(
+/// Judges one key's operations, unless that takes a search. Also returns their clusters, or why there are none.
+fn without_search(
     recording: &Recording,
     operations: &[usize],
     model: &Model,
     budget: &mut Budget<'_>,
-) -> (Finding, Result<Clusters, Unscored>) {
+) -> Option<(Finding, Result<Clusters, Unscored>)> {
     if !model.is_register() {
-        let finding = search(recording, operations, model, budget);
-        return (finding, Err(Unscored::NoRegister));
+        return None;
     }
     let unknown = |doubt| {
         let finding = Finding::unknown(doubt, Vec::new());
-        (finding, Err(Unscored::Doubt(doubt)))
+        Some((finding, Err(Unscored::Doubt(doubt))))
     };
     match Clusters::of(recording, operations, model.initial(), budget) {
         Ok(Clustered::Clusters(clusters)) => {
-            (zones::check(recording, &clusters, budget), Ok(clusters))
+            Some((zones::check(recording, &clusters, budget), Ok(clusters)))
         }
-        Ok(Clustered::ValuesRepeat) => {
-            let finding = search(recording, operations, model, budget);
-            (finding, Err(Unscored::ValuesRepeat))
-        }
+        Ok(Clustered::ValuesRepeat) => None,
         Ok(Clustered::Siblings(line)) => unknown(Doubt::Siblings(line)),
         Err(doubt) => unknown(doubt),
+    }
+}
+
+/// The keys that have a verdict.
+struct Findings<'a> {
+    times: Times,
+    broken: &'a mut dyn FnMut(&str, &Finding) -> ControlFlow<()>,
+    /// The places in `reports` that still lack their scores.
+    unscored: VecDeque<(usize, Result<Clusters, Unscored>)>,
+    reports: Vec<(Arc<str>, KeyReport)>,
+}
+
+impl Findings<'_> {
+    fn add(
+        &mut self,
+        key: Arc<str>,
+        finding: Finding,
+        clusters: Result<Clusters, Unscored>,
+        budget: &mut Budget<'_>,
+    ) {
+        let is_last =
+            finding.linearizable == Verdict::False && (self.broken)(&key, &finding).is_break();
+        let mut report = KeyReport::new(finding);
+        if is_last {
+            report.score(clusters, self.times, budget);
+            budget.end();
+        } else {
+            self.unscored.push_back((self.reports.len(), clusters));
+        }
+        self.reports.push((key, report));
+    }
+
+    /// Scores keys until it has spent this many steps.
+    fn score(&mut self, steps: u64, budget: &mut Budget<'_>) {
+        let began = budget.spent();
+        while budget.spent() - began < steps
+            && let Some((place, clusters)) = self.unscored.pop_front()
+        {
+            self.reports[place].1.score(clusters, self.times, budget);
+        }
     }
 }
 

@@ -38,7 +38,7 @@ impl Search {
     }
 
     /// The best path, followed by everything else that returned before the search was stuck, which is possible in any state.
-    pub(super) fn prefix(&self) -> Vec<usize> {
+    pub(in crate::checker) fn prefix(&self) -> Vec<usize> {
         let mut path = self.best.path.clone();
         let Some(failing) = self.best.failing else {
             path.extend_from_slice(&self.path[self.best.shared..]);

@@ -42,43 +42,21 @@ pub fn search(
     model: &Model,
     budget: &mut Budget<'_>,
 ) -> Finding {
-    let mut calls = Calls::default();
-    let mut definite = Vec::new();
-    let mut unknown = Vec::new();
-    for &index in operations {
-        if let Err(doubt) = budget.spend(1) {
-            return Finding::unknown(doubt, Vec::new());
-        }
-        let operation = &recording.operations[index];
-        let only_reads = matches!(operation.call, Call::Read(_));
-        // A read of unknown value fits any state.
-        let tells = operation.call != Call::Read(None);
-        match operation.outcome {
-            Outcome::Ok if tells => definite.push(Definite {
-                index,
-                call: calls.number(&operation.call),
-                start: operation.start,
-                end: operation.end,
-            }),
-            Outcome::Unknown if !only_reads => {
-                unknown.push((calls.number(&operation.call), operation.start, index));
-            }
-            Outcome::Ok | Outcome::Unknown | Outcome::Failed => {}
-        }
-    }
-    let entry = model.entry();
-    let object = (entry.object)(model.initial(), &calls.distinct);
-    unknown.retain(|(call, ..)| object.is_noticed(*call));
-    match Search::new(
-        definite,
-        Unknowns::new(unknown),
-        object,
-        entry.pending,
-        budget,
-    ) {
-        Ok(search) => search.run(budget),
+    let endless = Turn {
+        steps: u64::MAX,
+        bytes: usize::MAX,
+    };
+    match Search::of(recording, operations, model, budget) {
+        Ok(mut search) => search.resume(endless, budget).expect("its turn never ends"),
         Err(doubt) => Finding::unknown(doubt, Vec::new()),
     }
+}
+
+/// A search pauses once it has spent this many steps since it began, or holds more than this many bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Turn {
+    pub(super) steps: u64,
+    pub(super) bytes: usize,
 }
 
 #[derive(Default)]
@@ -87,7 +65,7 @@ struct Calls<'a> {
     distinct: Vec<&'a Call>,
 }
 
-struct Search {
+pub(super) struct Search {
     definite: Vec<Definite>,
     events: Events,
     /// The reads, sorted by return, and the operations that overwrite, sorted by start.
@@ -106,6 +84,10 @@ struct Search {
     /// The operations that have taken effect, as indices in the recording.
     path: Vec<usize>,
     best: Best,
+    /// `None` if the last step must be taken back.
+    cursor: Option<Cursor>,
+    /// The steps counted against the budget.
+    spent: u64,
 }
 
 /// A step of the search, with the values it replaced.
@@ -149,6 +131,44 @@ impl<'a> Calls<'a> {
 }
 
 impl Search {
+    /// Prepares what [`search`] does.
+    pub(super) fn of(
+        recording: &Recording,
+        operations: &[usize],
+        model: &Model,
+        budget: &mut Budget<'_>,
+    ) -> Result<Self, Doubt> {
+        let mut calls = Calls::default();
+        let mut definite = Vec::new();
+        let mut unknown = Vec::new();
+        for &index in operations {
+            budget.spend(1)?;
+            let operation = &recording.operations[index];
+            let only_reads = matches!(operation.call, Call::Read(_));
+            // A read of unknown value fits any state.
+            let tells = operation.call != Call::Read(None);
+            match operation.outcome {
+                Outcome::Ok if tells => definite.push(Definite {
+                    index,
+                    call: calls.number(&operation.call),
+                    start: operation.start,
+                    end: operation.end,
+                }),
+                Outcome::Unknown if !only_reads => {
+                    unknown.push((calls.number(&operation.call), operation.start, index));
+                }
+                Outcome::Ok | Outcome::Unknown | Outcome::Failed => {}
+            }
+        }
+        let entry = model.entry();
+        let object = (entry.object)(model.initial(), &calls.distinct);
+        unknown.retain(|(call, ..)| object.is_noticed(*call));
+        let unknowns = Unknowns::new(unknown);
+        let mut search = Self::new(definite, unknowns, object, entry.pending, budget)?;
+        search.cursor = search.enter();
+        Ok(search)
+    }
+
     fn new(
         definite: Vec<Definite>,
         unknowns: Unknowns,
@@ -180,11 +200,14 @@ impl Search {
             steps: Vec::new(),
             path: Vec::new(),
             best: Best::default(),
+            cursor: None,
+            spent: 0,
         })
     }
 
-    fn run(mut self, budget: &mut Budget<'_>) -> Finding {
-        match self.find(budget) {
+    /// Searches on from where it paused. `None` if the turn ends first.
+    pub(super) fn resume(&mut self, turn: Turn, budget: &mut Budget<'_>) -> Option<Finding> {
+        Some(match self.find(turn, budget).transpose()? {
             Ok(true) => Finding::linearizable(),
             Ok(false) => Finding {
                 linearizable: Verdict::False,
@@ -192,15 +215,24 @@ impl Search {
                 prefix: self.prefix(),
             },
             Err(doubt) => Finding::unknown(doubt, self.prefix()),
-        }
+        })
     }
 
-    fn find(&mut self, budget: &mut Budget<'_>) -> Result<bool, Doubt> {
-        let mut cursor = self.enter();
+    pub(super) fn spent(&self) -> u64 {
+        self.spent
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.seen.bytes() + self.object.bytes() + self.events.bytes()
+    }
+
+    fn find(&mut self, turn: Turn, budget: &mut Budget<'_>) -> Result<Option<bool>, Doubt> {
         loop {
-            budget.spend(1 + std::mem::take(&mut self.seen.compared))?;
-            let next = match cursor {
-                _ if self.events.left() == 0 => return Ok(true),
+            let steps = 1 + std::mem::take(&mut self.seen.compared);
+            budget.spend(steps)?;
+            self.spent += steps as u64;
+            self.cursor = match self.cursor {
+                _ if self.events.left() == 0 => return Ok(Some(true)),
                 Some(Cursor::Event(place)) => match self.events.at(place) {
                     Event::Call(number) if self.take(number) => self.enter(),
                     Event::Call(_) => Some(Cursor::Event(self.events.after(place))),
@@ -223,11 +255,14 @@ impl Search {
                 }
                 None => match self.take_back() {
                     Some(cursor) => Some(cursor),
-                    None => return Ok(false),
+                    None => return Ok(Some(false)),
                 },
             };
-            budget.hold(self.seen.bytes() + self.object.bytes() + self.events.bytes())?;
-            cursor = next;
+            let bytes = self.bytes();
+            budget.hold(bytes)?;
+            if self.spent >= turn.steps || bytes > turn.bytes {
+                return Ok(None);
+            }
         }
     }
 
