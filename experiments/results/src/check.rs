@@ -13,10 +13,11 @@ use anyhow::{Context as _, bail};
 use std::fmt::Display;
 use std::fs::File;
 use std::io::BufReader;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tidemark_checker::checker::causal::CausalReport;
-use tidemark_checker::checker::{Budget, Model, Report, Verdict, causal, check};
+use tidemark_checker::checker::{Budget, Finding, Model, Report, Verdict, causal, check_and_tell};
 use tidemark_checker::recording::format::{FORMATS, Format};
 use tidemark_checker::recording::{Recording, format};
 use tidemark_harness::run_dir::RunRecord;
@@ -37,7 +38,7 @@ pub struct Question {
     pub format: Option<String>,
     /// The time limit of the check.
     pub timeout: Duration,
-    /// The memory limit of a search in bytes.
+    /// The memory limit of all searches in bytes.
     pub memory: usize,
     /// What to compute besides the verdict.
     pub figures: Figures,
@@ -62,10 +63,21 @@ pub struct Checked {
     /// `None` unless the model is a register.
     causal: Option<CausalReport>,
     metrics: Vec<SummaryRow>,
+    /// Whether it was the first broken key that ended the check, and not its time limit.
+    stopped_early: bool,
 }
 
 /// Reads a history and checks it.
 pub fn carry_out(question: &Question) -> anyhow::Result<Checked> {
+    carry_out_and_tell(question, &mut |_| ControlFlow::Continue(()))
+}
+
+/// Does the same, and tells `first_broken` of the first broken key as soon as it is found. If that breaks, the rest is not checked.
+#[doc(hidden)]
+pub fn carry_out_and_tell(
+    question: &Question,
+    first_broken: &mut dyn FnMut(&str) -> ControlFlow<()>,
+) -> anyhow::Result<Checked> {
     let format = question.format.as_deref().map(named).transpose()?;
     let path = &question.path;
     let Source {
@@ -78,9 +90,18 @@ pub fn carry_out(question: &Question) -> anyhow::Result<Checked> {
     let initial = initial.map_err(|error| anyhow::anyhow!("--initial: {}", error.what))?;
     let model = Model::new(name, initial)?;
     let began = Instant::now();
-    let mut is_over = || began.elapsed() >= question.timeout;
+    let mut timed_out = false;
+    let mut is_over = || {
+        timed_out = began.elapsed() >= question.timeout;
+        timed_out
+    };
     let mut budget = Budget::new(question.memory, &mut is_over);
-    let report = check(&recording, &model, &mut budget).map_err(|error| match error.line() {
+    let mut answer = None;
+    let mut broken = |key: &str, finding: &Finding| {
+        *answer.get_or_insert_with(|| first_broken(&text::broken(&recording, key, finding)))
+    };
+    let report = check_and_tell(&recording, &model, &mut budget, &mut broken);
+    let report = report.map_err(|error| match error.line() {
         Some(line) => at(path, line, error),
         None => error.into(),
     })?;
@@ -101,6 +122,7 @@ pub fn carry_out(question: &Question) -> anyhow::Result<Checked> {
         report,
         causal,
         metrics,
+        stopped_early: !timed_out && answer.is_some_and(|answer| answer.is_break()),
     })
 }
 

@@ -1,16 +1,19 @@
 //! `tidemark check`.
 
+use std::io::Write as _;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 use tidemark_checker::checker::{Verdict, model};
 use tidemark_checker::recording::format;
-use tidemark_results::check::{Figures, Question, carry_out};
+use tidemark_results::check::{Figures, Question, carry_out_and_tell};
 use tidemark_support::exit::{Class, Classed as _};
-use tidemark_support::terminal::print;
+use tidemark_support::terminal::{escaped, print};
 
 const AFTER: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
-Keys whose reads returned siblings cannot be judged. The verdict is then “unknown”, or “invalid” if another key fails.";
+Keys whose reads returned siblings cannot be judged. The verdict is then “unknown”, or “invalid” if another key fails.
+The first broken key is named on standard error as soon as it is found.";
 
 #[derive(clap::Args)]
 #[command(after_help = AFTER)]
@@ -27,9 +30,12 @@ pub(super) struct Arguments {
     /// Time limit in seconds; if the check takes longer, the verdict is unknown.
     #[arg(long, value_name = "S", default_value_t = 60.0)]
     timeout: f64,
-    /// Memory limit per search in MiB; if a search needs more, the verdict is unknown.
+    /// Memory limit of all searches in MiB; if one key needs more, its verdict is unknown.
     #[arg(long, value_name = "MIB", default_value_t = 1024)]
     memory: usize,
+    /// Stop at the first key that is not linearizable, and leave the rest unchecked.
+    #[arg(long)]
+    fail_fast: bool,
     /// Also compute the metrics that the history allows: staleness, freshness, session guarantees, …
     #[arg(long)]
     metrics: bool,
@@ -45,7 +51,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
 fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let timeout = Duration::try_from_secs_f64(arguments.timeout)
         .map_err(|error| anyhow::anyhow!("--timeout is {}: {error}", arguments.timeout))?;
-    let checked = carry_out(&Question {
+    let question = Question {
         path: arguments.file,
         model: arguments.model,
         initial: arguments.initial,
@@ -56,6 +62,14 @@ fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
             true => Figures::Metrics,
             false => Figures::Scores,
         },
+    };
+    let checked = carry_out_and_tell(&question, &mut |broken| {
+        if arguments.fail_fast {
+            return ControlFlow::Break(());
+        }
+        // The report repeats it, so a closed pipe is no reason to stop.
+        _ = writeln!(std::io::stderr(), "{}; the check goes on", escaped(broken));
+        ControlFlow::Continue(())
     })?;
     if arguments.json {
         print(&format!("{:#}\n", checked.json()))?;

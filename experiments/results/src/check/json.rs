@@ -43,7 +43,7 @@ impl Checked {
             key["k_at_least"] = k.into();
         }
         if let Verdict::Unknown(doubt) = report.linearizable {
-            key["unknown"] = doubt.to_string().into();
+            key["unknown"] = self.doubt(doubt).into();
         }
         if report.linearizable != Verdict::True {
             let prefix = report.prefix.iter();

@@ -3,8 +3,8 @@
 use super::Checked;
 use std::fmt::Write as _;
 use tidemark_checker::checker::causal::CausalReport;
-use tidemark_checker::checker::{Doubt, KeyReport, Unscored, Verdict};
-use tidemark_checker::recording::{Recorded, Times};
+use tidemark_checker::checker::{Doubt, Finding, KeyReport, Unscored, Verdict};
+use tidemark_checker::recording::{Recorded, Recording, Times};
 use tidemark_proto::event::Outcome;
 use tidemark_report::table::table;
 use tidemark_stats::words::{count, counted};
@@ -31,13 +31,18 @@ impl Checked {
         if let Some(causal) = &self.causal {
             self.tell_causal(causal, &mut say);
         }
-        let worth = keys
-            .iter()
-            .filter(|(_, report)| report.linearizable != Verdict::True);
-        for (key, report) in worth.clone().take(KEYS_TOLD) {
+        let mut worth: Vec<_> = keys.iter().collect();
+        worth.retain(|(_, report)| match report.linearizable {
+            Verdict::True => false,
+            Verdict::False => true,
+            Verdict::Unknown(doubt) => !self.is_skipped(doubt),
+        });
+        // Broken keys come first, so that unknown ones cannot hide them.
+        worth.sort_by_key(|(_, report)| report.linearizable != Verdict::False);
+        for (key, report) in worth.iter().take(KEYS_TOLD) {
             self.tell(key, report, &mut say);
         }
-        match worth.count() {
+        match worth.len() {
             told if told > KEYS_TOLD => say(format!(
                 "… and {} more keys; --json has them all",
                 told - KEYS_TOLD
@@ -62,12 +67,13 @@ impl Checked {
     }
 
     fn verdict(&self) -> String {
-        let (mut bad, mut unjudged, mut unknown) = (0, 0, 0);
+        let (mut bad, mut unjudged, mut unknown, mut skipped) = (0, 0, 0, 0);
         for key in self.report.keys.values() {
             match key.linearizable {
                 Verdict::True => {}
                 Verdict::False => bad += 1,
                 Verdict::Unknown(Doubt::Siblings(_)) => unjudged += 1,
+                Verdict::Unknown(doubt) if self.is_skipped(doubt) => skipped += 1,
                 Verdict::Unknown(_) => unknown += 1,
             }
         }
@@ -84,6 +90,7 @@ impl Checked {
             (bad, "not linearizable"),
             (unjudged, "not judged, because reads returned siblings"),
             (unknown, "unknown"),
+            (skipped, "not checked, because of --fail-fast"),
         ];
         let counts = counts.into_iter().filter(|(count, _)| *count > 0);
         let counts = counts.map(|(count, what)| format!("{count} of {keys} keys {what}"));
@@ -97,10 +104,10 @@ impl Checked {
             .map(|(name, consistency)| match consistency.verdict {
                 Verdict::True => format!("{name} yes"),
                 Verdict::False => format!("{name} no"),
-                Verdict::Unknown(doubt) => format!("{name} unknown: {doubt}"),
+                Verdict::Unknown(doubt) => format!("{name} unknown: {}", self.doubt(doubt)),
             });
         say(match causal.cc.verdict {
-            Verdict::Unknown(doubt) => format!("causal   unknown: {doubt}"),
+            Verdict::Unknown(doubt) => format!("causal   unknown: {}", self.doubt(doubt)),
             Verdict::True | Verdict::False => format!("causal   {}", verdicts.join(", ")),
         });
         let mut violations = causal.kinds().into_iter();
@@ -168,9 +175,35 @@ impl Checked {
                 self.operation(read)
             ),
             Unscored::NoTimes => "no staleness scores in time (Γ, Δ): the file has no timestamps".to_owned(),
-            Unscored::Doubt(doubt) => format!("no staleness scores (Γ, Δ, k): {doubt}"),
+            Unscored::Doubt(doubt) => format!("no staleness scores (Γ, Δ, k): {}", self.doubt(doubt)),
         }
     }
+
+    pub(super) fn doubt(&self, doubt: Doubt) -> String {
+        match self.is_skipped(doubt) {
+            true => "the check stopped at the first broken key".to_owned(),
+            false => doubt.to_string(),
+        }
+    }
+
+    /// The checker knows only that its time was up, also if it was told to stop.
+    fn is_skipped(&self, doubt: Doubt) -> bool {
+        self.stopped_early && doubt == Doubt::Time
+    }
+}
+
+/// Names a broken key, and where its operation is that cannot be placed.
+pub(super) fn broken(recording: &Recording, key: &str, finding: &Finding) -> String {
+    let what = match key {
+        "" => "the history".to_owned(),
+        key => format!("key {key}"),
+    };
+    let failing = finding.failing.map(|index| &recording.operations[index]);
+    let place = failing.map(|operation| match &operation.name {
+        Some(name) => format!(" (operation {name})"),
+        None => format!(" (line {})", operation.line),
+    });
+    format!("{what} is not linearizable{}", place.unwrap_or_default())
 }
 
 /// An operation in one line.

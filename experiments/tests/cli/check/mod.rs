@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod first_broken;
+
 use serde_json::Value;
 use std::fs;
 use std::path::PathBuf;
