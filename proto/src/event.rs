@@ -17,7 +17,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 /// Something that was observed.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub enum Event {
     /// A client started a write. It may take effect from now on, even if the client never gets an answer.
@@ -73,6 +73,7 @@ pub enum Event {
 impl Event {
     /// Returns the lowest level of detail at which the event is kept.
     #[must_use]
+    #[inline]
     pub fn detail(&self) -> Detail {
         match self {
             Self::Invoked(_)
@@ -148,7 +149,7 @@ pub enum Outcome {
 }
 
 /// The start of a write.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Invocation {
     /// The operation's ID.
     pub id: OperationId,
@@ -167,7 +168,7 @@ pub struct Invocation {
 }
 
 /// A client's operation: one row of `ops.csv`.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Operation {
     /// The operation's ID. For requests made by hand, the issuer is the node that was asked.
     pub id: OperationId,
@@ -221,7 +222,7 @@ impl Operation {
 }
 
 /// What a replica holds of a key after a change.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Stored {
     /// When it changed.
     pub at: Duration,
@@ -242,7 +243,7 @@ pub struct Stored {
 }
 
 /// A message that passed through the network.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub struct Passage {
     /// When it entered the network.
     pub at: Duration,
@@ -300,7 +301,7 @@ pub enum Verdict {
 
 /// A period in which a fault was in force: a row of `faults.csv`. It is reported when the fault begins, and again if the
 /// fault ends at another time than expected. The last report counts.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 pub struct FaultSpan {
     /// The fault's name.
     pub name: String,
@@ -340,7 +341,7 @@ impl FaultSpan {
 }
 
 /// Missing events: they did not reach the observer, or the observer was down.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Gap {
     /// Where events are missing: a source like `n3~1`, `netfuzz` or `runner`, a history file with an unreadable row, or
     /// [`Gap::OBSERVER`].

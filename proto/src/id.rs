@@ -17,6 +17,19 @@ pub enum Role {
     Client,
 }
 
+impl Role {
+    /// Returns the letter with which the names of such participants begin.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn letter(self) -> u8 {
+        match self {
+            Self::Node => b'n',
+            Self::Gateway => b'g',
+            Self::Client => b'c',
+        }
+    }
+}
+
 /// A participant: node `n3`, gateway `g1` or client `c12`. Numbers range from 1 to 16,383.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(u16);
@@ -74,11 +87,7 @@ impl NodeId {
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let letter = match self.role() {
-            Role::Node => 'n',
-            Role::Gateway => 'g',
-            Role::Client => 'c',
-        };
+        let letter = char::from(self.role().letter());
         write!(f, "{letter}{}", self.number())
     }
 }

@@ -59,6 +59,24 @@ macro_rules! classes {
                 }
             }
 
+            /// Returns the method of this [name](Self::name).
+            #[doc(hidden)]
+            #[must_use]
+            pub fn named(name: &str) -> Option<Self> {
+                Some(match name {
+                    "Get" => Self::Get,
+                    "Put" => Self::Put,
+                    "Delete" => Self::Delete,
+                    "Update" => Self::Update,
+                    "Changes" => Self::Changes,
+                    "Scan" => Self::Scan,
+                    "Watch" => Self::Watch,
+                    "Subscribe" => Self::Subscribe,
+                    $(stringify!($class) => Self::$class,)*
+                    _ => return None,
+                })
+            }
+
             /// Returns `true` if the node that handles the method may store something. In a batch, these inputs come last: what
             /// the others bring about need not wait for the sync.
             #[must_use]
@@ -96,6 +114,7 @@ macro_rules! classes {
         impl Message {
             /// Returns the method that sends the message.
             #[must_use]
+            #[inline]
             pub fn method(&self) -> Method {
                 match self {
                     $(Self::$class(_) => Method::$class,)*
@@ -104,6 +123,7 @@ macro_rules! classes {
 
             /// Returns the client operation that the message serves; [`OperationId::NONE`] if there is none.
             #[must_use]
+            #[inline]
             pub fn operation(&self) -> OperationId {
                 match self {
                     $(Self::$class(body) => {
@@ -115,6 +135,7 @@ macro_rules! classes {
 
             /// Returns the number of the request that the message makes or answers; 0 if it has none.
             #[must_use]
+            #[inline]
             pub fn request(&self) -> u64 {
                 match self {
                     $(Self::$class(body) => {
@@ -233,7 +254,7 @@ impl Method {
     /// Returns the request method that this method replies to; `None` for requests.
     #[must_use]
     pub fn answers(self) -> Option<Self> {
-        self.name().strip_suffix("Reply")?.parse().ok()
+        Self::named(self.name().strip_suffix("Reply")?)
     }
 }
 
@@ -267,13 +288,9 @@ impl FromStr for Method {
     type Err = UnknownMethod;
 
     fn from_str(text: &str) -> Result<Self, UnknownMethod> {
-        Self::ALL
-            .iter()
-            .copied()
-            .find(|method| method.name() == text)
-            .ok_or_else(|| UnknownMethod {
-                name: text.to_owned(),
-            })
+        Self::named(text).ok_or_else(|| UnknownMethod {
+            name: text.to_owned(),
+        })
     }
 }
 

@@ -28,6 +28,7 @@ pub struct Timestamp(pub u64);
 
 /// Converts a duration to whole nanoseconds, at most 584 years.
 #[must_use]
+#[inline]
 pub fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -58,7 +58,7 @@ pub use cell::{Key, Word};
 pub use clocks::{CLOCKS, ClockFigures, Correction};
 pub use order::Events;
 #[doc(hidden)]
-pub use order::rank;
+pub use order::{RANKS, rank};
 #[doc(hidden)]
 pub use read::{Invocations, Operations};
 pub use row::HistoryError;

@@ -12,6 +12,8 @@ use tidemark_stats::lookup::Lookup;
 pub(crate) struct Holdings {
     keys: Vec<Key>,
     places: Lookup<Bytes, usize>,
+    /// The number of the last event's key, unless that has none yet.
+    current: Option<usize>,
     before: SmallVec<[OperationId; 1]>,
     inventory: Option<Inventory>,
 }
@@ -25,7 +27,6 @@ pub(crate) enum Inventory {
 }
 
 pub(crate) struct Key {
-    pub(crate) name: Bytes,
     /// The replicas, from the key's preference list; empty if they are not known.
     pub(crate) replicas: SmallVec<[NodeId; 3]>,
     held: SmallVec<[Held; 3]>,
@@ -45,12 +46,14 @@ impl Holdings {
             Event::Placed { key, nodes } => {
                 self.key(key).replicas = SmallVec::from_slice(nodes);
             }
+            Event::Returned(operation) => self.current = self.places.get(&operation.key).copied(),
             Event::Stored(stored) => {
                 let is_inventory = stored.method == Method::Get;
                 if is_inventory {
                     self.inventory.get_or_insert(Inventory::Complete);
                     if stored.versions == [OperationId::NONE] {
                         self.inventory = Some(Inventory::Incomplete);
+                        self.current = self.places.get(&stored.key).copied();
                         return;
                     }
                 }
@@ -95,15 +98,20 @@ impl Holdings {
         &self.keys
     }
 
-    /// Finds a key, if its replicas are known.
-    pub(crate) fn of(&self, key: &Bytes) -> Option<&Key> {
-        let place = self.places.get(key)?;
-        Some(&self.keys[*place]).filter(|key| !key.replicas.is_empty())
+    /// The key that the last event placed, stored or returned, and its index in [`Self::keys`], if it is among them.
+    pub(crate) fn current(&self) -> Option<(usize, &Key)> {
+        self.current.map(|place| (place, &self.keys[place]))
     }
 
-    pub(crate) fn held(&self, key: &Bytes, node: NodeId) -> &[OperationId] {
-        let key = self.places.get(key).map(|place| &self.keys[*place]);
-        let held = key.and_then(|key| key.held(node));
+    /// That key, if its replicas are known.
+    pub(crate) fn placed(&self) -> Option<&Key> {
+        let (_, key) = self.current()?;
+        Some(key).filter(|key| !key.replicas.is_empty())
+    }
+
+    /// What a node holds of that key.
+    pub(crate) fn held(&self, node: NodeId) -> &[OperationId] {
+        let held = self.current().and_then(|(_, key)| key.held(node));
         held.map_or(&[], |held| &held.versions)
     }
 
@@ -126,7 +134,6 @@ impl Holdings {
             Some(place) => *place,
             None => {
                 self.keys.push(Key {
-                    name: key.clone(),
                     replicas: SmallVec::new(),
                     held: SmallVec::new(),
                     gone: SmallVec::new(),
@@ -135,6 +142,7 @@ impl Holdings {
                 self.keys.len() - 1
             }
         };
+        self.current = Some(place);
         &mut self.keys[place]
     }
 }

@@ -12,6 +12,7 @@ pub mod figures;
 pub mod hlog;
 mod holdings;
 pub mod judge;
+mod messages;
 #[doc(hidden)]
 pub mod metric;
 pub mod observe;

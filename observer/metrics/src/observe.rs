@@ -10,11 +10,14 @@ mod stale_reads;
 pub use crate::metric::sides::Side;
 pub use facts::RunFacts;
 pub use live::Live;
+#[doc(hidden)]
+pub use live::OnReturn;
 
 use crate::figures::{Divergence, Figures, Freshness, Measured, RunFigures, TVisibility, WHOLE};
 use crate::hlog;
 use crate::holdings::Holdings;
 use crate::judge::{Judge, Lookahead};
+use crate::messages::Messages;
 use crate::metric::arrivals::Arrivals;
 use crate::metric::atomicity::Atomicity;
 use crate::metric::availability::Availability;
@@ -126,6 +129,7 @@ pub struct Observation {
     sessions: Sessions,
     stale_reads: StaleReads,
     holdings: Holdings,
+    messages: Messages,
     events: u64,
     operations: u64,
     /// Operations of the load that began before the measured time.
@@ -170,6 +174,7 @@ impl Observation {
             sessions: Sessions::default(),
             stale_reads: StaleReads::default(),
             holdings: Holdings::default(),
+            messages: Messages::default(),
             events: 0,
             operations: 0,
             early: 0,
@@ -183,53 +188,70 @@ impl Observation {
         if !matches!(event, Event::Fault(_)) {
             self.end = self.end.max(event.at());
         }
-        self.phases.observe(event);
-        let verdict = self.judge.observe(event);
-        let place = match event {
-            Event::Returned(operation) if operation.purpose.is_measured() => {
-                self.phases.place(operation.invoked)
+        let message = self.messages.observe(event, self.memory);
+        let is_message = matches!(
+            event,
+            Event::Sent { .. } | Event::Received { .. } | Event::Fate(_)
+        );
+        let (mut verdict, mut place, mut key) = (None, None, None);
+        if !is_message {
+            self.phases.observe(event);
+            verdict = self.judge.observe(event);
+            self.holdings.observe(event, &self.judge);
+        }
+        match event {
+            Event::Invoked(write) => key = self.judge.number(&write.key),
+            Event::Returned(operation) => {
+                key = self.judge.number(&operation.key);
+                self.operations += 1;
+                if operation.purpose.is_measured() {
+                    place = self.phases.place(operation.invoked);
+                    self.early += u64::from(place.is_none());
+                }
             }
-            _ => None,
-        };
-        self.holdings.observe(event, &self.judge);
+            _ => {}
+        }
         let seen = Seen {
             event,
             phases: &self.phases,
             memory: self.memory,
             place,
+            key,
+            message,
             verdict,
             judge: &self.judge,
             holdings: &self.holdings,
         };
-        if let Event::Returned(operation) = event {
-            self.operations += 1;
-            let is_early = operation.purpose.is_measured() && seen.load().is_none();
-            self.early += u64::from(is_early);
-        }
         self.plain.observe(&seen);
+        self.arrivals.observe(&seen);
+        self.legs.observe(&seen);
+        self.exposure.observe(&seen);
+        self.repair.observe(&seen);
+        // Without every event, causes can only be likely, and only for other stores.
+        if self.facts.detail >= Detail::Faults {
+            self.causes.observe(&seen);
+        }
+        if is_message {
+            return;
+        }
+        self.lag.observe(&seen);
+        self.members.observe(&seen);
+        self.convergence.observe(&seen);
+        self.divergence.observe(&seen);
+        if matches!(event, Event::Stored(_)) {
+            return;
+        }
         self.atomicity.observe(&seen);
         self.availability.observe(&seen);
         self.staleness.observe(&seen);
         self.siblings.observe(&seen);
         self.freshness.observe(&seen);
-        self.arrivals.observe(&seen);
         self.latency.observe(&seen);
-        self.legs.observe(&seen);
-        self.exposure.observe(&seen);
         self.lost_writes.observe(&seen);
-        self.members.observe(&seen);
-        self.convergence.observe(&seen);
-        self.repair.observe(&seen);
-        self.lag.observe(&seen);
         self.detection.observe(&seen);
         self.sides.observe(&seen);
-        self.divergence.observe(&seen);
         self.lifecycle.observe(&seen);
         self.gaps.observe(&seen);
-        // Without every event, causes can only be likely, and only for other stores.
-        if self.facts.detail >= Detail::Faults {
-            self.causes.observe(&seen);
-        }
         self.sessions.observe(&seen);
         self.stale_reads.observe(&seen);
         let is_told = self.facts.detail >= Detail::All || self.causes.is_outside();
@@ -249,6 +271,7 @@ impl Observation {
             course: &self.phases,
             faults: self.phases.spans(),
             healed: self.phases.healed(),
+            end: self.end,
             judge: &self.judge,
             holdings: &self.holdings,
         };

@@ -4,6 +4,8 @@
 //!
 //! Begin with [`rate::Rate`] and [`interval`].
 
+#[doc(hidden)]
+pub mod by_operation;
 pub mod equivalence;
 pub mod interval;
 pub mod isotonic;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tidemark_proto::span::Span;
 
 pub type Lookup<K, V> = HashMap<K, V, FixedState>;
+pub type LookupSet<T> = HashSet<T, FixedState>;
 
 /// The elements of `some` that are not in `others`, without duplicates, in their original order.
 pub fn lacking<T: Copy + Eq + Hash>(some: &[T], others: &[T]) -> SmallVec<[T; 4]> {
@@ -20,7 +21,7 @@ pub fn lacking<T: Copy + Eq + Hash>(some: &[T], others: &[T]) -> SmallVec<[T; 4]
         }
         return found;
     }
-    let mut known: HashSet<T, FixedState> = others.iter().copied().collect();
+    let mut known: LookupSet<T> = others.iter().copied().collect();
     found.extend(some.iter().copied().filter(|one| known.insert(*one)));
     found
 }
@@ -59,13 +60,21 @@ impl<K: Eq + Hash, V> Recent<K, V> {
     }
 }
 
+/// The element at an index. The vector grows to have it.
+pub fn grown<T: Default>(values: &mut Vec<T>, index: usize) -> &mut T {
+    if values.len() <= index {
+        values.resize_with(index + 1, T::default);
+    }
+    &mut values[index]
+}
+
 /// How long a run remembers entries: one minute of the plan's time, but at least one minute of its own.
 pub fn memory(time_scale: f64) -> Duration {
     MINUTE.scaled(time_scale.max(1.0)).0
 }
 
 const MINUTE: Span = Span(Duration::from_secs(60));
-const LEAST_SWEEP: usize = 1 << 16;
+pub(crate) const LEAST_SWEEP: usize = 1 << 16;
 /// Up to this many comparisons, a linear search is faster than building a set.
 const FEW: usize = 1 << 8;
 

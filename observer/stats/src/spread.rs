@@ -62,6 +62,26 @@ impl Distribution {
         self.histogram.value_at_quantile(quantile) as f64 / unit
     }
 
+    /// The quantiles at rising `shares`, as [`Self::quantile`] gives them, in one pass.
+    pub fn quantiles(&self, shares: impl IntoIterator<Item = f64>, unit: f64) -> Vec<f64> {
+        let mut steps = self.histogram.iter_recorded();
+        let (mut reached, mut value) = (0, 0);
+        let at = |share: f64| {
+            let rank = ((share.min(1.0) * self.count() as f64).ceil() as u64).max(1);
+            while reached < rank
+                && let Some(step) = steps.next()
+            {
+                reached += step.count_at_value();
+                value = step.value_iterated_to();
+            }
+            match share == 0.0 {
+                true => self.histogram.lowest_equivalent(value) as f64 / unit,
+                false => value as f64 / unit,
+            }
+        };
+        shares.into_iter().map(at).collect()
+    }
+
     /// Summarises the distribution in multiples of `unit`. `None` if it is empty.
     pub fn spread(&self, unit: f64) -> Option<Spread> {
         (self.count() > 0).then(|| Spread {
@@ -103,3 +123,21 @@ pub const NEVER: u64 = 1 << 47;
 pub const MS: f64 = 1e6;
 pub const ONE: f64 = 1.0;
 const DIGITS: u8 = 3;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn many_quantiles_are_those_asked_one_by_one(values in vec(0_u64..50_000, 1..60)) {
+            let mut distribution = Distribution::default();
+            values.into_iter().for_each(|value| distribution.add(value));
+            let shares = (0..=20).map(|part| f64::from(part) / 20.0);
+            let each: Vec<_> = shares.clone().map(|it| distribution.quantile(it, MS)).collect();
+            prop_assert_eq!(distribution.quantiles(shares, MS), each);
+        }
+    }
+}

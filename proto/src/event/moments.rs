@@ -6,6 +6,7 @@ use std::time::Duration;
 impl Event {
     /// Returns when the event was observed; zero if it has no time.
     #[must_use]
+    #[inline]
     pub fn at(&self) -> Duration {
         match self {
             Self::Invoked(invocation) => invocation.invoked,

@@ -149,6 +149,7 @@ struct Waiting {
 
 /// The place of an event among others at the same time: faults, ends of operations (after which others may begin), what nodes
 /// saw, fates, upkeep.
+#[inline]
 pub fn rank(event: &Event) -> u8 {
     match event {
         Event::Fault(_) => 0,
@@ -167,6 +168,8 @@ pub fn rank(event: &Event) -> u8 {
     }
 }
 
+/// How many [`rank`]s there are.
+pub const RANKS: usize = 5;
 const FAULTS: usize = 3;
 /// How long an event waits for earlier ones.
 const WINDOW: Duration = Duration::from_secs(10);

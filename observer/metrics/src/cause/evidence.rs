@@ -11,22 +11,24 @@ use std::time::Duration;
 use tidemark_proto::event::{Event, FaultSpan, MachineChange, Operation, Passage, Verdict};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
+use tidemark_proto::time::nanoseconds;
 use tidemark_proto::upkeep::{Chore, Upkeep};
-use tidemark_stats::lookup::{Lookup, Recent, memory};
+use tidemark_stats::by_operation::{ByOperation, RecentOperations};
+use tidemark_stats::lookup::{Lookup, memory};
 
 /// The writes of a run with their messages, and the state changes of machines. Needs every event. Forgets a write once every node
 /// it was sent to has held it for ten seconds of plan time.
 pub struct Evidence {
     pub(super) memory: Duration,
-    writes: Lookup<OperationId, Write>,
+    writes: ByOperation<Write>,
     sweep_at: usize,
     /// If more writes than this are waiting for a replica, the old ones are forgotten too.
     #[doc(hidden)]
     pub most_writes: usize,
     /// The write that each message belongs to, until the message's fate is known.
     sent: Lookup<Number, OperationId>,
-    /// When a node received the `Fetch` of a read.
-    asked: Recent<(OperationId, NodeId), Duration>,
+    /// When nodes received the `Fetch` of a read, in nanoseconds.
+    asked: RecentOperations<SmallVec<[(NodeId, u64); 3]>>,
     replicas: Lookup<Bytes, SmallVec<[NodeId; 3]>>,
     pub(super) machines: BTreeMap<NodeId, Vec<(Duration, MachineChange)>>,
     collected: Lookup<(NodeId, Bytes), Duration>,
@@ -42,7 +44,7 @@ type Number = (NodeId, NodeId, u64);
 struct Write {
     begun: Duration,
     legs: SmallVec<[Leg; 3]>,
-    hints: SmallVec<[Hint; 1]>,
+    hints: Vec<Hint>,
 }
 
 /// What became of a write at one node.
@@ -76,11 +78,11 @@ impl Evidence {
     pub fn new(time_scale: f64) -> Self {
         Self {
             memory: memory(time_scale),
-            writes: Lookup::default(),
+            writes: ByOperation::default(),
             sweep_at: 0,
             most_writes: usize::MAX,
             sent: Lookup::default(),
-            asked: Recent::default(),
+            asked: RecentOperations::default(),
             replicas: Lookup::default(),
             machines: BTreeMap::new(),
             collected: Lookup::default(),
@@ -131,7 +133,8 @@ impl Evidence {
                 method: Method::Fetch,
                 ..
             } => {
-                self.asked.insert(*at, self.memory, (*operation, *to), *at);
+                let asked = self.asked.touch(*at, self.memory, *operation);
+                asked.push((*to, nanoseconds(*at)));
             }
             Event::Fate(passage) if passage.method == Method::Store.name() => self.pass(passage),
             Event::Fate(passage) if Appends::carry(passage) => {
@@ -145,7 +148,7 @@ impl Evidence {
             Event::Returned(operation) if self.is_outside() => self.catch_up(operation),
             Event::Stored(stored) => {
                 for version in &stored.versions {
-                    if let Some(write) = self.writes.get_mut(version) {
+                    if let Some(write) = self.writes.get_mut(*version) {
                         write.leg(stored.node).held.get_or_insert(stored.at);
                     }
                 }
@@ -201,9 +204,10 @@ impl Evidence {
         (write, finish): (OperationId, Duration),
         node: NodeId,
     ) -> Blame {
-        let asked = self.asked.get(&(read.id, node));
-        let asked = asked.copied().unwrap_or(read.invoked);
-        let write = self.writes.get(&write);
+        let mut asked = self.asked.get(read.id).into_iter().flatten();
+        let asked = asked.rfind(|(to, _)| *to == node);
+        let asked = asked.map_or(read.invoked, |(_, at)| Duration::from_nanos(*at));
+        let write = self.writes.get(write);
         let likely = || {
             if self.appends.exist() {
                 return self.behind_the_log(node, write.map_or(finish, |it| it.begun), asked);
@@ -239,7 +243,7 @@ impl Evidence {
     /// Forgets what the nodes that answered have caught up with.
     fn catch_up(&mut self, read: &Operation) {
         let begun = read.versions.iter();
-        let begun = begun.filter_map(|version| Some(self.writes.get(version)?.begun));
+        let begun = begun.filter_map(|version| Some(self.writes.get(*version)?.begun));
         if let Some(newest) = begun.max() {
             let nodes = read.answered.iter();
             nodes.for_each(|node| self.streams.catch_up(*node, newest));
@@ -343,7 +347,7 @@ impl Evidence {
     }
 
     fn write(&mut self, id: OperationId) -> &mut Write {
-        self.writes.entry(id).or_default()
+        self.writes.get_or_insert_with(id, Write::default)
     }
 
     fn send(&mut self, operation: OperationId, number: Number) {
@@ -361,7 +365,12 @@ impl Evidence {
     }
 
     fn way(&self, passage: &Passage) -> Way {
-        let rules = passage.rules.split('+');
+        // Only the rules of faults have spans.
+        let rules = passage
+            .faulty
+            .then(|| passage.rules.split('+'))
+            .into_iter()
+            .flatten();
         let mut places =
             rules.filter_map(|rule| self.faults.iter().position(|fault| fault.name == rule));
         Way {
@@ -402,7 +411,7 @@ impl Evidence {
                 }
             }
             (Chore::HintDelivered, Some(of)) => {
-                if let Some(write) = self.writes.get_mut(operation) {
+                if let Some(write) = self.writes.get_mut(*operation) {
                     write.hints.retain(|hint| hint.of != *of);
                 }
             }
@@ -414,18 +423,18 @@ impl Evidence {
     }
 
     fn forget(&mut self, now: Duration) {
-        if self.writes.len() < self.sweep_at.max(LEAST_SWEEP) {
+        if self.writes.count() < self.sweep_at.max(LEAST_SWEEP) {
             return;
         }
         let is_old = |at: Duration| at + self.memory / EVERYWHERE < now;
-        self.writes.retain(|_, write| {
+        self.writes.retain(|write| {
             let is_everywhere = write.legs.iter().all(|leg| leg.held.is_some_and(is_old));
             !(is_old(write.begun) && is_everywhere && write.hints.is_empty())
         });
-        if self.writes.len() > self.most_writes {
-            self.writes.retain(|_, write| !is_old(write.begun));
+        if self.writes.count() > self.most_writes {
+            self.writes.retain(|write| !is_old(write.begun));
         }
-        self.sweep_at = 2 * self.writes.len();
+        self.sweep_at = 2 * self.writes.count();
     }
 }
 

@@ -19,7 +19,7 @@ impl Streams {
     /// Whether the nodes of another store exchanged this.
     pub(super) fn carry(passage: &Passage) -> bool {
         let ends = [passage.from, passage.to];
-        let is_foreign = passage.method.parse::<Method>().is_err();
+        let is_foreign = Method::named(&passage.method).is_none();
         is_foreign && ends.iter().all(|end| end.role() != Role::Client)
     }
 

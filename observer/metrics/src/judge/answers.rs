@@ -2,9 +2,9 @@
 
 use super::Indices;
 use std::collections::VecDeque;
-use std::collections::hash_map::Entry;
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId, Role};
+use tidemark_stats::by_operation::ByOperation;
 use tidemark_stats::lookup::Lookup;
 
 /// The versions in an operation's answer.
@@ -22,7 +22,7 @@ pub(super) struct Answer {
 /// The answers of the last `horizon` operations, and a record of which others were forgotten.
 pub(super) struct Answers {
     horizon: usize,
-    answers: Lookup<OperationId, Answer>,
+    answers: ByOperation<Answer>,
     order: VecDeque<OperationId>,
     /// Each issuer's last forgotten operation.
     forgotten: Lookup<NodeId, u64>,
@@ -36,7 +36,7 @@ impl Answers {
     pub(super) fn new(horizon: usize) -> Self {
         Self {
             horizon,
-            answers: Lookup::default(),
+            answers: ByOperation::default(),
             order: VecDeque::new(),
             forgotten: Lookup::default(),
             missing: Lookup::default(),
@@ -61,30 +61,31 @@ impl Answers {
             Role::Client => self.clients_missing,
             Role::Node | Role::Gateway => missing.is_some_and(|last| id.sequence() <= *last),
         };
-        is_missing && !self.answers.contains_key(&id)
+        is_missing && self.get(id).is_none()
     }
 
     pub(super) fn get(&self, id: OperationId) -> Option<&Answer> {
-        self.answers.get(&id)
+        self.answers.get(id)
     }
 
     pub(super) fn get_mut(&mut self, id: OperationId) -> Option<&mut Answer> {
-        self.answers.get_mut(&id)
+        self.answers.get_mut(id)
     }
 
     /// Adds an answer, unless the operation has one. Returns the oldest operation if there are too many.
     pub(super) fn insert(&mut self, id: OperationId, answer: Answer) -> Option<OperationId> {
-        let Entry::Vacant(place) = self.answers.entry(id) else {
+        let before = self.answers.count();
+        self.answers.get_or_insert_with(id, || answer);
+        if self.answers.count() == before {
             return None;
-        };
-        place.insert(answer);
+        }
         self.order.push_back(id);
         let is_full = self.order.len() > self.horizon;
         is_full.then(|| self.order.pop_front()).flatten()
     }
 
     pub(super) fn forget(&mut self, id: OperationId) {
-        self.answers.remove(&id);
+        self.answers.remove(id);
         let last = self.forgotten.entry(id.issuer()).or_default();
         *last = id.sequence().max(*last);
     }
@@ -92,6 +93,6 @@ impl Answers {
     /// Whether this operation may have existed, but its answer is forgotten.
     pub(super) fn is_forgotten(&self, id: OperationId) -> bool {
         let last = self.forgotten.get(&id.issuer());
-        last.is_some_and(|last| id.sequence() <= *last) && !self.answers.contains_key(&id)
+        last.is_some_and(|last| id.sequence() <= *last) && self.get(id).is_none()
     }
 }

@@ -49,6 +49,11 @@ impl<E: Borrow<Event>> Lookahead<E> {
         self.held.push_back(event);
     }
 
+    /// Whether `pop` would return this event right after its `push`. If so, neither needs to be called.
+    pub fn lets_pass(&self, judge: &Judge, event: &Event) -> bool {
+        self.held.is_empty() && judge.awaited(event).is_none()
+    }
+
     /// Ends the history: the outcome of a write that is still in flight is unknown.
     pub fn end(&mut self) {
         self.has_ended = true;
@@ -110,6 +115,7 @@ impl<E: Borrow<Event>> Lookahead<E> {
 
 impl Judge {
     /// A write in flight whose outcome may decide the verdict on this event.
+    #[inline]
     fn awaited(&self, event: &Event) -> Option<OperationId> {
         let Event::Returned(read) = event else {
             return None;

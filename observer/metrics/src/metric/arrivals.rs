@@ -21,8 +21,8 @@ use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
 use tidemark_proto::span::Span;
 use tidemark_proto::time::nanoseconds;
+use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::interval::wilson;
-use tidemark_stats::lookup::Recent;
 use tidemark_stats::spread;
 use tidemark_stats::spread::{Distribution, MS, quantile, spread};
 use tidemark_stats::thinned::Thinned;
@@ -32,9 +32,9 @@ use tidemark_stats::words::level;
 pub(crate) struct Arrivals {
     /// The ages, besides 0, at which P(fresh | age) is reported, by name.
     ages: BTreeMap<String, Span>,
-    reads: Recent<OperationId, Times>,
+    reads: RecentOperations<Times>,
     /// When each write reached which replicas, and whether a read has followed.
-    writes: Recent<OperationId, (Times, bool)>,
+    writes: RecentOperations<(Times, bool)>,
     /// Pairs whose write has yet to reach a replica that answered the read.
     open: BTreeMap<OperationId, Pair>,
     /// t* of all other pairs.
@@ -79,8 +79,7 @@ impl Metric for Arrivals {
             // The replica no longer has this tombstone, so a read that follows is stale although the tombstone had arrived.
             Event::Stored(stored) if stored.method == Method::Collect => {
                 let never_paired = (Times::new(), true);
-                self.writes
-                    .insert(stored.at, seen.memory, stored.operation, never_paired);
+                *self.writes.touch(stored.at, seen.memory, stored.operation) = never_paired;
             }
             Event::Received {
                 at,
@@ -90,12 +89,11 @@ impl Metric for Arrivals {
                 ..
             } => {
                 self.knows_arrivals = true;
-                let mut times = self.reads.remove(operation).unwrap_or_default();
+                let times = self.reads.touch(*at, seen.memory, *operation);
                 times.push((*to, *at));
-                self.reads.insert(*at, seen.memory, *operation, times);
             }
             Event::Returned(operation) if self.knows_arrivals => {
-                let times = self.reads.remove(&operation.id).unwrap_or_default();
+                let times = self.reads.remove(operation.id).unwrap_or_default();
                 if let (Some(Verdict::Judged(judgement)), Some((_, place))) =
                     (seen.verdict, seen.answered_read())
                     // The arrivals of an older write may be forgotten already.
@@ -223,11 +221,10 @@ impl Arrivals {
             }
             return;
         }
-        let (mut times, is_paired) = self.writes.remove(&write).unwrap_or_default();
+        let (times, _) = self.writes.touch(at, memory, write);
         if !times.iter().any(|(known, _)| *known == node) {
             times.push((node, at));
         }
-        self.writes.insert(at, memory, write, (times, is_paired));
     }
 
     fn pair(
@@ -239,10 +236,8 @@ impl Arrivals {
         block: u32,
         memory: Duration,
     ) {
-        let (arrived, is_paired) = self.writes.remove(&write).unwrap_or_default();
-        self.writes
-            .insert(read.returned, memory, write, (arrived.clone(), true));
-        if is_paired {
+        let (arrived, is_paired) = self.writes.touch(read.returned, memory, write);
+        if std::mem::replace(is_paired, true) {
             return;
         }
         let leg = |node: &NodeId| {
@@ -263,7 +258,7 @@ impl Arrivals {
             t_star: None,
         };
         for (node, at) in arrived {
-            pair.arrive(node, at);
+            pair.arrive(*node, *at);
         }
         if pair.is_closed() {
             self.closed.add(pair.t_star());

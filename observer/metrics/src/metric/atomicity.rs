@@ -22,6 +22,7 @@ use tidemark_checker::checker::{Budget, Doubt, Score, Scores, SmallestK, Stream}
 use tidemark_proto::event::{Event, Kind, Operation, Outcome};
 use tidemark_proto::id::OperationId;
 use tidemark_proto::time::nanoseconds;
+use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, MS, ONE};
 
 pub(crate) struct Atomicity {
@@ -65,10 +66,7 @@ impl Atomicity {
 
     /// The register of a key; `None` if a read of it returned siblings.
     fn register(&mut self, place: usize) -> Option<&mut Register> {
-        if self.keys.len() <= place {
-            self.keys.resize_with(place + 1, || None);
-        }
-        match self.keys[place].get_or_insert_with(|| Key::Register(Box::default())) {
+        match grown(&mut self.keys, place).get_or_insert_with(|| Key::Register(Box::default())) {
             Key::Register(register) => Some(register),
             Key::Siblings => None,
         }
@@ -117,14 +115,13 @@ impl Metric for Atomicity {
     fn observe(&mut self, seen: &Seen<'_>) {
         match seen.event {
             Event::Invoked(begun) if begun.kind != Kind::Get => {
-                let place = seen.judge.number(&begun.key);
-                if let Some(register) = place.and_then(|place| self.register(place)) {
+                if let Some(register) = seen.key.and_then(|place| self.register(place)) {
                     let start = nanoseconds(begun.invoked);
                     write(&mut register.stream, begun.kind, begun.id, start, None);
                 }
             }
             Event::Returned(operation) => {
-                if let Some(place) = seen.judge.number(&operation.key) {
+                if let Some(place) = seen.key {
                     self.returned(seen, operation, place);
                     self.retire(seen, place);
                 }

@@ -7,7 +7,6 @@ use super::{Metric, Run, Seen};
 use crate::cause::{Blame, Cause, Cure, Evidence};
 use crate::figures::{CauseRow, Causes as Figures, CureRow, Measured};
 use crate::judge::Judge;
-use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Event, Operation, Stored};
@@ -18,8 +17,8 @@ pub(crate) struct Causes {
     evidence: Evidence,
     reads: u64,
     rows: BTreeMap<Blame, Row>,
-    /// For each replica and key: the missing writes, and how many reads of each row missed them.
-    lacking: Lookup<(NodeId, Bytes), BTreeMap<OperationId, BTreeMap<Blame, u64>>>,
+    /// For each replica and key, by the judge's number: the missing writes, and how many reads of each row missed them.
+    lacking: Lookup<(NodeId, Option<usize>), BTreeMap<OperationId, BTreeMap<Blame, u64>>>,
     /// The last stale read, and why it was stale.
     last: Option<(OperationId, Blame)>,
 }
@@ -59,12 +58,14 @@ impl Metric for Causes {
 
     fn observe(&mut self, seen: &Seen<'_>) {
         self.evidence.observe(seen.event);
-        if let Event::Stored(stored) = seen.event {
+        if let Event::Stored(stored) = seen.event
+            && !self.lacking.is_empty()
+        {
             self.cure(seen.judge, stored);
         }
         let missed = seen.judge.missed();
         if let (Some((read, _)), false) = (seen.answered_read(), missed.is_empty()) {
-            self.label(read, missed);
+            self.label(read, seen.key, missed);
         }
     }
 
@@ -101,7 +102,7 @@ impl Metric for Causes {
 }
 
 impl Causes {
-    fn label(&mut self, read: &Operation, missed: &[(OperationId, Duration)]) {
+    fn label(&mut self, read: &Operation, key: Option<usize>, missed: &[(OperationId, Duration)]) {
         self.reads += 1;
         let (blame, node) = self.evidence.label(read, missed);
         self.last = Some((read.id, blame.clone()));
@@ -113,7 +114,7 @@ impl Causes {
             row.witnesses.push(read.id);
         }
         if let (Some(node), Some((write, _))) = (node, newest) {
-            let place = (node, read.key.clone());
+            let place = (node, key);
             let lacking = self.lacking.entry(place).or_default();
             if lacking.len() == MOST_LACKED {
                 // The oldest write is the least likely to arrive.
@@ -125,7 +126,7 @@ impl Causes {
 
     /// Looks for missing writes among what a replica holds now.
     fn cure(&mut self, judge: &Judge, stored: &Stored) {
-        let place = (stored.node, stored.key.clone());
+        let place = (stored.node, judge.number(&stored.key));
         let Some(lacking) = self.lacking.get_mut(&place) else {
             return;
         };

@@ -17,7 +17,7 @@ pub(super) const DEFINITION: Definition = Definition {
             .means("the size of the clock that a response carries"),
     ],
     needs: Detail::None,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations],
     start: || Box::new(ClockBytes::default()),
 };
 

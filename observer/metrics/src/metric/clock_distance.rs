@@ -11,11 +11,12 @@ use crate::figures::Value;
 use crate::judge::Verdict;
 use crate::phases::Place;
 use crate::tally::BLOCK;
-use bytes::Bytes;
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Event, Kind, Operation, Outcome};
 use tidemark_proto::id::Actor;
+use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, ONE};
 
 pub(super) const DEFINITION: Definition = Definition {
@@ -41,13 +42,14 @@ pub(super) const DEFINITION: Definition = Definition {
         .means("how many already completed writes are missing from the read's vector clock"),
     ],
     needs: Detail::None,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations],
     start: || Box::new(ClockDistance::default()),
 };
 
 #[derive(Default)]
 struct ClockDistance {
-    keys: BTreeMap<Bytes, Key>,
+    /// Indexed by the judge's key numbers.
+    keys: Vec<Key>,
     l1: Distribution,
     l_infinity: Distribution,
     version_lag: Distribution,
@@ -62,34 +64,38 @@ struct Block {
     max: u64,
 }
 
+/// The counters of each actor that has written a key, sorted by actor.
 #[derive(Default)]
 struct Key {
-    /// The join after each complete write, without those that no read can need any more.
-    joins: VecDeque<(Duration, Clock)>,
-    /// When the write behind each dot was complete.
-    dots: BTreeMap<(Actor, u64), Duration>,
+    /// When its first write was complete.
+    first: Option<Duration>,
+    actors: SmallVec<[Counters; 1]>,
 }
 
-/// Sorted by actor.
-type Clock = Vec<(Actor, u64)>;
+struct Counters {
+    actor: Actor,
+    /// When the actor's entry in the reference rose, and to what. The first one may be older than any read.
+    rises: VecDeque<(Duration, u64)>,
+    /// Its recent dots, sorted, and when the write behind each was complete.
+    dots: VecDeque<(u64, Duration)>,
+    /// The counters of older dots, as sorted runs with both ends included.
+    old: Vec<(u64, u64)>,
+}
 
 impl Metric for ClockDistance {
     type Figures = Vec<Value>;
 
     fn observe(&mut self, seen: &Seen<'_>) {
-        let Event::Returned(operation) = seen.event else {
+        let (Event::Returned(operation), Some(key)) = (seen.event, seen.key) else {
             return;
         };
         match (operation.kind, seen.verdict) {
             (Kind::Put | Kind::Delete, _)
                 if operation.outcome == Outcome::Ok && !operation.clock.is_empty() =>
             {
-                self.keys
-                    .entry(operation.key.clone())
-                    .or_default()
-                    .complete(operation, seen.memory);
+                grown(&mut self.keys, key).complete(operation, seen.memory);
             }
-            (Kind::Get, Some(Verdict::Judged(_))) => self.measure(operation, seen.place),
+            (Kind::Get, Some(Verdict::Judged(_))) => self.measure(operation, key, seen.place),
             _ => {}
         }
     }
@@ -114,29 +120,24 @@ impl Metric for ClockDistance {
 }
 
 impl ClockDistance {
-    fn measure(&mut self, read: &Operation, place: Option<Place>) {
-        let Some(key) = self.keys.get(&read.key) else {
+    fn measure(&mut self, read: &Operation, key: usize, place: Option<Place>) {
+        let is_written = |key: &&Key| key.first.is_some_and(|first| first <= read.invoked);
+        let Some(key) = self.keys.get(key).filter(is_written) else {
             return;
-        };
-        let until = key
-            .joins
-            .partition_point(|(finish, _)| *finish <= read.invoked);
-        let Some((_, reference)) = until.checked_sub(1).and_then(|last| key.joins.get(last)) else {
-            return;
-        };
-        let known = |actor: Actor| {
-            let entry = read.clock.iter().find(|(other, _)| *other == actor);
-            entry.map_or(0, |(_, counter)| *counter)
         };
         let (mut sum, mut largest, mut lag) = (0_u64, 0, 0);
-        for (actor, counter) in reference {
-            let behind = counter.saturating_sub(known(*actor));
-            sum = sum.saturating_add(behind);
-            largest = largest.max(behind);
-            let unknown = (*actor, known(*actor).saturating_add(1))..=(*actor, *counter);
-            if behind > 0 {
-                let finishes = key.dots.range(unknown).map(|(_, finish)| finish);
-                lag += finishes.filter(|finish| **finish <= read.invoked).count() as u64;
+        for counters in &key.actors {
+            let entry = read
+                .clock
+                .iter()
+                .find(|(actor, _)| *actor == counters.actor);
+            let known = entry.map_or(0, |(_, counter)| *counter);
+            let mut rises = counters.rises.iter().rev();
+            let reference = rises.find(|(at, _)| *at <= read.invoked);
+            if let Some((_, counter)) = reference.filter(|(_, counter)| *counter > known) {
+                sum = sum.saturating_add(counter - known);
+                largest = largest.max(counter - known);
+                lag += counters.count(known + 1, *counter, read.invoked);
             }
         }
         self.l1.add(sum);
@@ -152,33 +153,72 @@ impl ClockDistance {
 }
 
 impl Key {
-    /// Adds a complete write. No read lasts longer than `memory`, so older joins are dropped.
+    /// Adds a complete write. No read lasts longer than `memory`, so older times are dropped.
     fn complete(&mut self, write: &Operation, memory: Duration) {
-        let mut join = self
-            .joins
-            .back()
-            .map_or_else(Clock::new, |(_, join)| join.clone());
-        for (actor, counter) in &write.clock {
-            match join.binary_search_by_key(actor, |(other, _)| *other) {
-                Ok(place) => join[place].1 = join[place].1.max(*counter),
-                Err(place) => join.insert(place, (*actor, *counter)),
+        let now = write.returned;
+        self.first.get_or_insert(now);
+        let is_own = |(actor, _): &&(Actor, u64)| Some(actor.node()) == write.coordinator;
+        let dot = write.clock.iter().filter(is_own).max();
+        for entry @ (actor, counter) in &write.clock {
+            let found = self.actors.binary_search_by_key(actor, |it| it.actor);
+            let place = found.unwrap_or_else(|place| {
+                self.actors.insert(place, Counters::of(*actor));
+                place
+            });
+            let counters = &mut self.actors[place];
+            let oldest = || now.saturating_sub(memory);
+            if counters.rises.back().is_none_or(|(_, last)| last < counter) {
+                counters.rise(*counter, now, oldest());
+            }
+            if Some(entry) == dot {
+                counters.add_dot(*counter, now, oldest());
             }
         }
-        self.joins.push_back((write.returned, join));
-        while self
-            .joins
-            .get(1)
-            .is_some_and(|(finish, _)| *finish + memory < write.returned)
+    }
+}
+
+impl Counters {
+    fn of(actor: Actor) -> Self {
+        Self {
+            actor,
+            rises: VecDeque::with_capacity(1),
+            dots: VecDeque::with_capacity(1),
+            old: Vec::new(),
+        }
+    }
+
+    fn rise(&mut self, counter: u64, now: Duration, oldest: Duration) {
+        self.rises.push_back((now, counter));
+        while self.rises.get(1).is_some_and(|(at, _)| *at < oldest) {
+            self.rises.pop_front();
+        }
+    }
+
+    fn add_dot(&mut self, counter: u64, now: Duration, oldest: Duration) {
+        if self.dots.back().is_some_and(|(last, _)| *last < counter) {
+            self.dots.push_back((counter, now));
+        } else if let Err(place) = self.dots.binary_search_by_key(&counter, |(dot, _)| *dot)
+            && self.count(counter, counter, Duration::MAX) == 0
         {
-            self.joins.pop_front();
+            self.dots.insert(place, (counter, now));
         }
-        let own = write
-            .clock
-            .iter()
-            .filter(|(actor, _)| Some(actor.node()) == write.coordinator);
-        if let Some(dot) = own.max() {
-            self.dots.entry(*dot).or_insert(write.returned);
+        while let Some((counter, _)) = self.dots.pop_front_if(|(_, at)| *at < oldest) {
+            let place = self.old.partition_point(|(first, _)| *first <= counter);
+            match self.old[..place].last_mut() {
+                Some((_, last)) if last.saturating_add(1) >= counter => *last = counter.max(*last),
+                Some(_) | None => self.old.insert(place, (counter, counter)),
+            }
         }
+    }
+
+    /// How many dots from `first` to `last` belong to writes that were complete by `at`.
+    fn count(&self, first: u64, last: u64, at: Duration) -> u64 {
+        let recent = self.dots.iter().rev().take_while(|(dot, _)| *dot >= first);
+        let recent = recent.filter(|(dot, finish)| *dot <= last && *finish <= at);
+        let old = self.old.iter().rev().take_while(|(_, to)| *to >= first);
+        let old = old.filter(|(from, _)| *from <= last);
+        let old = old.map(|(from, to)| last.min(*to) - first.max(*from) + 1);
+        recent.count() as u64 + old.sum::<u64>()
     }
 }
 

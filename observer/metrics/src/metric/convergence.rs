@@ -7,14 +7,13 @@
 use super::{Metric, Run, Seen};
 use crate::figures::{Convergence as Figures, Measured};
 use crate::holdings::{Holdings, restarted};
-use bytes::Bytes;
-use std::collections::BTreeSet;
 use std::time::Duration;
 use tidemark_proto::event::{Event, FaultSpan, Milestone};
+use tidemark_stats::lookup::LookupSet;
 
 #[derive(Default)]
 pub(crate) struct Convergence {
-    diverged: BTreeSet<Bytes>,
+    diverged: Keys,
     healed: Option<Duration>,
     diverged_at_heal: u64,
     was_known_at_heal: bool,
@@ -23,11 +22,14 @@ pub(crate) struct Convergence {
     parted: Option<Parted>,
 }
 
+/// Keys, by their indices in the holdings.
+type Keys = LookupSet<usize>;
+
 /// What the last partition to end left behind.
 struct Parted {
     ended: Duration,
     /// Keys whose replicas have differed ever since.
-    keys: BTreeSet<Bytes>,
+    keys: Keys,
     /// When the last of these keys became equal.
     equal: Duration,
 }
@@ -43,12 +45,13 @@ impl Metric for Convergence {
                 self.partitions.retain(|other| !other.is_same(span));
                 self.partitions.push((**span).clone());
             }
-            Event::Placed { key, .. } => self.compare(key, seen.holdings),
+            Event::Placed { .. } => self.compare(seen.holdings),
             Event::Stored(stored) => {
-                self.compare(&stored.key, seen.holdings);
-                if !self.diverged.contains(&stored.key)
-                    && let Some(parted) = &mut self.parted
-                    && parted.keys.remove(&stored.key)
+                self.compare(seen.holdings);
+                if let Some(parted) = &mut self.parted
+                    && let Some((key, _)) = seen.holdings.current()
+                    && !self.diverged.contains(&key)
+                    && parted.keys.remove(&key)
                 {
                     parted.equal = stored.at;
                 }
@@ -62,9 +65,9 @@ impl Metric for Convergence {
                 self.was_known_at_heal = keys.any(|key| !key.replicas.is_empty());
             }
             event if restarted(event).is_some() => {
-                let keys = seen.holdings.keys().iter();
-                let diverged = keys.filter(|key| !key.is_equal_everywhere());
-                self.diverged = diverged.map(|key| key.name.clone()).collect();
+                let keys = seen.holdings.keys().iter().enumerate();
+                let diverged = keys.filter(|(_, key)| !key.is_equal_everywhere());
+                self.diverged = diverged.map(|(place, _)| place).collect();
             }
             _ => {}
         }
@@ -125,12 +128,12 @@ impl Convergence {
         }
     }
 
-    fn compare(&mut self, key: &Bytes, holdings: &Holdings) {
-        let held = holdings.of(key);
-        if held.is_some_and(|key| !key.is_equal_everywhere()) {
-            self.diverged.insert(key.clone());
-        } else {
-            self.diverged.remove(key);
-        }
+    /// Compares the replicas of the last event's key.
+    fn compare(&mut self, holdings: &Holdings) {
+        match holdings.current() {
+            Some((place, key)) if key.is_equal_everywhere() => self.diverged.remove(&place),
+            Some((place, _)) => self.diverged.insert(place),
+            None => false,
+        };
     }
 }

@@ -26,7 +26,7 @@ pub(super) const DEFINITION: Definition = Definition {
         ),
     ],
     needs: Detail::All,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations, Wants::Fates],
     start: || Box::new(Cost::default()),
 };
 

@@ -12,18 +12,18 @@
 use super::{Metric, Run, Seen};
 use crate::holdings::restarted;
 use crate::judge::Behind;
-use bytes::Bytes;
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_proto::event::{Event, Stored};
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_stats::lookup::lacking;
+use tidemark_stats::lookup::{grown, lacking};
 use tidemark_stats::spread::Distribution;
 
 #[derive(Default)]
 pub(crate) struct Divergence {
-    keys: BTreeMap<Bytes, Key>,
+    /// Indexed like the keys of the holdings.
+    keys: Vec<Key>,
     content: Distribution,
     order: Distribution,
 }
@@ -47,7 +47,7 @@ struct Window {
 #[derive(Default)]
 struct Replica {
     behind: Behind,
-    replaced: SmallVec<[OperationId; 2]>,
+    replaced: VecDeque<OperationId>,
 }
 
 pub(crate) struct Windows {
@@ -62,18 +62,19 @@ impl Metric for Divergence {
 
     fn observe(&mut self, seen: &Seen<'_>) {
         if let Some(node) = restarted(seen.event) {
-            for key in self.keys.values_mut() {
+            for key in &mut self.keys {
                 key.forget(node, seen.event.at());
             }
         }
         let Event::Stored(stored) = seen.event else {
             return;
         };
-        let placed = seen.holdings.of(&stored.key);
-        let Some(placed) = placed.filter(|key| key.replicas.contains(&stored.node)) else {
+        let current = seen.holdings.current();
+        let Some((key, placed)) = current.filter(|(_, key)| key.replicas.contains(&stored.node))
+        else {
             return;
         };
-        let key = self.keys.entry(stored.key.clone()).or_default();
+        let key = grown(&mut self.keys, key);
         let mut replicas = key.replicas.iter();
         let place = replicas.position(|(node, _)| *node == stored.node);
         let place = place.unwrap_or_else(|| {
@@ -118,7 +119,7 @@ impl Divergence {
     /// The closed windows, including those of restarted replicas that have reported nothing since, and the number of open ones.
     fn ended(&self, ended: &Distribution, of: fn(&Key) -> &Open) -> (Distribution, u64) {
         let (mut ended, mut open) = (ended.clone(), 0);
-        for window in self.keys.values().flat_map(|key| of(key).values()) {
+        for window in self.keys.iter().flat_map(|key| of(key).values()) {
             match window.restarted {
                 Some(at) => ended.add_time(at.saturating_sub(window.since)),
                 None => open += 1,
@@ -146,9 +147,12 @@ impl Key {
 impl Replica {
     fn take(&mut self, stored: &Stored, seen: &Seen<'_>) {
         let replaced = lacking(seen.holdings.before(), &stored.versions);
-        self.replaced.extend(replaced);
-        let excess = self.replaced.len().saturating_sub(MOST_REPLACED);
-        self.replaced.drain(..excess);
+        for version in replaced {
+            if self.replaced.len() == MOST_REPLACED {
+                self.replaced.pop_front();
+            }
+            self.replaced.push_back(version);
+        }
         self.behind = seen.judge.behind(&stored.key, &stored.versions);
     }
 }

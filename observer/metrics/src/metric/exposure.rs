@@ -8,16 +8,14 @@ use crate::figures::{FaultFigures, Measured};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_proto::event::{Detail, Direction, Event, FaultSpan, MachineChange, Passage};
+use tidemark_proto::event::{Detail, Event, FaultSpan, MachineChange, Passage};
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_proto::message::Method;
 use tidemark_proto::upkeep::Chore;
-use tidemark_stats::lookup::Recent;
+use tidemark_stats::by_operation::RecentOperations;
 
 #[derive(Default)]
 pub(crate) struct Exposure {
-    sent: Recent<(NodeId, NodeId, Method, u64), OperationId>,
-    operations: Recent<OperationId, Known>,
+    operations: RecentOperations<Known>,
     touched: Phased<u64>,
     messages: Phased<Messages>,
     /// By the fault's start and name.
@@ -41,7 +39,7 @@ struct Touched {
 struct Known {
     /// The phase in which it began, if it belongs to the load and has returned.
     phase: Option<usize>,
-    faults: SmallVec<[(Duration, String); 1]>,
+    faults: Vec<(Duration, String)>,
 }
 
 pub(crate) struct Exposed {
@@ -61,29 +59,17 @@ impl Metric for Exposure {
 
     fn observe(&mut self, seen: &Seen<'_>) {
         match seen.event {
-            Event::Sent {
-                at,
-                operation,
-                from,
-                to,
-                method,
-                k,
-            } => self
-                .sent
-                .insert(*at, seen.memory, (*from, *to, *method, *k), *operation),
             Event::Fate(passage) => self.passage(seen, passage),
             Event::Returned(_) if !seen.phases.spans().is_empty() => {
                 if let Some((operation, place)) = seen.load() {
-                    let known = self.operations.remove(&operation.id);
-                    let mut known = known.unwrap_or_default();
+                    let known =
+                        self.operations
+                            .touch(operation.returned, seen.memory, operation.id);
                     known.phase = Some(place.phase);
                     *self.touched.at(place.phase) += u64::from(!known.faults.is_empty());
                     for fault in &known.faults {
                         self.faults.entry(fault.clone()).or_default().operations += 1;
                     }
-                    let returned = operation.returned;
-                    self.operations
-                        .insert(returned, seen.memory, operation.id, known);
                 }
             }
             Event::Machine { at, node, change } => {
@@ -175,38 +161,30 @@ impl Exposure {
         if !passage.faulty {
             return;
         }
-        let (caller, callee) = match passage.direction {
-            Direction::Request => (passage.from, passage.to),
-            Direction::Response => (passage.to, passage.from),
-        };
-        let method = passage.method.parse::<Method>().ok();
-        let call = method.map(|method| (caller, callee, method, passage.k));
-        let operation = call.and_then(|call| self.sent.get(&call).copied());
-        let rules = format!("+{}+", passage.rules);
-        let named = |span: &&FaultSpan| rules.contains(&format!("+{}+", span.name));
-        let mut spans: Vec<&FaultSpan> = seen.phases.spans().iter().filter(named).collect();
+        let named = |span: &&FaultSpan| passage.rules.split('+').any(|rule| rule == span.name);
+        let mut spans: SmallVec<[&FaultSpan; 4]> =
+            seen.phases.spans().iter().filter(named).collect();
         spans.sort_by_key(|span| &span.name);
         for same in spans.chunk_by(|a, b| a.name == b.name) {
             let begun = same.partition_point(|span| span.from <= passage.at);
             let span = same[begun.saturating_sub(1)];
             self.fault(span).messages += 1;
-            if let Some(operation) = operation {
+            if let Some(operation) = seen.message.operation {
                 self.touch(operation, span, (passage.at, seen.memory));
             }
         }
     }
 
     fn touch(&mut self, id: OperationId, span: &FaultSpan, (at, memory): (Duration, Duration)) {
-        let mut known = self.operations.remove(&id).unwrap_or_default();
+        let known = self.operations.touch(at, memory, id);
         let fault = (span.extent().0, span.name.clone());
         if !known.faults.contains(&fault) {
             if let Some(phase) = known.phase {
                 *self.touched.at(phase) += u64::from(known.faults.is_empty());
-                self.fault(span).operations += 1;
+                self.faults.entry(fault.clone()).or_default().operations += 1;
             }
             known.faults.push(fault);
         }
-        self.operations.insert(at, memory, id, known);
     }
 
     fn fault(&mut self, span: &FaultSpan) -> &mut Touched {

@@ -13,7 +13,7 @@ use crate::tally::{Tally, shares};
 use std::collections::BTreeSet;
 use tidemark_proto::event::{Detail, Event, Kind, Operation, Outcome};
 use tidemark_proto::id::OperationId;
-use tidemark_stats::lookup::Recent;
+use tidemark_stats::by_operation::RecentOperations;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: Section::Oddities,
@@ -23,7 +23,7 @@ pub(super) const DEFINITION: Definition = Definition {
             .wrong(),
     ],
     needs: Detail::None,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations],
     start: || Box::new(FailedSeen::default()),
 };
 
@@ -31,7 +31,7 @@ pub(super) const DEFINITION: Definition = Definition {
 struct FailedSeen {
     reads: Phased<Tally>,
     /// Reads of writes that have not returned.
-    readers: Recent<OperationId, Vec<(OperationId, Place)>>,
+    readers: RecentOperations<Vec<(OperationId, Place)>>,
     counted: BTreeSet<OperationId>,
     left_out: u64,
     examples: Vec<String>,
@@ -48,7 +48,7 @@ impl Metric for FailedSeen {
         if let Event::Returned(write) = seen.event
             && write.kind != Kind::Get
         {
-            let readers = self.readers.remove(&write.id).unwrap_or_default();
+            let readers = self.readers.remove(write.id).unwrap_or_default();
             if write.outcome == Outcome::Failed {
                 for (read, place) in readers {
                     self.count(read, write.id, place);
@@ -75,10 +75,8 @@ impl FailedSeen {
             match seen.judge.known(&read.key, *version) {
                 Known::Failed => self.count(read.id, *version, place),
                 Known::Open => {
-                    let mut readers = self.readers.remove(version).unwrap_or_default();
+                    let readers = self.readers.touch(read.returned, seen.memory, *version);
                     readers.push((read.id, place));
-                    self.readers
-                        .insert(read.returned, seen.memory, *version, readers);
                 }
                 Known::Acknowledged | Known::Unknown | Known::Forgotten | Known::Nothing => {}
             }

@@ -17,7 +17,7 @@ pub(super) const DEFINITION: Definition = Definition {
             .means("a read returned two versions as siblings, although one supersedes the other"),
     ],
     needs: Detail::None,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || Box::new(FalseConcurrency::default()),
 };
 

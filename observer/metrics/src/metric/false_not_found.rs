@@ -15,7 +15,7 @@ pub(super) const DEFINITION: Definition = Definition {
     )
     .means("a read found no value, although a write to the key had been acknowledged")],
     needs: Detail::None,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || {
         read_share::start("false not-found", |read, judgement| {
             Some(read.versions.is_empty() && judgement.staleness.is_some())

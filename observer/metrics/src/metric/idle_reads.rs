@@ -6,12 +6,11 @@
 use super::{Definition, Metric, Run, Section, Seen, Wants};
 use crate::figure::{Figure, Unit};
 use crate::figures::Value;
-use bytes::Bytes;
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Event, FaultSpan, Kind, Operation};
-use tidemark_proto::id::OperationId;
 use tidemark_proto::message::Method;
-use tidemark_stats::lookup::{Lookup, Recent};
+use tidemark_stats::by_operation::RecentOperations;
+use tidemark_stats::lookup::grown;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: Section::Cost,
@@ -22,16 +21,17 @@ pub(super) const DEFINITION: Definition = Definition {
     )
     .means("needless read repairs: the replicas were already equal; should be 0")],
     needs: Detail::All,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations, Wants::Sent, Wants::Others],
     start: || Box::new(IdleReads::default()),
 };
 
 #[derive(Default)]
 struct IdleReads {
-    keys: Lookup<Bytes, Key>,
+    /// Indexed by the judge's key numbers.
+    keys: Vec<Key>,
     machines_changed: Duration,
-    sent: Recent<OperationId, u64>,
-    idle: Recent<OperationId, ()>,
+    sent: RecentOperations<u64>,
+    idle: RecentOperations<()>,
     reads: u64,
     repairs: u64,
 }
@@ -50,21 +50,25 @@ impl Metric for IdleReads {
 
     fn observe(&mut self, seen: &Seen<'_>) {
         match seen.event {
-            Event::Invoked(write) => {
-                let key = self.keys.entry(write.key.clone()).or_default();
+            Event::Invoked(write) if let Some(key) = seen.key => {
+                let key = grown(&mut self.keys, key);
                 (key.open, key.written) = (key.open + 1, write.invoked);
             }
-            Event::Returned(operation) if operation.kind != Kind::Get => {
-                let key = self.keys.entry(operation.key.clone()).or_default();
+            Event::Returned(operation)
+                if operation.kind != Kind::Get
+                    && let Some(key) = seen.key =>
+            {
+                let key = grown(&mut self.keys, key);
                 (key.open, key.written) = (key.open.saturating_sub(1), operation.returned);
             }
             Event::Returned(_) => {
                 if let Some((read, _)) = seen.answered_read()
-                    && self.is_idle(read, seen.phases.spans())
+                    && let Some(key) = seen.key
+                    && self.is_idle(read, key, seen.phases.spans())
                 {
                     self.reads += 1;
-                    self.repairs += self.sent.remove(&read.id).unwrap_or_default();
-                    self.idle.insert(read.returned, seen.memory, read.id, ());
+                    self.repairs += self.sent.remove(read.id).unwrap_or_default();
+                    self.idle.touch(read.returned, seen.memory, read.id);
                 }
             }
             Event::Sent {
@@ -73,11 +77,10 @@ impl Metric for IdleReads {
                 method: Method::Repair,
                 ..
             } if !operation.is_none() => {
-                if self.idle.get(operation).is_some() {
+                if self.idle.get(*operation).is_some() {
                     self.repairs += 1;
                 } else {
-                    let sent = 1 + self.sent.get(operation).copied().unwrap_or_default();
-                    self.sent.insert(*at, seen.memory, *operation, sent);
+                    *self.sent.touch(*at, seen.memory, *operation) += 1;
                 }
             }
             Event::Machine { at, .. } => self.machines_changed = *at,
@@ -94,8 +97,8 @@ impl Metric for IdleReads {
 }
 
 impl IdleReads {
-    fn is_idle(&mut self, read: &Operation, faults: &[FaultSpan]) -> bool {
-        let key = self.keys.entry(read.key.clone()).or_default();
+    fn is_idle(&mut self, read: &Operation, key: usize, faults: &[FaultSpan]) -> bool {
+        let key = grown(&mut self.keys, key);
         let quiet = key.written.max(self.machines_changed) + SETTLING;
         if key.open > 0 || read.invoked < quiet {
             return false;

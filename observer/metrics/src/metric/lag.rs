@@ -7,14 +7,15 @@ use crate::figures::{Lag as Figures, Measured};
 use smallvec::SmallVec;
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Event, Kind, Outcome};
-use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_stats::lookup::Recent;
+use tidemark_proto::id::NodeId;
+use tidemark_stats::by_operation::RecentOperations;
+use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, MS};
 
 #[derive(Default)]
 pub(crate) struct Lag {
     knows_placement: bool,
-    writes: Recent<OperationId, Write>,
+    writes: RecentOperations<Write>,
     complete: u64,
     /// Indexed by replica, in order of arrival.
     lags: Vec<Distribution>,
@@ -26,15 +27,6 @@ struct Write {
     holders: SmallVec<[NodeId; 3]>,
 }
 
-impl Lag {
-    fn add(&mut self, place: usize, lag: Duration) {
-        if self.lags.len() <= place {
-            self.lags.resize(place + 1, Distribution::default());
-        }
-        self.lags[place].add_time(lag);
-    }
-}
-
 impl Metric for Lag {
     type Figures = Measured<Vec<Figures>>;
 
@@ -42,21 +34,19 @@ impl Metric for Lag {
         match seen.event {
             Event::Placed { .. } => self.knows_placement = true,
             Event::Stored(stored) => {
-                let placed = seen.holdings.of(&stored.key);
+                let placed = seen.holdings.placed();
                 if !placed.is_some_and(|key| key.replicas.contains(&stored.node)) {
                     return;
                 }
                 for operation in &stored.versions {
-                    let mut write = self.writes.remove(operation).unwrap_or_default();
+                    let write = self.writes.touch(stored.at, seen.memory, *operation);
                     if !write.holders.contains(&stored.node) {
                         if let Some(complete) = write.complete {
-                            let place = write.holders.len();
-                            self.add(place, stored.at.saturating_sub(complete));
+                            let lags = grown(&mut self.lags, write.holders.len());
+                            lags.add_time(stored.at.saturating_sub(complete));
                         }
                         write.holders.push(stored.node);
                     }
-                    self.writes
-                        .insert(stored.at, seen.memory, *operation, write);
                 }
             }
             Event::Returned(operation)
@@ -68,13 +58,13 @@ impl Metric for Lag {
                 if !self.knows_placement {
                     return;
                 }
-                let mut write = self.writes.remove(&operation.id).unwrap_or_default();
+                let write = self
+                    .writes
+                    .touch(operation.returned, seen.memory, operation.id);
                 write.complete = Some(operation.returned);
                 for place in 0..write.holders.len() {
-                    self.add(place, Duration::ZERO);
+                    grown(&mut self.lags, place).add(0);
                 }
-                self.writes
-                    .insert(operation.returned, seen.memory, operation.id, write);
             }
             _ => {}
         }

@@ -16,13 +16,15 @@ pub(super) const DEFINITION: Definition = Definition {
             .means("how late messages were delivered because the machine was busy"),
     ],
     needs: Detail::All,
-    wants: Wants::Everything,
+    wants: &[Wants::Fates],
     start: || Box::new(Lateness::default()),
 };
 
 #[derive(Default)]
 struct Lateness {
     late: Distribution,
+    /// Messages without any lateness, as all simulated ones are. They are not in `late`.
+    punctual: u64,
 }
 
 impl Metric for Lateness {
@@ -33,13 +35,17 @@ impl Metric for Lateness {
             && passage.verdict == Verdict::Delivered
             && let Some(achieved) = passage.achieved
         {
-            self.late
-                .add_time(achieved.saturating_sub(passage.intended));
+            match achieved > passage.intended {
+                true => self.late.add_time(achieved - passage.intended),
+                false => self.punctual += 1,
+            }
         }
     }
 
     fn report(&self, _: &Run<'_>) -> Vec<Value> {
-        vec![Value::Spread(self.late.spread(MS))]
+        let mut all = self.late.clone();
+        all.add_many(0, self.punctual);
+        vec![Value::Spread(all.spread(MS))]
     }
 }
 

@@ -9,7 +9,6 @@ use crate::figure::{Figure, Unit};
 use crate::figures::Value;
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use std::time::Duration;
 use tidemark_proto::event::{Detail, Event};
 use tidemark_proto::upkeep::Chore;
 
@@ -22,7 +21,7 @@ pub(super) const DEFINITION: Definition = Definition {
     )
     .means("elections won per minute in all partitions, not counting each partition's first; each observation is one second")],
     needs: Detail::Faults,
-    wants: Wants::Everything,
+    wants: &[Wants::Others],
     start: || Box::new(LeaderChanges::default()),
 };
 
@@ -31,14 +30,12 @@ struct LeaderChanges {
     /// The partitions that have had a leader.
     led: BTreeSet<Bytes>,
     changes: u64,
-    last: Duration,
 }
 
 impl Metric for LeaderChanges {
     type Figures = Vec<Value>;
 
     fn observe(&mut self, seen: &Seen<'_>) {
-        self.last = self.last.max(seen.event.at());
         if let Event::Upkeep(upkeep) = seen.event
             && upkeep.chore == Chore::Elected
             && !self.led.insert(upkeep.key.clone())
@@ -52,7 +49,7 @@ impl Metric for LeaderChanges {
     fn report(&self, run: &Run<'_>) -> Vec<Value> {
         let measured = run
             .healed
-            .unwrap_or(self.last)
+            .unwrap_or(run.end)
             .saturating_sub(run.course.started());
         let seconds = measured.as_secs_f64();
         if self.led.is_empty() || measured.is_zero() {

@@ -5,9 +5,10 @@
 
 use super::{Metric, Run, Seen};
 use crate::figures::Measured;
+use crate::messages::lane;
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Event};
-use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::id::OperationId;
 use tidemark_proto::message::Method;
 use tidemark_stats::lookup::Recent;
 use tidemark_stats::rate::Leg;
@@ -15,7 +16,7 @@ use tidemark_stats::spread::{Distribution, MS};
 
 #[derive(Default)]
 pub(crate) struct Legs {
-    sent: Recent<(OperationId, NodeId, NodeId, Method), Duration>,
+    sent: Recent<(OperationId, u64), Duration>,
     legs: [Distribution; 4],
 }
 
@@ -33,7 +34,7 @@ impl Metric for Legs {
                 ..
             } if LEGS.iter().any(|(_, leg)| *leg == method) => {
                 self.sent
-                    .insert(at, seen.memory, (operation, from, to, method), at);
+                    .insert(at, seen.memory, (operation, lane(from, to, method)), at);
             }
             Event::Received {
                 at,
@@ -43,8 +44,9 @@ impl Metric for Legs {
                 method,
             } => {
                 let leg = LEGS.iter().position(|(_, leg)| *leg == method);
-                let sent = self.sent.remove(&(operation, from, to, method));
-                if let (Some(leg), Some(sent)) = (leg, sent) {
+                if let Some(leg) = leg
+                    && let Some(sent) = self.sent.remove(&(operation, lane(from, to, method)))
+                {
                     self.legs[leg].add_time(at.saturating_sub(sent));
                 }
             }
@@ -64,9 +66,10 @@ impl Metric for Legs {
                     name: (*name).to_owned(),
                     method: method.name().to_owned(),
                     ms: leg.spread(MS)?,
-                    quantiles_ms: (0..=PARTS)
-                        .map(|part| leg.quantile(f64::from(part) / f64::from(PARTS), MS))
-                        .collect(),
+                    quantiles_ms: leg.quantiles(
+                        (0..=PARTS).map(|part| f64::from(part) / f64::from(PARTS)),
+                        MS,
+                    ),
                 })
             });
         Measured::Known(legs.collect())

@@ -14,18 +14,17 @@
 use super::{MOST_KEPT, Metric, Run, Seen};
 use crate::figures::Lifecycle as Figures;
 use crate::tally::Tally;
-use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_proto::event::{Event, Kind, Operation, Outcome};
 use tidemark_proto::id::OperationId;
-use tidemark_stats::lookup::{Lookup, lacking};
+use tidemark_stats::lookup::{grown, lacking};
 use tidemark_stats::spread::{Distribution, MS};
 
 #[derive(Default)]
 pub(crate) struct Lifecycle {
+    /// Indexed by the judge's key numbers.
     keys: Vec<Key>,
-    places: Lookup<Bytes, usize>,
     writes: u64,
     /// Acknowledged writes that supersede something, by the time block of their end.
     pub(super) updates: Tally,
@@ -61,6 +60,9 @@ impl Metric for Lifecycle {
     type Figures = Figures;
 
     fn observe(&mut self, seen: &Seen<'_>) {
+        let Some(key) = seen.key else {
+            return;
+        };
         if let Event::Returned(write) = seen.event
             && write.kind != Kind::Get
             && write.outcome == Outcome::Ok
@@ -69,11 +71,10 @@ impl Metric for Lifecycle {
             if seen.judge.is_update(write.id) {
                 self.updates.add(seen.phases.block(write.returned), false);
             }
-            let key = self.key(&write.key);
-            self.keys[key].add((write.id, write.returned));
+            grown(&mut self.keys, key).add((write.id, write.returned));
         }
         if let Some((read, _)) = seen.answered_read() {
-            self.read(seen, read);
+            self.read(seen, read, key);
         }
     }
 
@@ -138,20 +139,10 @@ impl Lifecycle {
         write.number == self.keys[write.key].reads
     }
 
-    fn key(&mut self, key: &Bytes) -> usize {
-        if let Some(place) = self.places.get(key) {
-            return *place;
-        }
-        self.keys.push(Key::default());
-        self.places.insert(key.clone(), self.keys.len() - 1);
-        self.keys.len() - 1
-    }
-
-    fn read(&mut self, seen: &Seen<'_>, read: &Operation) {
+    fn read(&mut self, seen: &Seen<'_>, read: &Operation, place: usize) {
         let versions = &read.versions;
         self.duplicates += u64::from(lacking(versions, &[]).len() < versions.len());
-        let place = self.key(&read.key);
-        let key = &mut self.keys[place];
+        let key = grown(&mut self.keys, place);
         key.reads += 1;
         key.unread_before = 0;
         let (missed, before) = (seen.judge.missed(), key.read);

@@ -15,10 +15,11 @@ use tidemark_proto::event::{Detail, Event, FaultSpan};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
 use tidemark_proto::upkeep::Chore;
+use tidemark_stats::lookup::grown;
 
 #[derive(Default)]
 pub(crate) struct Members {
-    born: BTreeMap<Bytes, Duration>,
+    born: Vec<Option<Duration>>,
     /// N and the members when the first change began.
     before: Option<(usize, BTreeSet<NodeId>)>,
     /// By the start of the change.
@@ -42,9 +43,9 @@ impl Metric for Members {
                 let n = holders().map(|holders| holders.len()).max();
                 self.before = Some((n.unwrap_or(0), holders().flatten().collect()));
             }
-            Event::Stored(stored) => {
+            Event::Stored(stored) if let Some((key, _)) = seen.holdings.current() => {
                 let at = stored.at;
-                let born = *self.born.entry(stored.key.clone()).or_insert(at);
+                let born = *grown(&mut self.born, key).get_or_insert(at);
                 let is_new = seen.holdings.before().is_empty() && !stored.versions.is_empty();
                 // A node that reports what it holds after its start already held it before.
                 if is_new
@@ -88,7 +89,7 @@ impl Metric for Members {
             }
             let moved = self.moved.get(&span.from).unwrap_or(&nothing);
             let is_older = |born: &&Duration| **born < span.from;
-            let copies = self.born.values().filter(is_older).count() * n;
+            let copies = self.born.iter().flatten().filter(is_older).count() * n;
             MemberChange {
                 name: span.name.clone(),
                 kind: span.kind.clone(),

@@ -54,9 +54,11 @@ use crate::figure::{Figure, OTHERS};
 use crate::figures::{Measured, NamedValue, Value};
 use crate::holdings::{Holdings, Inventory};
 use crate::judge::{Judge, Verdict};
+use crate::messages::Message;
 use crate::phases::{Phase, Phases, Place};
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Event, FaultSpan, Kind, Operation, Outcome};
+use tidemark_stats::lookup::grown;
 
 /// A fold over the events of a run. It can report figures at any time.
 pub(crate) trait Metric {
@@ -86,17 +88,61 @@ pub struct Definition {
     /// In the order in which the fold reports their values.
     pub figures: &'static [Figure<'static>],
     pub(crate) needs: Detail,
-    pub(crate) wants: Wants,
+    /// The events that the fold is shown.
+    pub(crate) wants: &'static [Wants],
     pub(crate) start: fn() -> Fold,
 }
 
 pub(crate) type Fold = Box<dyn Metric<Figures = Vec<Value>> + Send>;
 
+/// A class of events. Six events in seven are about messages, and few metrics need those.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wants {
-    /// Only the answered reads of the load.
+    /// The answered reads of the load.
     Reads,
-    Everything,
+    /// Every operation that begins or returns, including those reads.
+    Operations,
+    Stored,
+    Sent,
+    Received,
+    Fates,
+    /// Placements, refusals, upkeep, faults, machines, milestones and gaps.
+    Others,
+}
+
+impl Wants {
+    const ALL: [Self; 7] = [
+        Self::Reads,
+        Self::Operations,
+        Self::Stored,
+        Self::Sent,
+        Self::Received,
+        Self::Fates,
+        Self::Others,
+    ];
+
+    /// The narrowest class of an event.
+    fn of(seen: &Seen<'_>) -> Self {
+        match seen.event {
+            Event::Returned(_) if seen.answered_read().is_some() => Self::Reads,
+            Event::Invoked(_) | Event::Returned(_) => Self::Operations,
+            Event::Stored(_) => Self::Stored,
+            Event::Sent { .. } => Self::Sent,
+            Event::Received { .. } => Self::Received,
+            Event::Fate(_) => Self::Fates,
+            Event::Placed { .. }
+            | Event::Refused { .. }
+            | Event::Upkeep(_)
+            | Event::Fault(_)
+            | Event::Machine { .. }
+            | Event::Milestone { .. }
+            | Event::Gap(_) => Self::Others,
+        }
+    }
+
+    fn includes(self, class: Self) -> bool {
+        self == class || (self, class) == (Self::Operations, Self::Reads)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,8 +180,13 @@ pub const DEFINITIONS: &[Definition] = &[
     lateness::DEFINITION,
 ];
 
-/// The folds of a run's plain metrics; `None` for a metric that needs more detail than the run keeps.
-pub(crate) struct Plain(Vec<(&'static Definition, Option<Fold>)>);
+/// The folds of a run's plain metrics.
+pub(crate) struct Plain {
+    /// `None` for a metric that needs more detail than the run keeps.
+    folds: Vec<(&'static Definition, Option<Fold>)>,
+    /// For each class of events, the folds that want it.
+    shown_to: [Vec<usize>; Wants::ALL.len()],
+}
 
 impl Plain {
     pub(crate) fn new(detail: Detail) -> Self {
@@ -143,27 +194,34 @@ impl Plain {
             let fold = (detail >= metric.needs).then(metric.start);
             (metric, fold)
         });
-        Self(folds.collect())
+        let wanting = |class| {
+            let wants = |place: &usize| {
+                let mut wanted = DEFINITIONS[*place].wants.iter();
+                wanted.any(|wanted| wanted.includes(class))
+            };
+            (0..DEFINITIONS.len()).filter(wants).collect()
+        };
+        Self {
+            folds: folds.collect(),
+            shown_to: Wants::ALL.map(wanting),
+        }
     }
 
     pub(crate) fn observe(&mut self, seen: &Seen<'_>) {
-        let is_read = seen.answered_read().is_some();
-        for (metric, fold) in &mut self.0 {
-            if let Some(fold) = fold
-                && (is_read || metric.wants == Wants::Everything)
-            {
+        for place in &self.shown_to[Wants::of(seen) as usize] {
+            if let (_, Some(fold)) = &mut self.folds[*place] {
                 fold.observe(seen);
             }
         }
     }
 
     pub(crate) fn left_out(&self) -> u64 {
-        let folds = self.0.iter().filter_map(|(_, fold)| fold.as_ref());
+        let folds = self.folds.iter().filter_map(|(_, fold)| fold.as_ref());
         folds.map(|fold| fold.left_out()).sum()
     }
 
     pub(crate) fn files(&self, run: &Run<'_>) -> Vec<(String, String)> {
-        let folds = self.0.iter().filter_map(|(_, fold)| fold.as_ref());
+        let folds = self.folds.iter().filter_map(|(_, fold)| fold.as_ref());
         folds.filter_map(|fold| fold.file(run)).collect()
     }
 
@@ -180,7 +238,7 @@ impl Plain {
             });
             figures.collect::<Vec<_>>()
         };
-        self.0.iter().flat_map(named).collect()
+        self.folds.iter().flat_map(named).collect()
     }
 }
 
@@ -192,6 +250,10 @@ pub(crate) struct Seen<'a> {
     pub(crate) memory: Duration,
     /// Where an operation that returned had started, if it belongs to the load and the measured time.
     pub(crate) place: Option<Place>,
+    /// The judge's number for the key of an operation that begins or returns. Every write and every answered read has one.
+    pub(crate) key: Option<usize>,
+    /// What is known of a message whose fate this is.
+    pub(crate) message: Message,
     /// Only for an answered read of the load.
     pub(crate) verdict: Option<Verdict>,
     /// Has already seen the event, as have the holdings.
@@ -222,6 +284,8 @@ pub(crate) struct Run<'a> {
     pub(crate) course: &'a Phases,
     pub(crate) faults: &'a [FaultSpan],
     pub(crate) healed: Option<Duration>,
+    /// The time of the last event.
+    pub(crate) end: Duration,
     pub(crate) judge: &'a Judge,
     pub(crate) holdings: &'a Holdings,
 }
@@ -271,10 +335,7 @@ pub(crate) struct Phased<T> {
 
 impl<T: Clone + Default> Phased<T> {
     pub(crate) fn at(&mut self, phase: usize) -> &mut T {
-        if self.values.len() <= phase {
-            self.values.resize(phase + 1, T::default());
-        }
-        &mut self.values[phase]
+        grown(&mut self.values, phase)
     }
 
     pub(crate) fn values(&self) -> &[T] {

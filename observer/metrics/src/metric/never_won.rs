@@ -10,7 +10,8 @@ use crate::tally::{Tally, shares};
 use std::collections::BTreeMap;
 use tidemark_proto::event::{Detail, Event, Kind, Operation, Outcome};
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_stats::lookup::{Recent, lacking};
+use tidemark_stats::by_operation::RecentOperations;
+use tidemark_stats::lookup::lacking;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: Section::Oddities,
@@ -20,14 +21,14 @@ pub(super) const DEFINITION: Definition = Definition {
         ),
     ],
     needs: Detail::Arrivals,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations, Wants::Stored],
     start: || Box::new(NeverWon::default()),
 };
 
 #[derive(Default)]
 struct NeverWon {
     /// Writes that some replica has held, for when they return later.
-    won: Recent<OperationId, ()>,
+    won: RecentOperations<()>,
     acknowledged: Tally,
     /// Acknowledged writes that an older one has kept out of every replica so far, by the time block of their start.
     unheld: BTreeMap<OperationId, u32>,
@@ -37,10 +38,10 @@ struct NeverWon {
 impl NeverWon {
     fn acknowledge(&mut self, seen: &Seen<'_>, write: &Operation, block: u32) {
         self.acknowledged.add(block, false);
-        if self.won.get(&write.id).is_some() {
+        if self.won.get(write.id).is_some() {
             return;
         }
-        let held = |node: &NodeId| seen.holdings.held(&write.key, *node);
+        let held = |node: &NodeId| seen.holdings.held(*node);
         let is_older = |other: &OperationId| seen.judge.precedes(*other, write.id) == Some(true);
         if !write.answered.iter().flat_map(held).any(is_older) {
             return;
@@ -60,7 +61,7 @@ impl Metric for NeverWon {
         match seen.event {
             Event::Stored(stored) => {
                 for version in lacking(&stored.versions, seen.holdings.before()) {
-                    self.won.insert(stored.at, seen.memory, version, ());
+                    self.won.touch(stored.at, seen.memory, version);
                     self.unheld.remove(&version);
                 }
             }

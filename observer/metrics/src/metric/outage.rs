@@ -24,7 +24,7 @@ pub(super) const DEFINITION: Definition = Definition {
             .means("from a client's first failed operation until its next success"),
     ],
     needs: Detail::None,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations],
     start: || Box::new(Outages::default()),
 };
 

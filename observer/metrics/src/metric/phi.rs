@@ -19,7 +19,7 @@ pub(super) const DEFINITION: Definition = Definition {
     figures: &[Figure::plain("phi", "φ-consistency", Unit::Share)
         .means("all replicas of the key held the same versions when the read began")],
     needs: Detail::Arrivals,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || Box::new(Phi::default()),
 };
 
@@ -32,10 +32,10 @@ impl Metric for Phi {
     type Figures = Vec<Value>;
 
     fn observe(&mut self, seen: &Seen<'_>) {
-        let Some((read, place)) = seen.answered_read() else {
+        let Some((_, place)) = seen.answered_read() else {
             return;
         };
-        if let Some(key) = seen.holdings.of(&read.key) {
+        if let Some(key) = seen.holdings.placed() {
             let agree = key.is_equal_everywhere();
             self.instants.at(place.phase).add(place.block, agree);
         }

@@ -9,9 +9,8 @@ use super::{Definition, Metric, Run, Section, Seen, Wants};
 use crate::figure::{Figure, Unit};
 use crate::figures::Value;
 use tidemark_proto::event::{Detail, Event};
-use tidemark_proto::id::OperationId;
 use tidemark_proto::message::Method;
-use tidemark_stats::lookup::Recent;
+use tidemark_stats::by_operation::RecentOperations;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: Section::Cost,
@@ -20,14 +19,14 @@ pub(super) const DEFINITION: Definition = Definition {
             .means("how many other nodes a coordinator asked for a read"),
     ],
     needs: Detail::All,
-    wants: Wants::Everything,
+    wants: &[Wants::Reads, Wants::Sent],
     start: || Box::new(ReadRequests::default()),
 };
 
 #[derive(Default)]
 struct ReadRequests {
-    sent: Recent<OperationId, u64>,
-    answered: Recent<OperationId, ()>,
+    sent: RecentOperations<u64>,
+    answered: RecentOperations<()>,
     reads: u64,
     requests: u64,
 }
@@ -38,9 +37,8 @@ impl Metric for ReadRequests {
     fn observe(&mut self, seen: &Seen<'_>) {
         if let Some((read, _)) = seen.answered_read() {
             self.reads += 1;
-            self.requests += self.sent.remove(&read.id).unwrap_or_default();
-            self.answered
-                .insert(read.returned, seen.memory, read.id, ());
+            self.requests += self.sent.remove(read.id).unwrap_or_default();
+            self.answered.touch(read.returned, seen.memory, read.id);
         }
         if let Event::Sent {
             at,
@@ -49,11 +47,10 @@ impl Metric for ReadRequests {
             ..
         } = seen.event
         {
-            if self.answered.get(operation).is_some() {
+            if self.answered.get(*operation).is_some() {
                 self.requests += 1;
             } else {
-                let sent = 1 + self.sent.get(operation).copied().unwrap_or_default();
-                self.sent.insert(*at, seen.memory, *operation, sent);
+                *self.sent.touch(*at, seen.memory, *operation) += 1;
             }
         }
     }

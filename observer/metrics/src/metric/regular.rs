@@ -56,7 +56,7 @@ pub(super) const DEFINITION: Definition = Definition {
         ),
     ],
     needs: Detail::None,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || Box::new(Regular::default()),
 };
 

@@ -11,13 +11,10 @@ use tidemark_proto::event::{Detail, Event, MachineChange};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
 use tidemark_proto::upkeep::Chore;
-use tidemark_stats::lookup::Recent;
 
 #[derive(Default)]
 pub(crate) struct Repair {
     paths: [Path; PATHS.len()],
-    /// The path of each repair message in transit, which only its sender knows.
-    sent: Recent<(NodeId, NodeId, u64), usize>,
     /// When repairs were sent since everything was healed and the last operation returned.
     since_heal: Vec<Duration>,
     is_healed: bool,
@@ -69,38 +66,19 @@ impl Metric for Repair {
             }
             Event::Sent {
                 at,
-                operation,
-                from,
-                to,
-                method,
-                k,
-            } => {
-                if *method == Method::Repair
-                    && let Some(path) = path(*method, *operation)
-                {
-                    self.sent.insert(*at, seen.memory, (*from, *to, *k), path);
-                }
-                if self.is_healed
-                    && matches!(method, Method::Repair | Method::Handoff)
-                    && self.since_heal.len() < MOST_KEPT
-                {
-                    self.since_heal.push(*at);
-                }
-            }
+                method: Method::Repair | Method::Handoff,
+                ..
+            } if self.is_healed && self.since_heal.len() < MOST_KEPT => self.since_heal.push(*at),
             Event::Fate(passage) => {
-                let link = (passage.from, passage.to, passage.k);
-                match passage.method.parse() {
-                    Ok(Method::Repair) => {
-                        if let Some(path) = self.sent.get(&link).copied() {
-                            self.message(path, passage.size);
-                        }
+                let path = match seen.message.method {
+                    Some(Method::Repair) => {
+                        let operation = seen.message.operation;
+                        operation.and_then(|operation| path(Method::Repair, operation))
                     }
-                    Ok(method) => {
-                        if let Some(path) = path(method, OperationId::NONE) {
-                            self.message(path, passage.size);
-                        }
-                    }
-                    Err(_) => {}
+                    method => method.and_then(|method| path(method, OperationId::NONE)),
+                };
+                if let Some(path) = path {
+                    self.message(path, passage.size);
                 }
             }
             Event::Returned(_) => {

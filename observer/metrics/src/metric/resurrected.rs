@@ -18,6 +18,6 @@ pub(super) const DEFINITION: Definition = Definition {
             .wrong(),
     ],
     needs: Detail::None,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || read_share::start("resurrected", |_, judgement| judgement.resurrected),
 };

@@ -18,6 +18,6 @@ pub(super) const DEFINITION: Definition = Definition {
         "a value that some client had read was missing from a later read, without being overwritten",
     )],
     needs: Detail::None,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || read_share::start("seen then gone", |_, judgement| judgement.gone),
 };

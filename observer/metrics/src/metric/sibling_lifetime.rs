@@ -22,7 +22,7 @@ pub(super) const DEFINITION: Definition = Definition {
     )
     .means("how long reads of a key kept returning siblings")],
     needs: Detail::None,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || Box::new(SiblingLifetime::default()),
 };
 

@@ -28,7 +28,7 @@ pub(super) const DEFINITION: Definition = Definition {
             .wrong(),
     ],
     needs: Detail::None,
-    wants: Wants::Everything,
+    wants: &[Wants::Operations],
     start: || Box::new(ThinAir::default()),
 };
 

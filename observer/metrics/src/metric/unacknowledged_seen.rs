@@ -15,7 +15,7 @@ pub(super) const DEFINITION: Definition = Definition {
     )
     .means("a read returned a write that failed, or whose outcome its client never learned")],
     needs: Detail::None,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || {
         read_share::start("unacknowledged seen", |_, judgement| {
             judgement.unacknowledged

@@ -20,7 +20,7 @@ pub(super) const DEFINITION: Definition = Definition {
     )
     .means("how many distinct versions the replicas of a key held at the moment of a read")],
     needs: Detail::Arrivals,
-    wants: Wants::Reads,
+    wants: &[Wants::Reads],
     start: || Box::new(Width::default()),
 };
 
@@ -33,10 +33,7 @@ impl Metric for Width {
     type Figures = Vec<Value>;
 
     fn observe(&mut self, seen: &Seen<'_>) {
-        let Some((read, _)) = seen.answered_read() else {
-            return;
-        };
-        if let Some(key) = seen.holdings.of(&read.key) {
+        if let Some(key) = seen.answered_read().and(seen.holdings.placed()) {
             let held = key.replicas.iter().filter_map(|node| key.held(*node));
             let versions = held.flat_map(|held| held.versions.iter().copied());
             let mut distinct: SmallVec<[OperationId; 8]> = versions.collect();

@@ -4,8 +4,8 @@ use super::{Observation, Observed, RunFacts};
 use crate::judge::Lookahead;
 use std::cmp::Ordering;
 use std::time::Duration;
-use tidemark_history::history::rank;
-use tidemark_proto::event::Event;
+use tidemark_history::history::{RANKS, rank};
+use tidemark_proto::event::{Event, Operation};
 
 /// Observes a run that reports its events in order of time, as the simulator does. The results are the same as those of
 /// [`observe_files`](super::observe_files).
@@ -14,10 +14,13 @@ pub struct Live {
     observation: Option<Observation>,
     /// The time of the latest event.
     now: Duration,
-    /// All events at that time. They are observed in the order that they have in files.
-    waiting: Vec<Event>,
+    /// All events at that time, by rank. They are observed in the order that they have in files.
+    waiting: [Vec<Event>; RANKS],
     ahead: Lookahead,
 }
+
+/// Is told of every operation that returns, and whether `stale.csv` has a row for it.
+pub type OnReturn<'a> = &'a mut dyn FnMut(&Operation, bool);
 
 impl Live {
     /// Starts without any events.
@@ -26,52 +29,89 @@ impl Live {
         Self {
             observation: Some(Observation::new(facts)),
             now: Duration::ZERO,
-            waiting: Vec::new(),
+            waiting: Default::default(),
             ahead: Lookahead::default(),
         }
     }
 
     /// Takes in the next event.
     pub fn observe(&mut self, event: Event) {
-        let Some(observation) = &mut self.observation else {
-            return;
-        };
-        match event.at().cmp(&self.now) {
-            // It has no time. It only has to come before the first write of its key.
-            Ordering::Less if matches!(event, Event::Placed { .. }) => observation.observe(&event),
-            Ordering::Less => self.observation = None,
-            Ordering::Equal => self.waiting.push(event),
-            Ordering::Greater => {
-                settle(observation, &mut self.ahead, &mut self.waiting);
-                self.now = event.at();
-                self.waiting.push(event);
-            }
+        self.take(event, &mut |_, _| {});
+    }
+
+    /// Takes in the next events.
+    #[doc(hidden)]
+    pub fn observe_all(&mut self, events: &mut Vec<Event>, on_return: OnReturn<'_>) {
+        for event in events.drain(..) {
+            self.take(event, on_return);
         }
     }
 
     /// Returns the results. Returns `None` if an event came too late, such as the end of a membership change, which is reported
     /// with the time of its start. Files can put such events in order.
     #[must_use]
-    pub fn report(mut self) -> Option<Observed> {
-        let mut observation = self.observation?;
-        settle(&mut observation, &mut self.ahead, &mut self.waiting);
+    pub fn report(self) -> Option<Observed> {
+        self.report_with(&mut |_, _| {})
+    }
+
+    /// Like [`Self::report`], after [`Self::observe_all`].
+    #[doc(hidden)]
+    pub fn report_with(mut self, on_return: OnReturn<'_>) -> Option<Observed> {
+        self.settle(on_return);
+        let observation = self.observation.as_mut()?;
         self.ahead.end();
-        catch_up(&mut observation, &mut self.ahead);
+        catch_up(observation, &mut self.ahead, on_return);
         Some(observation.report())
     }
-}
 
-/// Observes the events of one moment.
-fn settle(observation: &mut Observation, ahead: &mut Lookahead, moment: &mut Vec<Event>) {
-    moment.sort_by_key(rank);
-    for event in moment.drain(..) {
-        ahead.push(event);
-        catch_up(observation, ahead);
+    #[inline]
+    fn take(&mut self, event: Event, on_return: OnReturn<'_>) {
+        let Some(observation) = &mut self.observation else {
+            return;
+        };
+        let at = event.at();
+        match at.cmp(&self.now) {
+            // It has no time. It only has to come before the first write of its key.
+            Ordering::Less if matches!(event, Event::Placed { .. }) => {
+                return observation.observe(&event);
+            }
+            Ordering::Less => return self.observation = None,
+            Ordering::Equal => {}
+            Ordering::Greater => {
+                self.settle(on_return);
+                self.now = at;
+            }
+        }
+        self.waiting[usize::from(rank(&event))].push(event);
+    }
+
+    /// Observes the events of one moment.
+    fn settle(&mut self, on_return: OnReturn<'_>) {
+        let Some(observation) = &mut self.observation else {
+            return;
+        };
+        for events in self.waiting.iter_mut().filter(|it| !it.is_empty()) {
+            for event in events.drain(..) {
+                if self.ahead.lets_pass(&observation.judge, &event) {
+                    show(observation, &event, on_return);
+                } else {
+                    self.ahead.push(event);
+                    catch_up(observation, &mut self.ahead, on_return);
+                }
+            }
+        }
     }
 }
 
-fn catch_up(observation: &mut Observation, ahead: &mut Lookahead) {
+fn catch_up(observation: &mut Observation, ahead: &mut Lookahead, on_return: OnReturn<'_>) {
     while let Some(event) = ahead.pop(&mut observation.judge) {
-        observation.observe(&event);
+        show(observation, &event, on_return);
+    }
+}
+
+fn show(observation: &mut Observation, event: &Event, on_return: OnReturn<'_>) {
+    observation.observe(event);
+    if let Event::Returned(operation) = event {
+        on_return(operation, observation.stale_reads.ends_with(operation.id));
     }
 }

@@ -30,6 +30,11 @@ struct Row {
 }
 
 impl StaleReads {
+    /// Whether this read was the last stale one.
+    pub(crate) fn ends_with(&self, read: OperationId) -> bool {
+        self.rows.last().is_some_and(|row| row.read == read)
+    }
+
     /// Adds why the last read was stale.
     pub(crate) fn explain(&mut self, (read, blame): &(OperationId, Blame)) {
         if let Some(row) = self.rows.last_mut().filter(|row| row.read == *read)
