@@ -4,6 +4,8 @@
 //!
 //! Begin with [`history`].
 
+#[doc(hidden)]
+pub mod fingerprint;
 pub mod history;
 #[doc(hidden)]
 pub mod manifest;
