@@ -7,7 +7,8 @@ use crate::rule::{Covers, ENTRIES, Line, Period, Rule, Setting, Side, partition}
 use crate::selector::{LONGEST_NAME, Links, Selector, check_name};
 use crate::spec::{Part, RuleSpec, Spec, SpecError};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tidemark_proto::event::{Direction, FaultSpan, Passage};
 use tidemark_proto::id::NodeId;
@@ -119,7 +120,7 @@ impl Network {
         Self {
             seed: 0,
             rules: vec![Placed {
-                name: "test".to_owned(),
+                name: "test".into(),
                 part: Part::Network,
                 kind: "test",
                 selector: Selector::default(),
@@ -315,7 +316,7 @@ impl Network {
         faults
             .filter(|rule| rule.period.from < rule.period.until)
             .map(|rule| FaultSpan {
-                name: rule.name.clone(),
+                name: rule.name.to_string(),
                 kind: rule.kind.to_owned(),
                 from: rule.period.from,
                 until: rule.period.until,
@@ -331,7 +332,7 @@ impl Network {
         let faults = self.rules.iter().filter(|rule| rule.part == Part::Fault);
         let sides = faults.flat_map(|rule| {
             let sides = rule.rule.sides().into_iter();
-            sides.map(move |side| (rule.name.as_str(), side))
+            sides.map(move |side| (&*rule.name, side))
         });
         sides.collect()
     }
@@ -349,12 +350,16 @@ impl Network {
     #[must_use]
     pub fn in_force(&self, at: Duration) -> Vec<&str> {
         let in_force = self.rules.iter().filter(|rule| rule.period.contains(at));
-        in_force.map(|rule| rule.name.as_str()).collect()
+        in_force.map(|rule| &*rule.name).collect()
     }
 
     /// Returns the names of these rules, joined by `+`.
     #[must_use]
     pub fn names(&self, rules: RuleSet) -> Cow<'static, str> {
+        let mut places = rules.places();
+        if let (Some(only), None) = (places.next(), places.next()) {
+            return self.rules[only].name.clone();
+        }
         let mut names = String::new();
         for place in rules.places() {
             if !names.is_empty() {
@@ -380,6 +385,21 @@ fn asked(from: NodeId, to: NodeId, method: &str) -> (NodeId, NodeId, &str) {
     answered.map_or((from, to, method), |request| (to, from, request.name()))
 }
 
+/// Keeps a name for as long as the process runs, so that reports about messages need no copies of it. Only the first
+/// [`MOST_INTERNED`] names are kept, since a proxy may be given any number of them.
+fn interned(name: String) -> Cow<'static, str> {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    if !names.contains(name.as_str()) && names.len() < MOST_INTERNED {
+        names.insert(name.clone().leak());
+    }
+    names
+        .get(name.as_str())
+        .map_or(name.into(), |kept| (*kept).into())
+}
+
+const MOST_INTERNED: usize = 1 << 10;
+
 struct Lane {
     from: NodeId,
     to: NodeId,
@@ -391,7 +411,7 @@ struct Lane {
 }
 
 struct Placed {
-    name: String,
+    name: Cow<'static, str>,
     part: Part,
     kind: &'static str,
     selector: Selector,
@@ -458,7 +478,7 @@ impl Placed {
             return Err(OptionError::of(&spec.kind, reason));
         }
         Ok(Self {
-            name,
+            name: interned(name),
             part,
             kind: entry.name,
             selector: spec.selector.clone(),

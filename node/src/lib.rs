@@ -15,6 +15,7 @@ pub mod deletion;
 pub mod durability;
 pub mod feed;
 pub mod handover;
+mod hash;
 mod holding;
 pub mod input;
 pub mod limits;

@@ -1,12 +1,12 @@
 //! A queue by time. Happenings at the same time come out in the order in which they were pushed.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
 use std::time::Duration;
 use tidemark_proto::time::nanoseconds;
 
 pub struct Queue<T> {
-    heap: BinaryHeap<Reverse<(u64, u64, u32)>>,
+    heap: BinaryHeap<Reverse<Ticket>>,
     /// The heap moves only numbers; the happenings stay in their slots.
     slots: Vec<Option<T>>,
     free: Vec<u32>,
@@ -37,22 +37,56 @@ impl<T> Queue<T> {
             }
         };
         self.pushed += 1;
-        self.heap
-            .push(Reverse((nanoseconds(at), self.pushed, slot)));
+        let order = u128::from(nanoseconds(at)) << 64 | u128::from(self.pushed);
+        self.heap.push(Reverse(Ticket { order, slot }));
     }
 
     pub fn next_due(&self) -> Option<Duration> {
-        let Reverse((at, ..)) = self.heap.peek()?;
-        Some(Duration::from_nanos(*at))
+        self.heap.peek().map(|Reverse(first)| first.at())
     }
 
     pub fn pop(&mut self) -> Option<(Duration, T)> {
-        let Reverse((at, _, slot)) = self.heap.pop()?;
-        self.free.push(slot);
-        let happening = self.slots[slot as usize].take()?;
-        Some((Duration::from_nanos(at), happening))
+        let Reverse(first) = self.heap.pop()?;
+        self.free.push(first.slot);
+        Some((first.at(), self.slots[first.slot as usize].take()?))
     }
 }
+
+/// A happening's place in the queue. It is compared as one number, which takes no branches.
+struct Ticket {
+    /// Its time, and then how many were pushed before it.
+    order: u128,
+    slot: u32,
+}
+
+impl Ticket {
+    #[inline]
+    fn at(&self) -> Duration {
+        Duration::from_nanos((self.order >> 64) as u64)
+    }
+}
+
+impl Ord for Ticket {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.order.cmp(&other.order)
+    }
+}
+
+impl PartialOrd for Ticket {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Ticket {
+    fn eq(&self, other: &Self) -> bool {
+        self.order == other.order
+    }
+}
+
+impl Eq for Ticket {}
 
 #[cfg(test)]
 mod tests {

@@ -4,13 +4,14 @@
 //! CRYPTO 1987. Departs from Merkle: a leaf is a sum over its keys, so that one key can change without reading the others, and the
 //! hashes above the leaves are computed on demand.
 
+use crate::hash::Hash;
 use crate::storage::place;
 use crate::versioning::{Versions, digest};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
 use std::ops::{Range, RangeInclusive};
-use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The dimensions of a tree, which are the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,13 +120,20 @@ impl Tree {
     fn hash_of_leaves(&self, level: u32, node: u32) -> u64 {
         let bits = self.shape.leaf_bits - self.shape.bits(level);
         let first = (node as usize) << bits;
-        let mut hash = Xxh3::new();
-        for leaf in &self.leaves[first..first + (1 << bits)] {
-            hash.update(&leaf.to_be_bytes());
+        let mut hash = Hash::with_seed(0);
+        for leaves in self.leaves[first..first + (1 << bits)].chunks(AT_ONCE) {
+            let mut bytes = [[0; 8]; AT_ONCE];
+            for (bytes, leaf) in bytes.iter_mut().zip(leaves) {
+                *bytes = leaf.to_be_bytes();
+            }
+            hash.update(bytes[..leaves.len()].as_flattened());
         }
         hash.digest()
     }
 }
+
+/// How many leaves are hashed in one step.
+const AT_ONCE: usize = 32;
 
 /// How a leaf stands for its keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -1,6 +1,6 @@
 //! The simulator's model of a durable engine: committed writes survive a crash, and synced writes also survive a power loss.
 //!
-//! It keeps the same bytes as an engine on a disk, so that a flipped bit is found in the same way.
+//! A key takes as much room as in an engine on a disk. A bit is flipped in the same bytes too, so that it is found in the same way.
 
 use super::{Build, Damage, Failed, Full, Kept, Storage};
 use crate::durability::{Durability, Sync, default_interval};
@@ -59,21 +59,37 @@ struct Model {
     capacity: Option<u64>,
     /// Overrides `capacity`.
     limit: Option<u64>,
-    keys: Placed<Bytes>,
+    keys: Placed<Held>,
     records: BTreeMap<Bytes, Bytes>,
     /// The total size of keys, record names and their values, in bytes.
     used: u64,
     /// Written, and not given to the kernel yet.
-    staged: Undo,
+    staged: Vec<(Name, Option<Held>)>,
     /// Given to the kernel, and not on the disk yet.
-    unsynced: Undo,
+    unsynced: BTreeMap<Name, Option<Held>>,
 }
 
-/// The previous value of each written key and record, for rolling back.
-#[derive(Default)]
-struct Undo {
-    keys: BTreeMap<Bytes, Option<Bytes>>,
-    records: BTreeMap<Bytes, Option<Bytes>>,
+/// What was written. Lists of writes have its previous value beside it, for rolling back.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Name {
+    Key(Bytes),
+    Record(Bytes),
+}
+
+enum Held {
+    /// A key's versions, and their length on a disk.
+    Versions(Versions, usize),
+    /// A record, or a key in which a bit was flipped.
+    Bytes(Bytes),
+}
+
+impl Held {
+    fn length(&self) -> usize {
+        match self {
+            Self::Versions(_, length) => *length,
+            Self::Bytes(bytes) => bytes.len(),
+        }
+    }
 }
 
 impl Model {
@@ -90,13 +106,13 @@ impl Model {
             keys: Placed::default(),
             records: BTreeMap::new(),
             used: 0,
-            staged: Undo::default(),
-            unsynced: Undo::default(),
+            staged: Vec::new(),
+            unsynced: BTreeMap::new(),
         })
     }
 
     /// Checks that there is space to replace `old` with `new`. A write that needs no extra space always fits.
-    fn fits(&self, name: &[u8], old: Option<&Bytes>, new: Option<&Bytes>) -> Result<(), Full> {
+    fn fits(&self, name: &[u8], old: Option<usize>, new: Option<usize>) -> Result<(), Full> {
         let used = self.used + size(name, new) - size(name, old);
         match self.limit.or(self.capacity) {
             Some(most) if used > most && used > self.used => Err(Full),
@@ -104,41 +120,41 @@ impl Model {
         }
     }
 
-    fn put_key(&mut self, key: &Bytes, value: Option<Bytes>) -> Option<Bytes> {
-        self.used += size(key, value.as_ref());
-        let old = self.keys.replace(key, value);
-        self.used -= size(key, old.as_ref());
+    /// Sets a key or a record, and returns its previous value.
+    fn put(&mut self, name: &Name, value: Option<Held>) -> Option<Held> {
+        let (Name::Key(text) | Name::Record(text)) = name;
+        self.used += size(text, value.as_ref().map(Held::length));
+        let old = match (name, value) {
+            (Name::Key(key), value) => self.keys.replace(key, value),
+            (Name::Record(name), Some(Held::Bytes(value))) => {
+                write_record(&mut self.records, name, Some(value)).map(Held::Bytes)
+            }
+            (Name::Record(name), _) => write_record(&mut self.records, name, None).map(Held::Bytes),
+        };
+        self.used -= size(text, old.as_ref().map(Held::length));
         old
     }
 
-    fn put_record(&mut self, name: &[u8], value: Option<Bytes>) -> Option<Bytes> {
-        self.used += size(name, value.as_ref());
-        let old = write_record(&mut self.records, name, value);
-        self.used -= size(name, old.as_ref());
-        old
-    }
-
-    fn undo(&mut self, Undo { keys, records }: Undo) {
-        for (key, old) in keys {
-            self.put_key(&key, old);
-        }
-        for (name, old) in records {
-            self.put_record(&name, old);
-        }
+    fn stage(&mut self, name: Name, value: Option<Held>) {
+        let old = self.put(&name, value);
+        self.staged.push((name, old));
     }
 }
 
 impl Storage for Model {
     fn load(&self, key: &[u8]) -> Result<Versions, Damage> {
-        let sealed = self.keys.get(key);
-        sealed.map_or(Ok(Versions::new()), |sealed| sealed::open(key, sealed))
+        match self.keys.get(key) {
+            None => Ok(Versions::new()),
+            Some(Held::Versions(versions, _)) => Ok(versions.clone()),
+            Some(Held::Bytes(sealed)) => sealed::open(key, sealed),
+        }
     }
 
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), Full> {
-        let sealed = sealed::seal(key, versions);
-        self.fits(key, self.keys.get(key), sealed.as_ref())?;
-        let old = self.put_key(key, sealed);
-        self.staged.keys.entry(key.clone()).or_insert(old);
+        let length = (!versions.is_empty()).then(|| sealed::length(&versions));
+        self.fits(key, self.keys.get(key).map(Held::length), length)?;
+        let held = length.map(|length| Held::Versions(versions, length));
+        self.stage(Name::Key(key.clone()), held);
         Ok(())
     }
 
@@ -151,10 +167,12 @@ impl Storage for Model {
     }
 
     fn write_record(&mut self, name: &[u8], value: Option<Bytes>) -> Result<(), Full> {
-        self.fits(name, self.records.get(name), value.as_ref())?;
-        let old = self.put_record(name, value);
-        let name = Bytes::copy_from_slice(name);
-        self.staged.records.entry(name).or_insert(old);
+        let old = self.records.get(name).map(Bytes::len);
+        self.fits(name, old, value.as_ref().map(Bytes::len))?;
+        self.stage(
+            Name::Record(Bytes::copy_from_slice(name)),
+            value.map(Held::Bytes),
+        );
         Ok(())
     }
 
@@ -167,36 +185,34 @@ impl Storage for Model {
     }
 
     fn is_dirty(&self) -> bool {
-        !self.staged.keys.is_empty() || !self.staged.records.is_empty()
+        !self.staged.is_empty()
     }
 
     fn commit(&mut self) -> Result<(), Failed> {
-        let Undo { keys, records } = std::mem::take(&mut self.staged);
-        for (key, old) in keys {
-            self.unsynced.keys.entry(key).or_insert(old);
-        }
-        for (name, old) in records {
-            self.unsynced.records.entry(name).or_insert(old);
+        for (name, old) in self.staged.drain(..) {
+            self.unsynced.entry(name).or_insert(old);
         }
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), Failed> {
-        self.staged = Undo::default();
-        self.unsynced = Undo::default();
+        self.staged.clear();
+        self.unsynced.clear();
         Ok(())
     }
 
     fn crash(&mut self) -> Kept {
-        let staged = std::mem::take(&mut self.staged);
-        self.undo(staged);
+        while let Some((name, old)) = self.staged.pop() {
+            self.put(&name, old);
+        }
         Kept::Everything
     }
 
     fn power_loss(&mut self) -> Kept {
         self.crash();
-        let unsynced = std::mem::take(&mut self.unsynced);
-        self.undo(unsynced);
+        while let Some((name, old)) = self.unsynced.pop_first() {
+            self.put(&name, old);
+        }
         Kept::Everything
     }
 
@@ -205,17 +221,21 @@ impl Storage for Model {
     }
 
     fn damage(&mut self, key: &[u8], bit: u64) -> bool {
-        let key = Bytes::copy_from_slice(key);
-        let Some(sealed) = self.keys.get(&key) else {
+        let sealed = self.keys.get(key).and_then(|held| match held {
+            Held::Versions(versions, _) => sealed::seal(key, versions.clone()),
+            Held::Bytes(sealed) => Some(sealed.clone()),
+        });
+        let Some(sealed) = sealed else {
             return false;
         };
-        let flipped = sealed::flip(sealed, bit);
-        self.keys.replace(&key, Some(flipped));
+        let flipped = Held::Bytes(sealed::flip(&sealed, bit));
+        self.keys
+            .replace(&Bytes::copy_from_slice(key), Some(flipped));
         true
     }
 }
 
 /// The size of an entry in bytes, including its name.
-fn size(name: &[u8], value: Option<&Bytes>) -> u64 {
-    value.map_or(0, |value| (name.len() + value.len()) as u64)
+fn size(name: &[u8], length: Option<usize>) -> u64 {
+    length.map_or(0, |length| (name.len() + length) as u64)
 }

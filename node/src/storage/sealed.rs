@@ -2,12 +2,12 @@
 //!
 //! Layout: a byte that names the format, XXH3 of key and body, and the body, which is a `StoredVersions` of `peer.proto`.
 
+use crate::hash::Hash;
 use crate::storage::Damage;
 use crate::versioning::Versions;
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
 use tidemark_proto::wire::StoredVersions;
-use xxhash_rust::xxh3::Xxh3;
 
 /// Encodes a key's versions for storage. Returns `None` if there are no versions.
 #[must_use]
@@ -24,6 +24,11 @@ pub fn seal(key: &[u8], versions: Versions) -> Option<Bytes> {
     let checksum = checksum(key, &sealed[HEADER..]);
     sealed[1..HEADER].copy_from_slice(&checksum.to_be_bytes());
     Some(sealed.freeze())
+}
+
+/// The length of what [`seal`] returns for these versions.
+pub(super) fn length(versions: &Versions) -> usize {
+    HEADER + prost::encoding::message::encoded_len_repeated(1, versions)
 }
 
 /// The versions that were sealed for this key.
@@ -49,7 +54,7 @@ pub(super) fn flip(sealed: &[u8], bit: u64) -> Bytes {
 }
 
 fn checksum(key: &[u8], body: &[u8]) -> u64 {
-    let mut hash = Xxh3::new();
+    let mut hash = Hash::with_seed(0);
     hash.update(&(key.len() as u64).to_be_bytes());
     hash.update(key);
     hash.update(body);
@@ -79,6 +84,7 @@ mod tests {
         };
         let versions = vec![version, tombstone];
         let sealed = seal(b"k", versions.clone()).unwrap();
+        assert_eq!(sealed.len(), length(&versions));
         assert_eq!(open(b"k", &sealed), Ok(versions));
         assert_eq!(open(b"l", &sealed), Err(Damage));
         for bit in 0..sealed.len() * 8 {

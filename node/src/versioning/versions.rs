@@ -1,9 +1,9 @@
 //! The stored versions of a key.
 
+use crate::hash::Hash;
 use bytes::Bytes;
 use tidemark_proto::id::OperationId;
 use tidemark_proto::wire::StoredVersion;
-use xxhash_rust::xxh3::Xxh3;
 
 /// The concurrent versions of a key, each with its clock, in an order defined by the strategy.
 pub type Versions = Vec<StoredVersion>;
@@ -39,7 +39,7 @@ pub fn operations(versions: &Versions) -> Vec<OperationId> {
 /// A hash of versions, clocks included. Replicas count as equal if and only if their digests match.
 #[must_use]
 pub fn digest(versions: &Versions) -> u64 {
-    let mut hash = Xxh3::new();
+    let mut hash = Hash::with_seed(0);
     for version in versions {
         hash.update(&version.operation.to_be_bytes());
         hash.update(&(version.clock.len() as u64).to_be_bytes());

@@ -1,14 +1,15 @@
 //! Values that name the operation that wrote them, followed by padding.
 
 use bytes::Bytes;
+use std::io::Write as _;
 use tidemark_node::datatype::integer;
 use tidemark_proto::id::OperationId;
 
 /// The value that an operation writes: `length` bytes, or more if the operation's name is longer.
 pub(super) fn value_of(operation: OperationId, length: usize) -> Bytes {
-    let name = format!("{operation} ");
-    let mut value = vec![b'.'; length.max(name.len())];
-    value[..name.len()].copy_from_slice(name.as_bytes());
+    let mut value = Vec::with_capacity(length);
+    write!(value, "{operation} ").expect("memory takes every write");
+    value.resize(length.max(value.len()), b'.');
     Bytes::from(value)
 }
 
