@@ -25,7 +25,11 @@ pub mod run {
 
     /// Runs a plan, with all its cells and seeds, and prints the result. Returns how it ended.
     pub fn run(request: &Request) -> anyhow::Result<tidemark_proto::event::Milestone> {
-        run_with(request, tidemark_live::steered::run)
+        run_with(
+            request,
+            crate::record::History::Kept,
+            tidemark_live::steered::run,
+        )
     }
 }
 

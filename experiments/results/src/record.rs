@@ -3,11 +3,16 @@
 #[doc(hidden)]
 pub mod analysis;
 mod cluster;
+mod history_writer;
 mod promises;
 mod recordings;
+#[doc(hidden)]
+pub mod replay;
 mod report;
 mod shards;
 mod showdown;
+#[doc(hidden)]
+pub mod simulated;
 mod stored;
 #[doc(hidden)]
 pub mod sweep;
@@ -154,6 +159,15 @@ impl Folder {
         Times::of(figures, table, scale).with_context(name)
     }
 
+    /// Removes those of the files that are there.
+    fn remove_files(&self, names: impl IntoIterator<Item = &'static str>) -> anyhow::Result<()> {
+        let paths = names.into_iter().map(|name| self.path().join(name));
+        for path in paths.filter(|path| path.exists()) {
+            fs::remove_file(&path).with_context(|| path.display().to_string())?;
+        }
+        Ok(())
+    }
+
     /// Removes the run's history, and notes that in the manifest.
     pub fn remove_history(&self, record: &RunRecord) -> anyhow::Result<()> {
         let record = RunRecord {
@@ -161,12 +175,7 @@ impl Folder {
             ..record.clone()
         };
         self.write_json("manifest.json", &record)?;
-        for name in FILES {
-            let path = self.path().join(name);
-            fs::remove_file(&path).with_context(|| path.display().to_string())?;
-        }
-        self.remove_recordings()?;
-        Ok(())
+        self.remove_files(Self::history_files())
     }
 }
 

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use tidemark_harness::backend::{Run, Steering};
 use tidemark_harness::run_dir::recorder::Recorder;
 use tidemark_harness::run_dir::{RunDir, RunRecord};
-use tidemark_metrics::observe::{Live, Observed};
 use tidemark_plan::plan::backends::{REAL, SIM};
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Entry, Options, resolve, schema};
@@ -13,6 +12,7 @@ use tidemark_real::programs::{Time, command_of};
 use tidemark_real::real::deploy::Hosts;
 use tidemark_real::{programs, real};
 use tidemark_results::record::Folder;
+use tidemark_results::record::simulated::{Computed, Needs};
 use tidemark_sim::sim::{Pace, check_memory, simulate};
 
 /// A way of carrying out a plan.
@@ -20,9 +20,15 @@ pub trait Backend {
     /// Carries out a run and leaves its history in `folder`.
     fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone>;
 
-    /// Like [`Backend::run`], but also returns the figures if it can compute them on the way.
+    /// Like [`Backend::run`], but also returns what it can compute on the way. It may leave out a history that is not kept.
     #[doc(hidden)]
-    fn execute(&self, run: &Run, folder: &Folder, _record: &RunRecord) -> anyhow::Result<Executed> {
+    fn execute(
+        &self,
+        run: &Run,
+        folder: &Folder,
+        _: &RunRecord,
+        _: Needs,
+    ) -> anyhow::Result<Executed> {
         self.run(run, folder).map(Executed::from)
     }
 }
@@ -39,15 +45,14 @@ pub const ENTRIES: &[Entry<Build>] = &[
 /// How a run ended.
 pub struct Executed {
     pub ended: Milestone,
-    /// `None` if the figures must be computed from the history.
-    pub observed: Option<Observed>,
+    pub computed: Computed,
 }
 
 impl From<Milestone> for Executed {
     fn from(ended: Milestone) -> Self {
         Self {
             ended,
-            observed: None,
+            computed: Computed::default(),
         }
     }
 }
@@ -77,30 +82,30 @@ struct Simulator;
 
 impl Backend for Simulator {
     fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
-        in_virtual_time(run, folder, None).map(|executed| executed.ended)
-    }
-
-    fn execute(&self, run: &Run, folder: &Folder, record: &RunRecord) -> anyhow::Result<Executed> {
-        in_virtual_time(run, folder, Some(Live::new(folder.facts(record)?)))
-    }
-}
-
-/// Carries out a run in the simulator. `live` sees every event.
-fn in_virtual_time(run: &Run, folder: &Folder, mut live: Option<Live>) -> anyhow::Result<Executed> {
-    if let Some(command) = command_of(&run.plan)? {
-        return programs::run(run, folder, &command, Time::Virtual, &mut ()).map(Executed::from);
-    }
-    check_memory(&run.plan)?;
-    let mut recorder = Recorder::<RunDir>::create(folder)?;
-    let ended = simulate(run, &mut Pace::default(), &mut |event| {
-        recorder.write(&event);
-        if let Some(live) = &mut live {
-            live.observe(event);
+        if let Some(command) = command_of(&run.plan)? {
+            return programs::run(run, folder, &command, Time::Virtual, &mut ());
         }
-    })?;
-    recorder.close()?;
-    let observed = live.and_then(Live::report);
-    Ok(Executed { ended, observed })
+        check_memory(&run.plan)?;
+        let mut recorder = Recorder::<RunDir>::create(folder)?;
+        let ended = simulate(run, &mut Pace::default(), &mut |event| {
+            recorder.write(&event)
+        })?;
+        recorder.close().map(|()| ended)
+    }
+
+    fn execute(
+        &self,
+        run: &Run,
+        folder: &Folder,
+        record: &RunRecord,
+        needs: Needs,
+    ) -> anyhow::Result<Executed> {
+        if command_of(&run.plan)?.is_some() {
+            return self.run(run, folder).map(Executed::from);
+        }
+        let (ended, computed) = folder.simulate(run, record, needs)?;
+        Ok(Executed { ended, computed })
+    }
 }
 
 const fn entry((name, about): (&'static str, &'static str), build: Build) -> Entry<Build> {

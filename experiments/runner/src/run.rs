@@ -11,10 +11,10 @@ pub use shards::{merge, sharded};
 
 use crate::backends::{ENTRIES, Executed};
 use tidemark_harness::backend::{Run, jobs};
-use tidemark_metrics::observe::Observed;
 use tidemark_metrics::oracle::{Check, Oracle, RUNNING, with_verdict};
 use tidemark_plan::plan::backends::PLANNED_FOR;
 use tidemark_results::record::analysis::Analysis;
+use tidemark_results::record::simulated::{Computed, Needs};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::name::shortened;
 use tidemark_support::program::{program, quoted};
@@ -97,19 +97,20 @@ pub type Steered = fn(
     &dyn Fn() -> anyhow::Result<(Folder, RunRecord)>,
 ) -> anyhow::Result<Milestone>;
 
-/// Runs a plan, with all its cells and seeds, and prints the result. Returns how it ended.
+/// Runs a plan, with all its cells and seeds, and prints the result. Returns how it ended. `single` says what becomes of the
+/// history of a single run.
 #[doc(hidden)]
-pub fn run_with(request: &Request, steered: Steered) -> anyhow::Result<Milestone> {
+pub fn run_with(request: &Request, single: History, steered: Steered) -> anyhow::Result<Milestone> {
     if let Some(shard) = request.shard {
         return shards::run(request, shard);
     }
     match planned(request)? {
-        Planned::One(one, backend) => run_single(request, *one, backend, steered),
+        Planned::One(one, backend) => run_single(request, (*one, single), backend, steered),
         Planned::Sweep(..) if request.live || request.hosts.is_some() => {
             let plan = &request.plan;
             Err(anyhow!("{plan} is a sweep, but only a single run can be watched or deployed; choose one with --cell")).class(Class::Usage)
         }
-        Planned::Sweep(sweep, backends) => run_sweep(request, &backends, &sweep),
+        Planned::Sweep(sweep, backends) => run_sweep(request, &backends, (&sweep, single)),
     }
 }
 
@@ -165,7 +166,7 @@ fn planned(request: &Request) -> anyhow::Result<Planned> {
 
 fn run_single(
     request: &Request,
-    one: One,
+    (one, history): (One, History),
     backend: &str,
     steered: Steered,
 ) -> anyhow::Result<Milestone> {
@@ -195,12 +196,26 @@ fn run_single(
         return steered(request, &plan, &create);
     }
     let backend = (backend.build)(&Options::new());
-    run_one(
-        &mut |run, folder, record| backend.execute(run, folder, record),
-        create()?,
+    let (folder, record) = create()?;
+    let record = RunRecord { history, ..record };
+    // Promises are checked against the files.
+    let needs = match plan.check_promises {
+        true => Needs::History,
+        false => Needs::Report,
+    };
+    let ended = run_one(
+        &mut |run, folder, record| backend.execute(run, folder, record, needs),
+        (folder.clone(), record.clone()),
         out,
         request.say,
-    )
+    );
+    // Without a report, the history is all that is left of the run.
+    if history == History::Removed
+        && (!folder.has_history() || folder.path().join("report.html").exists())
+    {
+        folder.remove_history(&record).class(Class::File)?;
+    }
+    ended
 }
 
 /// Carries out a run, and leaves its history in its folder.
@@ -223,9 +238,9 @@ pub fn run_one(
     let name = format!("{} · {}", record.name, record.backend);
     let shown = Shown::start(&run.plan, name, progress, &MultiProgress::new());
     let _running = folder.mark_running().class(Class::File)?;
-    let (ended, observed) = match execute(&run, &folder, &record) {
-        Ok(Executed { ended, observed }) => (Ok(ended), observed),
-        Err(error) => (Err(error), None),
+    let (ended, computed) = match execute(&run, &folder, &record) {
+        Ok(Executed { ended, computed }) => (Ok(ended), computed),
+        Err(error) => (Err(error), Computed::default()),
     };
     shown.end();
     // A run that could not start has no history, and so no figures.
@@ -240,7 +255,7 @@ pub fn run_one(
     };
     let ended = ended.with_context(cut);
     point_latest(out, folder.path());
-    self::ended(ended, conclude(&folder, &record, observed, how))
+    self::ended(ended, conclude(&folder, &record, computed, how))
 }
 
 /// How a run or a sweep ended: being interrupted comes before a missed goal.
@@ -330,9 +345,16 @@ fn checked(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<Planned> {
 }
 
 /// Carries out a sweep and prints its figures.
-fn run_sweep(request: &Request, backends: &[String], sweep: &Sweep) -> anyhow::Result<Milestone> {
+fn run_sweep(
+    request: &Request,
+    backends: &[String],
+    (sweep, single): (&Sweep, History),
+) -> anyhow::Result<Milestone> {
     say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
-    let record = request.record(backends, sweep)?;
+    let mut record = request.record(backends, sweep)?;
+    if single == History::Removed {
+        record.history = single;
+    }
     let (folder, record) = SweepFolder::anew(&request.out, record).class(Class::File)?;
     point_latest(&request.out, folder.path());
     let progress = stopped_by_ctrlc()?;
@@ -365,7 +387,7 @@ pub fn observe(path: &Path, how: Say) -> anyhow::Result<()> {
         return say_sweep(&folder, &record, &samples, how);
     }
     let (folder, record) = Folder::open(path).class(Class::File)?;
-    conclude(&folder, &record, None, how)
+    conclude(&folder, &record, Computed::default(), how)
 }
 
 fn say_sweep(
@@ -387,15 +409,15 @@ fn say_sweep(
     equivalent(&figures)
 }
 
-/// What follows every single run: analyse, verify, render. `observed` has the figures if they were computed during the run.
+/// What follows every single run: analyse, verify, render.
 #[doc(hidden)]
 pub fn conclude(
     folder: &Folder,
     record: &RunRecord,
-    observed: Option<Observed>,
+    computed: Computed,
     how: Say,
 ) -> anyhow::Result<()> {
-    let analysis = folder.analysis(record, observed).class(Class::File)?;
+    let analysis = folder.analysis(record, computed).class(Class::File)?;
     let promises = folder.verify(record).class(Class::File)?;
     folder
         .render(record, &analysis, &promises)

@@ -184,7 +184,8 @@ fn run(
         plan: own.plan.clone().scaled(),
         progress: Arc::clone(progress),
     };
-    let executed = (backend.build)(&Options::new()).execute(&run, &place, &own)?;
+    let executed =
+        (backend.build)(&Options::new()).execute(&run, &place, &own, record.needs(&own))?;
     match executed.ended {
         Milestone::Ended => {
             let predicted = plan_of(PREDICT).map(|plan| Plan {
@@ -194,7 +195,7 @@ fn run(
             let ended = folder.end_observed_run(
                 record,
                 (&place, &own),
-                executed.observed,
+                executed.computed,
                 predicted.as_ref(),
             );
             ended.map(Some)

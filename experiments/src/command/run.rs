@@ -2,7 +2,6 @@
 
 use super::plan::Changes;
 use super::plan_name::PlanName;
-use crate::run::run;
 use anyhow::anyhow;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -11,7 +10,7 @@ use tidemark_harness::run_dir::History;
 use tidemark_plan::plan::{Figure, Goal, Varied};
 use tidemark_proto::event::Milestone;
 use tidemark_runner::backends;
-use tidemark_runner::run::{DEFAULT_BACKEND, Request, Say};
+use tidemark_runner::run::{DEFAULT_BACKEND, Request, Say, run_with};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::shard::Shard;
 use tidemark_sweep::overlay::PREDICT;
@@ -48,9 +47,12 @@ pub(super) struct Arguments {
     /// Run only this cell (one combination of settings) of a sweep, as an ordinary run.
     #[arg(long)]
     cell: Option<String>,
-    /// Keep the history of every run of a sweep; by default, histories are deleted.
+    /// Keep the history of every run of a sweep; by default, a sweep keeps none.
     #[arg(long)]
     keep: bool,
+    /// Keep only the figures and the report, not the history. For a simulated run this saves time, and `tidemark why` still works.
+    #[arg(long, conflicts_with_all = ["keep", "live", "shard"])]
+    no_history: bool,
     /// Number of simulated runs at a time in a sweep; by default one per core.
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
@@ -117,7 +119,11 @@ impl Arguments {
 }
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    run(&arguments.request()?).map(code)
+    let single = match arguments.no_history {
+        true => History::Removed,
+        false => History::Kept,
+    };
+    run_with(&arguments.request()?, single, tidemark_live::steered::run).map(code)
 }
 
 /// An interrupted run ends with exit code 130, as in shells.

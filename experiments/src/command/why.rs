@@ -8,7 +8,6 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use tidemark_history::history::Events;
 use tidemark_live::hand::place::newest;
 use tidemark_metrics::judge::{Judge, Lookahead};
 use tidemark_plan::plan::Plan;
@@ -16,6 +15,7 @@ use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Detail, Event};
 use tidemark_proto::id::OperationId;
 use tidemark_report::story::story;
+use tidemark_results::record::replay::Replay;
 use tidemark_results::record::{ClusterRecord, Folder, SweepFolder};
 use tidemark_store::system::OWN;
 use tidemark_support::exit::{Class, Classed as _};
@@ -24,7 +24,7 @@ use tidemark_support::terminal::{escaped, print};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The folder of a run that kept all events (`--set events=all`); by default the running cluster's, or else the newest
+    /// The folder of a simulated run, or of a real one that kept all events (`--set events=all`); by default the running cluster's, or else the newest
     /// run's.
     run: Option<PathBuf>,
     /// The operation's name, like c3.17 or n2.7. Default: your last manual operation, or else the last stale read.
@@ -53,13 +53,26 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 
 /// Explains an operation of a run, by default the [most interesting](chosen) one.
 pub(super) fn explain(run: &Path, operation: Option<OperationId>) -> anyhow::Result<()> {
-    // If a sweep kept no histories, the error says how to recreate that of its first run.
     let first = SweepFolder::open(run).and_then(|(sweep, record)| sweep.first_removed(&record));
     let (folder, record) = Folder::open(first.as_deref().unwrap_or(run)).class(Class::File)?;
     let plan = &record.plan;
-    let kept = plan.events;
-    let events = || anyhow::Ok(Events::new(folder.history(&record)?)?.map(|event| Ok(event?)));
+    let replay = match (folder.has_history(), plan.events) {
+        (true, Detail::All) => None,
+        // If the replay differs, the history still tells what it can.
+        (true, _) => Replay::of(&folder, &record).unwrap_or_default(),
+        (false, _) => Replay::of(&folder, &record).class(Class::File)?,
+    };
+    let kept = replay.as_ref().map_or(plan.events, |_| Detail::All);
+    let events = || {
+        replay
+            .as_ref()
+            .map_or_else(|| folder.events(&record), Replay::events)
+    };
     let so_far = events().class(Class::File)?;
+    if let Some(first) = &first {
+        let (run, first) = (run.display(), first.display());
+        eprintln!("{run} is a sweep; this is about its first run, {first}");
+    }
     if plan.system.kind != OWN {
         let name = escaped(&program_of(plan));
         eprintln!("{name} reports no messages, so only a likely cause can be given");

@@ -6,6 +6,7 @@ use tidemark::backend::sim::{Pace, simulate};
 use tidemark::backend::{ENTRIES, Progress, Run};
 use tidemark::plan::{Plan, load};
 use tidemark::record::Folder;
+use tidemark::record::simulated::Needs;
 use tidemark_observer::history::{FILES, Tables};
 use tidemark_observer::observe::{Live, RunFacts, observe_files};
 use tidemark_proto::event::{Event, Milestone};
@@ -119,17 +120,16 @@ fn a_run_has_its_figures_without_its_files() {
         progress: Arc::new(Progress::default()),
     };
     let backend = find("back-end", ENTRIES, "sim").expect("it is a back-end");
-    let executed = (backend.build)(&Options::new()).execute(&run, &folder, &record);
+    let executed = (backend.build)(&Options::new()).execute(&run, &folder, &record, Needs::Report);
     let executed = executed.expect("the plan is sound");
     assert_eq!(executed.ended, Milestone::Ended);
 
     let (opened, _) = Folder::open(folder.path()).expect("it has a manifest");
     let (from_files, _) = opened.analyse(&record).expect("it has a history");
-    // The report's timeline reads the operations, which are a small part of it.
-    for name in &FILES[1..] {
+    for name in FILES {
         fs::remove_file(folder.path().join(name)).expect("it was written");
     }
-    let analysis = folder.analysis(&record, executed.observed);
+    let analysis = folder.analysis(&record, executed.computed);
     let figures = analysis.expect("it needs no history").figures;
     assert!(figures == from_files, "the history tells something else");
 }

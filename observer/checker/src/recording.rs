@@ -4,10 +4,13 @@
 //! functions are allowed and what they mean.
 
 mod events;
+mod export;
 pub mod format;
 mod run;
 mod written;
 
+#[doc(hidden)]
+pub use export::Export;
 pub use run::Run;
 pub use written::{write_edn, write_jsonl};
 

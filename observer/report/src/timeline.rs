@@ -1,5 +1,10 @@
 //! Operations over time, in bins that a browser can add up: the data of the plots that you can hover over and zoom into.
 
+mod running;
+
+#[doc(hidden)]
+pub use running::RunningTimeline;
+
 use bytes::Bytes;
 use serde::{Serialize, Serializer};
 use std::cmp::Reverse;
@@ -55,6 +60,19 @@ impl Timeline {
         stale: impl Read,
         length: Duration,
     ) -> Result<Self, HistoryError> {
+        let mut table = Operations::new(operations)?;
+        let rows = std::iter::from_fn(|| table.next().transpose());
+        let readable = rows.filter_map(|row| row.map(|row| Some(row.ok()?.1)).transpose());
+        Self::of(readable, stale, length)
+    }
+
+    /// Like [`Self::read`], from the operations themselves.
+    #[doc(hidden)]
+    pub fn of<E>(
+        mut operations: impl Iterator<Item = Result<Operation, E>>,
+        stale: impl Read,
+        length: Duration,
+    ) -> Result<Self, E> {
         let (mut reads, mut counts) = (BTreeSet::new(), BTreeMap::<String, u64>::new());
         for row in csv::Reader::from_reader(stale)
             .records()
@@ -67,7 +85,7 @@ impl Timeline {
         }
         let mut stalest: Vec<_> = counts.into_iter().collect();
         stalest.sort_by_key(|(_, count)| Reverse(*count));
-        let mut timeline = Self::new((length / BINS).max(Duration::from_micros(1)));
+        let mut timeline = Self::lasting(length);
         let keys = stalest.into_iter().take(MOST_KEYS);
         timeline
             .keys
@@ -79,13 +97,12 @@ impl Timeline {
             .zip(0..)
             .collect();
         timeline.is_cut = reads.len() >= MOST_KEPT;
-        let mut table = Operations::new(operations)?;
-        while let Some(row) = table.next()?
+        while let Some(operation) = operations.next().transpose()?
             && !(timeline.is_cut && reads.is_empty())
         {
-            let Some((_, operation)) = row.ok().filter(|(_, it)| it.purpose.is_measured()) else {
+            if !operation.purpose.is_measured() {
                 continue;
-            };
+            }
             let (is_stale, name) = (reads.remove(&operation.id), name(&operation.key));
             timeline.add(operation.invoked, &operation, is_stale);
             if places.len() < MOST_KEYS && !places.contains_key(&name) {
@@ -101,12 +118,21 @@ impl Timeline {
                     .add(&operation, is_stale);
             }
         }
+        Ok(timeline.shortened())
+    }
+
+    fn lasting(length: Duration) -> Self {
+        Self::new((length / BINS).max(Duration::from_micros(1)))
+    }
+
+    /// Keeps only as many keys as a report has room for.
+    fn shortened(mut self) -> Self {
         let mut bins = 0;
-        timeline.keys.retain(|(_, own)| {
+        self.keys.retain(|(_, own)| {
             bins += own.len();
             bins <= MOST_BINS_OF_KEYS
         });
-        Ok(timeline)
+        self
     }
 
     /// Counts an operation at a time.

@@ -8,7 +8,7 @@ use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::cost::estimated;
 use tidemark_proto::event::{Event, Milestone, Verdict};
 use tidemark_proto::message::Method;
-use tidemark_sim::sim::{Pace, simulate};
+use tidemark_sim::sim::{Messages, Pace, Simulation};
 
 pub(super) struct Trial<'a> {
     pub(super) plan: &'a Plan,
@@ -30,16 +30,30 @@ impl<'a> Trial<'a> {
         };
         let events = Vec::new();
         let mut trial = Self { plan, events };
-        let is_thorough = trial.is_thorough();
-        let ended = simulate(&run, &mut Pace::default(), &mut |event| {
-            if is_thorough || is_checked(&event) {
-                trial.events.push(event);
-            }
-        });
+        let ended = trial.simulate(&run);
         match ended {
             Ok(Milestone::Ended) => Ok(trial),
             Ok(other) => Err(format!("it ended as {other:?}")),
             Err(error) => Err(format!("{error:#}")),
+        }
+    }
+
+    fn simulate(&mut self, run: &Run) -> anyhow::Result<Milestone> {
+        let messages = match self.is_thorough() {
+            true => Messages::All,
+            false => Messages::Few {
+                is_reported: is_followed,
+                late: LONG,
+            },
+        };
+        let mut simulation = Simulation::new(run, messages)?;
+        let (mut pace, mut events) = (Pace::default(), Vec::new());
+        loop {
+            let ended = simulation.advance(&mut pace, &mut events)?;
+            self.events.append(&mut events);
+            if let Some(ended) = ended {
+                return Ok(ended);
+            }
         }
     }
 
@@ -53,15 +67,17 @@ impl<'a> Trial<'a> {
 pub(super) fn is_checked(event: &Event) -> bool {
     match event {
         Event::Fate(passage) => passage.verdict == Verdict::Lost || passage.intended > LONG,
-        Event::Sent { method, .. } | Event::Received { method, .. } => {
-            let is_of_log = matches!(
-                method,
-                Method::Append | Method::AppendReply | Method::Leader
-            );
-            !is_of_log && !matches!(method, Method::Gossip | Method::Sweep)
-        }
+        Event::Sent { method, .. } | Event::Received { method, .. } => is_followed(*method),
         _ => true,
     }
+}
+
+fn is_followed(method: Method) -> bool {
+    let is_of_log = matches!(
+        method,
+        Method::Append | Method::AppendReply | Method::Leader
+    );
+    !is_of_log && !matches!(method, Method::Gossip | Method::Sweep)
 }
 
 /// A shorter delay ends long before the middle of a quiet phase of a minute.

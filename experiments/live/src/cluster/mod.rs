@@ -21,6 +21,7 @@ use tidemark_plan::plan::{Plan, load};
 use tidemark_proto::event::{Detail, Milestone};
 use tidemark_proto::span::Span;
 use tidemark_real::real::{Changes, Cluster, runtime, with_cluster};
+use tidemark_results::record::simulated::Computed;
 use tidemark_results::record::{ClusterClaim, ClusterRecord, Folder, point_latest};
 use tidemark_runner::run::{Say, conclude, ctrlc};
 use tidemark_store::system::{Nodes, OWN, build};
@@ -100,7 +101,7 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
     let ended = with_cluster(&run, &folder, (request.port, None), runtime.handle(), work);
     // A cluster that did not start has no figures.
     let said = match has_started {
-        true => conclude(&folder, &record, None, Say::Text),
+        true => conclude(&folder, &record, Computed::default(), Say::Text),
         false => Ok(()),
     };
     drop(claim);

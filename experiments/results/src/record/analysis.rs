@@ -1,16 +1,19 @@
 //! Computes everything that a run's report shows, and writes the tables.
 
 use super::Folder;
+use super::replay::{Replay, RunEvents};
+use super::simulated::Computed;
 use crate::prediction::{PredictionRecord, compare};
 use crate::ring::sides;
 use anyhow::Context as _;
 use std::fs::File;
 use std::time::Duration;
 use tidemark_harness::run_dir::{History, RunRecord};
-use tidemark_history::history::{Events, FILES};
+use tidemark_history::history::FILES;
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::{Observed, RunFacts, observe_files};
 use tidemark_metrics::rows::rows;
+use tidemark_proto::event::{Event, Operation};
 use tidemark_report::story::{Scene, scenes};
 use tidemark_report::timeline::Timeline;
 
@@ -29,28 +32,24 @@ impl Folder {
         &self,
         record: &RunRecord,
     ) -> anyhow::Result<(Figures, Option<PredictionRecord>)> {
-        let analysis = self.conclude(record, None)?;
+        let analysis = self.conclude(record, Computed::default())?;
         Ok((analysis.figures, analysis.prediction))
     }
 
     pub(super) fn conclude(
         &self,
         record: &RunRecord,
-        observed: Option<Observed>,
+        computed: Computed,
     ) -> anyhow::Result<Analysis> {
-        let analysis = self.analysis(record, observed)?;
+        let analysis = self.analysis(record, computed)?;
         self.render(record, &analysis, &self.verify(record)?)?;
         Ok(analysis)
     }
 
-    /// Analyses the run, and writes its tables. `observed` has the figures if they were computed during the run.
+    /// Analyses the run, and writes its tables.
     #[doc(hidden)]
-    pub fn analysis(
-        &self,
-        record: &RunRecord,
-        observed: Option<Observed>,
-    ) -> anyhow::Result<Analysis> {
-        let mut analysis = self.explain(record, self.compute(record, observed)?)?;
+    pub fn analysis(&self, record: &RunRecord, computed: Computed) -> anyhow::Result<Analysis> {
+        let mut analysis = self.explain(record, computed)?;
         analysis.prediction = compare(&record.plan, &analysis.figures)?;
         if let Some(prediction) = &analysis.prediction {
             self.write_json("prediction.json", prediction)?;
@@ -62,13 +61,13 @@ impl Folder {
     pub(super) fn compute(
         &self,
         record: &RunRecord,
-        observed: Option<Observed>,
+        computed: Computed,
     ) -> anyhow::Result<Figures> {
-        let Observed { figures, files } = match observed {
+        let Observed { figures, files } = match computed.observed {
             Some(observed) => observed,
             None => self.observe(record)?,
         };
-        if record.history == History::Kept {
+        if record.history == History::Kept && !computed.has_recordings {
             self.write_recordings(record)?;
         }
         self.write_json("metrics.json", &figures)?;
@@ -79,9 +78,24 @@ impl Folder {
         Ok(figures)
     }
 
-    /// Adds examples of stale reads and the timeline of all operations to the figures.
-    pub(super) fn explain(&self, record: &RunRecord, figures: Figures) -> anyhow::Result<Analysis> {
-        let events = || anyhow::Ok(Events::new(self.history(record)?)?.map(|event| Ok(event?)));
+    /// Computes the figures, and adds examples of stale reads and the timeline of all operations.
+    pub(super) fn explain(
+        &self,
+        record: &RunRecord,
+        mut computed: Computed,
+    ) -> anyhow::Result<Analysis> {
+        // Simulating is faster than reading.
+        let replay = computed
+            .observed
+            .is_some()
+            .then(|| Replay::trusted(&record.plan));
+        let events = || {
+            replay
+                .as_ref()
+                .map_or_else(|| self.events(record), Replay::events)
+        };
+        let timeline = computed.timeline.take();
+        let figures = self.compute(record, computed)?;
         let scenes = match figures.causes.known() {
             Some(causes) if !causes.is_likely => scenes(causes, events)?,
             _ => Vec::new(),
@@ -91,7 +105,13 @@ impl Folder {
             File::open(&path).with_context(|| path.display().to_string())
         };
         let length = Duration::from_secs_f64(figures.whole.until_s);
-        let timeline = Timeline::read(open(FILES[0])?, open("stale.csv")?, length)?;
+        let timeline = match timeline {
+            Some(timeline) => timeline,
+            None if self.has_history() => {
+                Timeline::read(open(FILES[0])?, open("stale.csv")?, length)?
+            }
+            None => Timeline::of(returned(events()?, &figures), open("stale.csv")?, length)?,
+        };
         Ok(Analysis {
             figures,
             prediction: None,
@@ -121,4 +141,17 @@ impl Folder {
             oracles: record.oracles.clone(),
         })
     }
+}
+
+/// The operations of a run. A replay goes on where the run was interrupted.
+fn returned(
+    events: RunEvents,
+    figures: &Figures,
+) -> impl Iterator<Item = anyhow::Result<Operation>> {
+    let operations = events.filter_map(|event| match event {
+        Ok(Event::Returned(operation)) => Some(Ok(*operation)),
+        Ok(_) => None,
+        Err(error) => Some(Err(error)),
+    });
+    operations.take(figures.run.operations as usize)
 }

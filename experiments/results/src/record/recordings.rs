@@ -2,7 +2,7 @@
 
 use super::Folder;
 use anyhow::Context as _;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::BufWriter;
 use tidemark_checker::recording;
 use tidemark_checker::recording::Recording;
@@ -30,29 +30,26 @@ impl Folder {
     pub(super) fn write_recordings(&self, record: &RunRecord) -> anyhow::Result<()> {
         // With rows missing, a checker would blame the store for errors that it did not make. The report counts such rows.
         let Ok(recording) = self.recording(record) else {
-            return self.remove_recordings();
+            return self.remove_files(RECORDINGS);
         };
-        let create = |name| {
-            let path = self.path().join(name);
-            let file = File::create(&path).with_context(|| path.display().to_string())?;
-            anyhow::Ok(BufWriter::new(file))
-        };
-        recording::write_edn(&recording, create(RECORDINGS[0])?)?;
-        recording::write_jsonl(&recording, create(RECORDINGS[1])?)?;
+        let [edn, jsonl] = self.create_recordings()?.map(BufWriter::new);
+        recording::write_edn(&recording, edn)?;
+        recording::write_jsonl(&recording, jsonl)?;
         Ok(())
+    }
+
+    /// Creates `history.edn` and `history.jsonl`.
+    pub(super) fn create_recordings(&self) -> anyhow::Result<[File; 2]> {
+        let [edn, jsonl] = RECORDINGS.map(|name| {
+            let path = self.path().join(name);
+            File::create(&path).with_context(|| path.display().to_string())
+        });
+        Ok([edn?, jsonl?])
     }
 
     /// The names of all files with a run's history, in any format.
     pub(super) fn history_files() -> impl Iterator<Item = &'static str> {
         FILES.into_iter().chain(RECORDINGS)
-    }
-
-    pub(super) fn remove_recordings(&self) -> anyhow::Result<()> {
-        let paths = RECORDINGS.map(|name| self.path().join(name));
-        for path in paths.iter().filter(|path| path.exists()) {
-            fs::remove_file(path).with_context(|| path.display().to_string())?;
-        }
-        Ok(())
     }
 }
 

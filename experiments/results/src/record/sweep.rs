@@ -1,6 +1,7 @@
 //! A sweep's folder, `results/<plan>/<UTC time>-<seed>/`, with the folder of a run for each cell and seed below `runs/`.
 
 use super::shards::{copy, remove};
+use super::simulated::{Computed, Needs};
 use super::{Folder, Shards, fresh, manifest, utc_now};
 use crate::prediction::{broken, plan_prediction};
 use anyhow::Context as _;
@@ -9,10 +10,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use tidemark_harness::run_dir::{History, RunRecord};
-use tidemark_history::history::FILES;
 use tidemark_history::manifest::Manifest;
+use tidemark_metrics::figures::Figures;
 use tidemark_metrics::hlog;
-use tidemark_metrics::observe::Observed;
 use tidemark_plan::plan::setting::varies_settings;
 use tidemark_plan::plan::{Cell, Plan, Sweep};
 use tidemark_report::plot::render_sweep;
@@ -49,6 +49,19 @@ impl SweepRecord {
             has_run_reports: false,
             manifest: manifest(Path::new(""), utc_now(), sweep.to_toml()?, replay),
         })
+    }
+
+    /// What the sweep needs of one of its runs. Back-ends are compared by the operations of their first runs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needs(&self, run: &RunRecord) -> Needs {
+        if self.sweep.by_backend && self.sweep.seeds.first() == Some(&run.plan.seed) {
+            Needs::History
+        } else if self.has_run_reports {
+            Needs::Report
+        } else {
+            Needs::Figures
+        }
     }
 }
 
@@ -164,23 +177,28 @@ impl SweepFolder {
         run: (&Folder, &RunRecord),
         predicted: Option<&Plan>,
     ) -> anyhow::Result<Sample> {
-        self.end_observed_run(record, run, None, predicted)
+        self.end_observed_run(record, run, Computed::default(), predicted)
     }
 
-    /// Like [`Self::end_run`], with the figures that were computed during the run, if any.
+    /// Like [`Self::end_run`], with what was computed during the run.
     #[doc(hidden)]
     pub fn end_observed_run(
         &self,
         record: &SweepRecord,
         (folder, run): (&Folder, &RunRecord),
-        observed: Option<Observed>,
+        computed: Computed,
         predicted: Option<&Plan>,
     ) -> anyhow::Result<Sample> {
         let figures = match run.history {
-            History::Kept => folder.conclude(run, observed)?.figures,
-            History::Removed => folder.compute(run, observed)?,
+            History::Kept => folder.conclude(run, computed)?.figures,
+            History::Removed if record.has_run_reports => {
+                let analysis = folder.explain(run, computed)?;
+                folder.write_page(run, &analysis, &folder.verify(run)?)?;
+                analysis.figures
+            }
+            History::Removed => folder.compute(run, computed)?,
         };
-        if record.sweep.by_backend && record.sweep.seeds.first() == Some(&run.plan.seed) {
+        if record.needs(run) == Needs::History {
             let scale = run.plan.time_scale;
             let times = folder.times(&figures, scale)?;
             let prediction = predicted.map(plan_prediction).transpose()?;
@@ -189,13 +207,9 @@ impl SweepFolder {
             folder.write_json(SOURCE, &source)?;
         }
         if run.history == History::Removed {
-            if record.has_run_reports {
-                let analysis = folder.explain(run, figures)?;
-                folder.write_page(run, &analysis, &folder.verify(run)?)?;
-            }
             folder.remove_history(run)?;
         }
-        folder.sample(run)
+        folder.sample_of(run, &figures)
     }
 
     /// Predicts a cell. `real` is the plan for real processes, if they carry it out too.
@@ -224,8 +238,8 @@ impl SweepFolder {
     /// The samples of all complete runs. Where a history was kept, the figures are computed again.
     pub fn samples(&self, record: &SweepRecord) -> anyhow::Result<Samples> {
         self.each(record, |folder, run| {
-            if folder.path().join(FILES[0]).exists() {
-                folder.compute(run, None)?;
+            if folder.has_history() {
+                folder.compute(run, Computed::default())?;
             }
             folder.sample(run)
         })
@@ -337,6 +351,15 @@ impl Folder {
             Sample::new(&self.figures()?, &histograms, record.plan.time_scale)
         };
         sample.with_context(path)
+    }
+
+    /// Like [`Self::sample`], with the figures that were just computed.
+    fn sample_of(&self, record: &RunRecord, figures: &Figures) -> anyhow::Result<Sample> {
+        Ok(Sample::new(
+            figures,
+            &self.histograms()?,
+            record.plan.time_scale,
+        )?)
     }
 }
 

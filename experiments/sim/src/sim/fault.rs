@@ -7,7 +7,7 @@ use tidemark_proto::event::{Detail, Event, MachineChange};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
 
-impl World<'_> {
+impl World {
     pub(super) fn strike(&mut self, node: usize, blow: Blow) {
         let machine = &mut self.machines[node];
         let Some(change) = machine.strike(blow, self.now, &self.config) else {

@@ -9,11 +9,13 @@ mod post;
 mod world;
 
 use anyhow::ensure;
+use std::time::Duration;
 use tidemark_harness::backend::Run;
 use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::cost::{preloaded, size};
 use tidemark_plan::workload;
 use tidemark_proto::event::{Event, Milestone};
+use tidemark_proto::message::Method;
 use tidemark_proto::span::Span;
 use world::World;
 
@@ -23,18 +25,65 @@ pub fn simulate(
     pace: &mut Pace,
     sink: &mut dyn FnMut(Event),
 ) -> anyhow::Result<Milestone> {
-    let mut world = World::new(&run.plan, &run.progress, sink)?;
-    world.prepare()?;
-    let ended = world.go(pace);
-    let most = run.plan.sim.happenings;
-    ensure!(
-        pace.happenings < most,
-        "the run reached {} of {} before hitting the limit of {most} simulator events; to go further, raise \
-         sim.happenings",
-        Span(world.now),
-        Span(run.plan.duration.0 + run.plan.settle.0)
-    );
-    Ok(ended)
+    let mut simulation = Simulation::new(run, Messages::All)?;
+    let mut events = Vec::new();
+    loop {
+        let ended = simulation.advance(pace, &mut events);
+        events.drain(..).for_each(&mut *sink);
+        if let Some(ended) = ended? {
+            return Ok(ended);
+        }
+    }
+}
+
+/// A run in virtual time that goes on when it is told to.
+#[doc(hidden)]
+pub struct Simulation {
+    world: World,
+    end: Span,
+}
+
+/// Which messages are reported, of those that the plan keeps.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub enum Messages {
+    All,
+    /// The sending and receiving of some methods, and the fates of messages that are lost or take longer than `late`.
+    Few {
+        is_reported: fn(Method) -> bool,
+        late: Duration,
+    },
+}
+
+impl Simulation {
+    pub fn new(run: &Run, messages: Messages) -> anyhow::Result<Self> {
+        let mut world = World::new(run, messages)?;
+        world.prepare(&run.plan)?;
+        let end = Span(run.plan.duration.0 + run.plan.settle.0);
+        Ok(Self { world, end })
+    }
+
+    /// Replaces `events` by the next few hundred. Returns the last milestone once the run is over.
+    ///
+    /// Nodes and whatever takes the events then each work for a while with their own code and data in the processor's caches.
+    pub fn advance(
+        &mut self,
+        pace: &mut Pace,
+        events: &mut Vec<Event>,
+    ) -> anyhow::Result<Option<Milestone>> {
+        let ended = self.world.go(pace);
+        events.clear();
+        std::mem::swap(events, &mut self.world.events);
+        let most = self.world.options.happenings;
+        ensure!(
+            pace.happenings < most,
+            "the run reached {} of {} before hitting the limit of {most} simulator events; to go further, raise \
+             sim.happenings",
+            Span(self.world.now),
+            self.end
+        );
+        Ok(ended)
+    }
 }
 
 /// How much a simulation has done.

@@ -1,5 +1,6 @@
 //! Sends messages over the simulated network, which may delay or lose them.
 
+use super::Messages;
 use super::calls::OpenCall;
 use super::happening::Happening;
 use super::world::World;
@@ -9,25 +10,17 @@ use std::iter::repeat_n;
 use std::time::Duration;
 use tidemark_netfuzz::{Corruption, Fate, LaneId};
 use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Ticket};
-use tidemark_proto::event::{Detail, Event};
-use tidemark_proto::id::NodeId;
+use tidemark_proto::event::{Detail, Event, Verdict};
+use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire;
 use tidemark_store::call::intercepted;
 
-impl World<'_> {
+impl World {
     pub(super) fn request(&mut self, attempt: u64, client: NodeId, node: NodeId, request: Request) {
         let method = request.method();
         let (lane, k) = self.lanes.next(&mut self.network, client, node, method);
-        let operation = request.operation;
-        self.note(Event::Sent {
-            at: self.now,
-            operation,
-            from: client,
-            to: node,
-            method,
-            k,
-        });
+        self.note_sent(request.operation, (client, node, method), k);
         let content = || request.key.len() + value_size(&request.call);
         let encoded = || request.clone().encode().map_or(0, |message| message.len());
         let fate = self.fate(lane, k, 0, content, encoded);
@@ -59,17 +52,16 @@ impl World<'_> {
         let method = message.method();
         let (lane, k) = self.lanes.next(&mut self.network, from, to, method);
         let operation = message.operation();
-        self.note(Event::Sent {
-            at: self.now,
-            operation,
-            from,
-            to,
-            method,
-            k,
-        });
+        self.note_sent(operation, (from, to, method), k);
         let (content, encoded) = (|| message.size(), || message.seal().encoded_len());
         let fate = self.fate(lane, k, message.request(), content, encoded);
         let to = self.lanes.member(to);
+        if let [copy] = &fate.copies[..]
+            && copy.corruption.is_none()
+        {
+            let arrives = Happening::Arrive { from, to, message };
+            return self.queue.push(self.now + copy.delay, arrives);
+        }
         let messages = repeat_n(message, fate.copies.len());
         for (copy, mut message) in fate.copies.iter().zip(messages) {
             if let Some(corruption) = copy.corruption {
@@ -129,6 +121,31 @@ impl World<'_> {
             .push(self.now + delay, Happening::Answer { attempt, reply });
     }
 
+    pub(super) fn reports(&self, method: Method) -> bool {
+        match self.messages {
+            Messages::All => true,
+            Messages::Few { is_reported, .. } => is_reported(method),
+        }
+    }
+
+    fn note_sent(
+        &mut self,
+        operation: OperationId,
+        (from, to, method): (NodeId, NodeId, Method),
+        k: u64,
+    ) {
+        if self.reports(method) {
+            self.note(Event::Sent {
+                at: self.now,
+                operation,
+                from,
+                to,
+                method,
+                k,
+            });
+        }
+    }
+
     /// Decides the fate of a message. Rules that count bytes see its `encoded` size, as on a socket. Otherwise, the size of its `content`
     /// is enough for the record, and takes less time to find out.
     fn fate(
@@ -144,7 +161,11 @@ impl World<'_> {
         let fate = self.network.fate(self.now, lane, k, size, request);
         let is_kept = self.detail >= Detail::All
             || self.detail >= Detail::Faults && self.network.is_faulty(fate.touched_by);
-        if is_kept {
+        let is_reported = match self.messages {
+            Messages::All => true,
+            Messages::Few { late, .. } => fate.verdict() == Verdict::Lost || fate.delay() > late,
+        };
+        if is_kept && is_reported {
             let size = counted.unwrap_or_else(content);
             let achieved = fate.copies.first().map(|copy| copy.delay);
             let passage = self

@@ -1,32 +1,35 @@
 //! The simulated world: machines, network, clients and the order in which things happen.
 
-use super::Pace;
 use super::calls::{OpenCall, OpenCalls};
 use super::happening::Happening;
 use super::lanes::Lanes;
 use super::machine::Machine;
 use super::post::corrupted;
+use super::{Messages, Pace};
+use std::sync::Arc;
 use std::time::Duration;
 use tidemark_harness::administrator::{Administrator, Ask};
-use tidemark_harness::backend::Progress;
+use tidemark_harness::backend::{Progress, Run};
 use tidemark_harness::client::{Clients, Want};
 use tidemark_harness::queue::Queue;
 use tidemark_netfuzz::{Corruption, Network};
 use tidemark_node::config::Config;
 use tidemark_node::input::{Input, Output};
 use tidemark_node::request::{Code, Refusal, Reply, Request, Ticket};
-use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::machine::{Strike, strikes};
+use tidemark_plan::plan::{Plan, SimOptions};
 use tidemark_proto::event::{Detail, Event, MachineChange, Milestone};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
 use tidemark_proto::wire::RollReply;
 
-pub(super) struct World<'a> {
-    plan: &'a Plan,
+pub(super) struct World {
+    pub(super) options: SimOptions,
     pub(super) config: Config,
-    progress: &'a Progress,
-    sink: &'a mut dyn FnMut(Event),
+    progress: Arc<Progress>,
+    /// The events that have not been handed on.
+    pub(super) events: Vec<Event>,
+    pub(super) messages: Messages,
     pub(super) detail: Detail,
     pub(super) now: Duration,
     pub(super) queue: Queue<Happening>,
@@ -42,20 +45,17 @@ pub(super) struct World<'a> {
     outputs: Vec<Output>,
 }
 
-impl<'a> World<'a> {
-    pub(super) fn new(
-        plan: &'a Plan,
-        progress: &'a Progress,
-        sink: &'a mut dyn FnMut(Event),
-    ) -> anyhow::Result<Self> {
+impl World {
+    pub(super) fn new(Run { plan, progress }: &Run, messages: Messages) -> anyhow::Result<Self> {
         let config = plan.config();
         let (nodes, gateways) = (
             config.nodes.len() + plan.spares().len(),
             config.gateways.len(),
         );
         Ok(Self {
-            progress,
-            sink,
+            progress: Arc::clone(progress),
+            events: Vec::new(),
+            messages,
             detail: plan.events,
             now: Duration::ZERO,
             queue: Queue::default(),
@@ -70,12 +70,12 @@ impl<'a> World<'a> {
             wants: Vec::new(),
             outputs: Vec::new(),
             config,
-            plan,
+            options: plan.sim.clone(),
         })
     }
 
-    pub(super) fn prepare(&mut self) -> anyhow::Result<()> {
-        for id in self.plan.members() {
+    pub(super) fn prepare(&mut self, plan: &Plan) -> anyhow::Result<()> {
+        for id in plan.members() {
             self.machines.push(Machine::start(&self.config, id)?);
             self.note(Event::Machine {
                 at: self.now,
@@ -88,7 +88,7 @@ impl<'a> World<'a> {
         for span in self.network.spans() {
             self.queue.push(span.from, Happening::begin(span));
         }
-        for Strike { nodes, blow, span } in strikes(self.plan) {
+        for Strike { nodes, blow, span } in strikes(plan) {
             let (from, until) = (span.from, span.until);
             self.queue.push(from, Happening::begin(span));
             let nodes: Vec<_> = nodes.iter().map(|id| self.lanes.member(*id)).collect();
@@ -98,10 +98,10 @@ impl<'a> World<'a> {
             }
         }
         self.administer();
-        let healed = self.plan.duration.0;
-        let ended = healed + self.plan.settle.0;
+        let healed = plan.duration.0;
+        let ended = healed + plan.settle.0;
         self.queue
-            .push(self.plan.warmup.0, Happening::Milestone(Milestone::Started));
+            .push(plan.warmup.0, Happening::Milestone(Milestone::Started));
         self.queue
             .push(healed, Happening::Milestone(Milestone::Healed));
         self.queue
@@ -110,24 +110,28 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    pub(super) fn go(&mut self, pace: &mut Pace) -> Milestone {
-        while let Some((at, happening)) = self.queue.pop() {
+    /// Goes on until there is a batch of events. Returns the last milestone if the run is over.
+    pub(super) fn go(&mut self, pace: &mut Pace) -> Option<Milestone> {
+        while self.events.len() < BATCH {
+            let Some((at, happening)) = self.queue.pop() else {
+                return Some(self.end(Milestone::Aborted));
+            };
             self.now = at;
             if let Some(end) = self.happen(happening) {
-                return end;
+                return Some(end);
             }
             pace.happenings += 1;
-            if pace.happenings == self.plan.sim.happenings {
-                return self.end(Milestone::Aborted);
+            if pace.happenings == self.options.happenings {
+                return Some(self.end(Milestone::Aborted));
             }
             if pace.happenings.is_multiple_of(1 << 12) {
                 self.progress.reach(at);
                 if self.progress.is_stopped() {
-                    return self.end(Milestone::Interrupted);
+                    return Some(self.end(Milestone::Interrupted));
                 }
             }
         }
-        self.end(Milestone::Aborted)
+        None
     }
 
     /// Carries out a happening; returns the last milestone if the run is over.
@@ -341,7 +345,7 @@ impl<'a> World<'a> {
         }
         let machine = &mut self.machines[to];
         machine.hear_wait(self.now);
-        let Some(service) = &self.plan.sim.service else {
+        let Some(service) = &self.options.service else {
             return self.handle(to, input, about);
         };
         let life = machine.life;
@@ -377,10 +381,8 @@ impl<'a> World<'a> {
     }
 
     fn end_batch(&mut self, node: usize) {
-        let (sync_latency, machine) = (
-            self.plan.sim.sync_latency.as_ref(),
-            &mut self.machines[node],
-        );
+        let (sync_latency, machine) =
+            (self.options.sync_latency.as_ref(), &mut self.machines[node]);
         if let Some(done) = machine.end_batch(self.now, sync_latency) {
             let life = machine.life;
             self.queue.push(done, Happening::DiskDone { node, life });
@@ -390,11 +392,11 @@ impl<'a> World<'a> {
 
     fn take(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
         let (machine, operation) = (&mut self.machines[to], operation_of(&input));
-        let (id, sync_latency) = (machine.id, self.plan.sim.sync_latency.as_ref());
+        let (id, sync_latency) = (machine.id, self.options.sync_latency.as_ref());
         if !machine.handle(self.now, input, sync_latency, &mut self.outputs) {
             return;
         }
-        if let Some((from, method)) = about {
+        if let Some((from, method)) = about.filter(|(_, method)| self.reports(*method)) {
             let at = self.now;
             self.note(Event::Received {
                 at,
@@ -410,6 +412,9 @@ impl<'a> World<'a> {
     /// Carries out what a node wants done.
     fn release(&mut self, node: usize) {
         let id = self.machines[node].id;
+        if self.outputs.is_empty() {
+            return;
+        }
         let mut outputs = std::mem::take(&mut self.outputs);
         for output in outputs.drain(..) {
             match output {
@@ -465,9 +470,10 @@ impl<'a> World<'a> {
         }
     }
 
+    #[inline(always)]
     pub(super) fn note(&mut self, event: Event) {
         if event.detail() <= self.detail {
-            (self.sink)(event);
+            self.events.push(event);
         }
     }
 }
@@ -479,3 +485,5 @@ pub(super) fn operation_of(input: &Input) -> OperationId {
         Input::Enrol(..) | Input::Timeout => OperationId::NONE,
     }
 }
+
+const BATCH: usize = 512;

@@ -81,17 +81,12 @@ impl Run {
     }
 
     fn add(&mut self, line: u64, operation: &Operation) -> Result<(), RecordingError> {
-        let Operation { id, kind, key, .. } = operation;
-        let (invoked, returned) = (operation.invoked, operation.returned);
-        let recorded = Recorded {
-            call: call(operation.outcome, *kind, *id, &operation.versions),
-            end: match operation.outcome {
-                Outcome::Ok | Outcome::Failed => nanoseconds(returned),
-                Outcome::Unknown => u64::MAX,
-            },
-            outcome: operation.outcome,
-            ..unfinished(line, *id, *kind, key, invoked)
-        };
+        let Operation {
+            id,
+            invoked,
+            returned,
+            ..
+        } = operation;
         if returned < invoked {
             let what = format!(
                 "operation {id} returns at {returned:?}, before it is invoked at {invoked:?}"
@@ -102,7 +97,7 @@ impl Run {
             let what = format!("operation {id} is already on line {before}");
             return Err(RecordingError::new(line, what));
         }
-        self.operations.push((*id, recorded));
+        self.operations.push((*id, finished(line, operation)));
         Ok(())
     }
 
@@ -158,14 +153,14 @@ impl Run {
 
 /// Assigns operations to processes, in order of their starts.
 #[derive(Default)]
-struct Processes {
+pub(super) struct Processes {
     count: u64,
     /// Each client's processes that can still issue operations, with the end of their last one.
     living: BTreeMap<NodeId, Vec<(u64, u64)>>,
 }
 
 impl Processes {
-    fn process(&mut self, client: NodeId, operation: &Recorded) -> u64 {
+    pub(super) fn process(&mut self, client: NodeId, operation: &Recorded) -> u64 {
         let Recorded { start, end, .. } = *operation;
         let living = self.living.entry(client).or_default();
         living.retain(|(_, free)| *free != u64::MAX);
@@ -180,23 +175,44 @@ impl Processes {
     }
 }
 
-fn unfinished(line: u64, id: OperationId, kind: Kind, key: &[u8], invoked: Duration) -> Recorded {
+pub(super) fn finished(line: u64, operation: &Operation) -> Recorded {
+    let Operation {
+        id, kind, outcome, ..
+    } = *operation;
+    let name = id.to_string().into();
     Recorded {
         line,
-        name: Some(id.to_string().into()),
         process: 0,
-        key: name(key),
-        call: call(Outcome::Unknown, kind, id, &[]),
+        key: self::name(&operation.key),
+        call: call(outcome, kind, &name, &operation.versions),
+        name: Some(name),
+        start: nanoseconds(operation.invoked),
+        end: match outcome {
+            Outcome::Ok | Outcome::Failed => nanoseconds(operation.returned),
+            Outcome::Unknown => u64::MAX,
+        },
+        outcome,
+    }
+}
+
+fn unfinished(line: u64, id: OperationId, kind: Kind, key: &[u8], invoked: Duration) -> Recorded {
+    let name = id.to_string().into();
+    Recorded {
+        line,
+        process: 0,
+        key: self::name(key),
+        call: call(Outcome::Unknown, kind, &name, &[]),
+        name: Some(name),
         start: nanoseconds(invoked),
         end: u64::MAX,
         outcome: Outcome::Unknown,
     }
 }
 
-fn call(outcome: Outcome, kind: Kind, id: OperationId, versions: &[OperationId]) -> Call {
+fn call(outcome: Outcome, kind: Kind, name: &Arc<str>, versions: &[OperationId]) -> Call {
     let value = |id: &OperationId| Value::Text(id.to_string().into());
     match (kind, versions) {
-        (Kind::Put, _) => Call::Write(value(&id)),
+        (Kind::Put, _) => Call::Write(Value::Text(name.clone())),
         (Kind::Delete, _) => Call::Write(Value::Nil),
         (Kind::Get, _) if outcome != Outcome::Ok => Call::Read(None),
         (Kind::Get, []) => Call::Read(Some(Value::Nil)),

@@ -6,68 +6,114 @@
 use super::format::NOT_FOUND;
 use super::{Call, Recorded, Recording, Value};
 use serde::{Serialize, Serializer};
+use std::collections::BTreeMap;
 use std::fmt::{Display, Formatter, Result as Formatted};
 use std::io::{self, Write};
 use tidemark_proto::event::Outcome;
 
 /// Writes a line of EDN for every invocation and every return, in order of time.
 pub fn write_edn(recording: &Recording, mut out: impl Write) -> io::Result<()> {
-    let operations = &recording.operations;
-    let both = |(place, operation): (usize, &Recorded)| {
-        [
-            (operation.start, place, false),
-            (operation.end, place, true),
-        ]
-    };
-    // At equal times, a process returns from one operation before it begins the next.
-    let mut steps: Vec<_> = operations.iter().enumerate().flat_map(both).collect();
-    steps.sort_unstable();
-    let mut last = 0;
-    for (time, place, is_end) in steps {
-        let operation = &operations[place];
-        let Recorded { process, key, .. } = operation;
-        let (step, call) = match (is_end, operation.outcome) {
-            (false, _) => ("invoke", asked(&operation.call)),
-            (_, Outcome::Ok) => ("ok", operation.call.clone()),
-            (_, Outcome::Failed) => ("fail", asked(&operation.call)),
-            (_, Outcome::Unknown) => ("info", asked(&operation.call)),
-        };
-        // Operations that never returned come last, with the last known time.
-        last = if time == u64::MAX { last } else { time };
-        let (function, value) = (call.function(), Edn(&call));
-        writeln!(
-            out,
-            "{{:process {process}, :type :{step}, :f :{function}, :key {key:?}, :value {value}, \
-             :time {last}}}"
-        )?;
+    let mut steps = Steps::default();
+    let mut operations: Vec<_> = recording.operations.iter().collect();
+    operations.sort_by_key(|operation| operation.start);
+    for operation in operations {
+        steps.begin(Box::new(operation.clone()), &mut out)?;
     }
+    steps.end_until(u64::MAX, &mut out)?;
     out.flush()
 }
 
 /// Writes a line of JSON for every operation, sorted by start.
 pub fn write_jsonl(recording: &Recording, mut out: impl Write) -> io::Result<()> {
     for operation in &recording.operations {
-        let row = Row {
-            operation: operation.name.as_deref(),
-            process: operation.process,
-            key: &operation.key,
-            f: operation.call.function(),
-            value: match &operation.call {
-                Call::Read(None) => None,
-                Call::Read(Some(value))
-                | Call::Write(value)
-                | Call::Append(value)
-                | Call::Add(value) => Some(Json::One(value)),
-                Call::Cas(from, to) => Some(Json::Two(from, to)),
-            },
-            start_ns: operation.start,
-            end_ns: (operation.outcome != Outcome::Unknown).then_some(operation.end),
-            outcome: operation.outcome,
-        };
-        serde_json::to_writer(&mut out, &row)?;
-        out.write_all(b"\n")?;
+        write_row(operation, &mut out)?;
     }
     out.flush()
+}
+
+/// Merges the invocations and returns of operations, which must come in order of their starts.
+#[derive(Default)]
+pub(super) struct Steps {
+    /// The operations in flight, by their ends and the order of their starts.
+    open: BTreeMap<(u64, u64), Box<Recorded>>,
+    begun: u64,
+    /// The last known time.
+    last: u64,
+}
+
+impl Steps {
+    pub(super) fn begin(
+        &mut self,
+        operation: Box<Recorded>,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
+        // At equal times, a process returns from one operation before it begins the next.
+        self.end_until(operation.start, out)?;
+        self.write(&operation, ("invoke", operation.start), out)?;
+        self.begun += 1;
+        self.open.insert((operation.end, self.begun), operation);
+        Ok(())
+    }
+
+    pub(super) fn end_until(&mut self, time: u64, out: &mut dyn Write) -> io::Result<()> {
+        while let Some(first) = self.open.first_entry().filter(|it| it.key().0 <= time) {
+            let operation = first.remove();
+            let step = match operation.outcome {
+                Outcome::Ok => "ok",
+                Outcome::Failed => "fail",
+                Outcome::Unknown => "info",
+            };
+            self.write(&operation, (step, operation.end), out)?;
+        }
+        Ok(())
+    }
+
+    fn write(
+        &mut self,
+        operation: &Recorded,
+        (step, time): (&str, u64),
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
+        let Recorded {
+            process, key, call, ..
+        } = operation;
+        let call = match call {
+            Call::Read(_) if step != "ok" => &Call::Read(None),
+            call => call,
+        };
+        // Operations that never returned come last, with the last known time.
+        if time != u64::MAX {
+            self.last = time;
+        }
+        let (function, value, last) = (call.function(), Edn(call), self.last);
+        writeln!(
+            out,
+            "{{:process {process}, :type :{step}, :f :{function}, :key {key:?}, :value {value}, \
+             :time {last}}}"
+        )
+    }
+}
+
+pub(super) fn write_row(operation: &Recorded, mut out: impl Write) -> io::Result<()> {
+    let row = Row {
+        operation: operation.name.as_deref(),
+        process: operation.process,
+        key: &operation.key,
+        f: operation.call.function(),
+        value: match &operation.call {
+            Call::Read(None) => None,
+            Call::Read(Some(value))
+            | Call::Write(value)
+            | Call::Append(value)
+            | Call::Add(value) => Some(Json::One(value)),
+            Call::Cas(from, to) => Some(Json::Two(from, to)),
+        },
+        start_ns: operation.start,
+        end_ns: (operation.outcome != Outcome::Unknown).then_some(operation.end),
+        outcome: operation.outcome,
+    };
+    serde_json::to_writer(&mut out, &row)?;
+    out.write_all(b"\n")
 }
 
 /// A line of `history.jsonl`.
@@ -102,14 +148,6 @@ impl Serialize for Value {
             Self::Text(text) => serializer.serialize_str(text),
             Self::List(values) => serializer.collect_seq(values),
         }
-    }
-}
-
-/// The call without the result of a read.
-fn asked(call: &Call) -> Call {
-    match call {
-        Call::Read(_) => Call::Read(None),
-        call => call.clone(),
     }
 }
 

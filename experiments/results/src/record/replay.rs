@@ -1,0 +1,145 @@
+//! The events of a simulated run that has no history: it is simulated again, and a hash tells whether it went the same way.
+
+use super::Folder;
+use anyhow::ensure;
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use tidemark_harness::backend::Run;
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_history::fingerprint::Fingerprint;
+use tidemark_history::history::{Events, FILES, rank};
+use tidemark_plan::plan::Plan;
+use tidemark_proto::event::{Detail, Event};
+use tidemark_sim::sim::{Messages, Pace, Simulation};
+
+/// The events of a run, in order of time.
+pub type RunEvents = Box<dyn Iterator<Item = anyhow::Result<Event>>>;
+
+/// A simulated run that this version repeats exactly.
+pub struct Replay(Run);
+
+/// The content of `replay.json`.
+#[derive(Serialize, Deserialize)]
+struct Remembered {
+    events_xxh3: String,
+}
+
+impl Replay {
+    /// Repeats a run with every event, whichever it kept. `None` unless it is a complete run of the simulator. Fails if the events
+    /// differ from those of the run.
+    pub fn of(folder: &Folder, record: &RunRecord) -> anyhow::Result<Option<Self>> {
+        if !folder.path().join(FILE).exists() {
+            return Ok(None);
+        }
+        let Remembered { events_xxh3 } = folder.read_json(FILE)?;
+        let replay = Self::trusted(&Plan {
+            events: Detail::All,
+            ..record.plan.clone()
+        });
+        let (mut batches, mut fingerprint) = (replay.batches()?, Fingerprint::default());
+        while let Some(events) = batches.next()? {
+            fingerprint.add(events, record.plan.events);
+        }
+        let (manifest, path) = (&record.manifest, folder.path().display());
+        ensure!(
+            fingerprint.text() == events_xxh3,
+            "simulating {path} again gives other events than it had: the program or a file of the plan has changed; \
+             use tidemark {} (commit {:?}), or make a new run:\n{}",
+            manifest.version,
+            manifest.commit,
+            manifest.replay
+        );
+        Ok(Some(replay))
+    }
+
+    /// Repeats a run that this process has just simulated.
+    pub(super) fn trusted(plan: &Plan) -> Self {
+        Self(Run {
+            plan: plan.clone().scaled(),
+            progress: Arc::default(),
+        })
+    }
+
+    pub(super) fn remember(folder: &Folder, fingerprint: &Fingerprint) -> anyhow::Result<()> {
+        let events_xxh3 = fingerprint.text();
+        folder.write_json(FILE, &Remembered { events_xxh3 })
+    }
+
+    /// The events, simulated as far as they are asked for. Those of one moment come in the order that they have in files.
+    pub fn events(&self) -> anyhow::Result<RunEvents> {
+        let (mut batches, mut ready) = (self.batches()?, VecDeque::new());
+        let mut moment = Vec::<Event>::new();
+        Ok(Box::new(std::iter::from_fn(move || {
+            while ready.is_empty() {
+                let events = match batches.next() {
+                    Ok(Some(events)) => events,
+                    Ok(None) if moment.is_empty() => return None,
+                    Ok(None) => {
+                        end(&mut moment, &mut ready);
+                        break;
+                    }
+                    Err(error) => return Some(Err(error)),
+                };
+                for event in events.drain(..) {
+                    if moment.first().is_some_and(|first| first.at() < event.at()) {
+                        end(&mut moment, &mut ready);
+                    }
+                    moment.push(event);
+                }
+            }
+            ready.pop_front().map(Ok)
+        })))
+    }
+
+    fn batches(&self) -> anyhow::Result<Batches> {
+        Ok(Batches {
+            simulation: Some(Simulation::new(&self.0, Messages::All)?),
+            pace: Pace::default(),
+            events: Vec::new(),
+        })
+    }
+}
+
+impl Folder {
+    /// Whether the files of the run's history are there.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_history(&self) -> bool {
+        self.path().join(FILES[0]).exists()
+    }
+
+    /// The events in the files of the run's history.
+    #[doc(hidden)]
+    pub fn events(&self, record: &RunRecord) -> anyhow::Result<RunEvents> {
+        let events = Events::new(self.history(record)?)?;
+        Ok(Box::new(events.map(|event| Ok(event?))))
+    }
+}
+
+struct Batches {
+    /// `None` once the run is over.
+    simulation: Option<Simulation>,
+    pace: Pace,
+    events: Vec<Event>,
+}
+
+impl Batches {
+    fn next(&mut self) -> anyhow::Result<Option<&mut Vec<Event>>> {
+        let Some(simulation) = &mut self.simulation else {
+            return Ok(None);
+        };
+        let ended = simulation.advance(&mut self.pace, &mut self.events);
+        if !matches!(ended, Ok(None)) {
+            self.simulation = None;
+        }
+        ended.map(|_| Some(&mut self.events))
+    }
+}
+
+fn end(moment: &mut Vec<Event>, ready: &mut VecDeque<Event>) {
+    moment.sort_by_key(rank);
+    ready.extend(moment.drain(..));
+}
+
+const FILE: &str = "replay.json";

@@ -1,0 +1,101 @@
+//! Carries out a run in the simulator, and computes from its events, as they come, what its folder needs.
+
+use super::Folder;
+use super::history_writer::HistoryWriter;
+use super::replay::Replay;
+use tidemark_harness::administrator::Administrator;
+use tidemark_harness::backend::Run;
+use tidemark_harness::run_dir::{History, RunRecord};
+use tidemark_history::fingerprint::Fingerprint;
+use tidemark_metrics::observe::{Live, Observed};
+use tidemark_proto::event::{Event, Milestone};
+use tidemark_report::timeline::{RunningTimeline, Timeline};
+use tidemark_sim::sim::{Messages, Pace, Simulation, check_memory};
+
+/// What was computed during a run, so that its history need not be read for it.
+#[derive(Default)]
+pub struct Computed {
+    pub observed: Option<Observed>,
+    pub timeline: Option<Timeline>,
+    /// Whether `history.edn` and `history.jsonl` are written.
+    pub has_recordings: bool,
+}
+
+/// What is needed of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Needs {
+    Figures,
+    /// The figures, and the rest of its report.
+    Report,
+    /// All that, and the files of its history, even if they are removed afterwards.
+    History,
+}
+
+impl Folder {
+    /// Simulates a run. Its history is written only if it is kept or needed.
+    #[doc(hidden)]
+    pub fn simulate(
+        &self,
+        run: &Run,
+        record: &RunRecord,
+        needs: Needs,
+    ) -> anyhow::Result<(Milestone, Computed)> {
+        check_memory(&run.plan)?;
+        let is_kept = record.history == History::Kept;
+        // The end of a membership change is reported with the time of its start, and only files put that in order.
+        let is_in_order = Administrator::of(&run.plan).next_due().is_none();
+        let is_written = is_kept || needs == Needs::History || !is_in_order;
+        let facts = self.facts(record)?;
+        let mut live = is_in_order.then(|| Live::new(facts));
+        let mut timeline = (is_in_order && (is_kept || needs != Needs::Figures))
+            .then(|| RunningTimeline::new(run.plan.duration.0));
+        let mut on_return = |operation: &_, is_stale| {
+            if let Some(timeline) = &mut timeline {
+                timeline.add(operation, is_stale);
+            }
+        };
+        let mut fingerprint = Fingerprint::default();
+        let mut take = |events: &mut Vec<Event>| {
+            fingerprint.add(events, run.plan.events);
+            if let Some(live) = &mut live {
+                live.observe_all(events, &mut on_return);
+            }
+        };
+        let (ended, has_recordings) = match is_written {
+            true => {
+                let writer = HistoryWriter::create(self, &run.plan, is_kept)?;
+                writer.beside(|pass| batches(run, pass), &mut take)?
+            }
+            false => (batches(run, &mut take)?, false),
+        };
+        let observed = live.and_then(|live| live.report_with(&mut on_return));
+        if observed.is_none() && !is_written {
+            return self.simulate(run, record, Needs::History);
+        }
+        let is_whole = ended == Milestone::Ended;
+        if is_whole {
+            Replay::remember(self, &fingerprint)?;
+        }
+        // The bins of a run that was cut short are wider than they need be.
+        let timeline = timeline.filter(|_| observed.is_some() && (is_whole || !is_written));
+        let computed = Computed {
+            observed,
+            timeline: timeline.and_then(RunningTimeline::end),
+            has_recordings,
+        };
+        Ok((ended, computed))
+    }
+}
+
+/// Simulates a run, and hands on its events in batches, also those before an error.
+fn batches(run: &Run, take: &mut dyn FnMut(&mut Vec<Event>)) -> anyhow::Result<Milestone> {
+    let mut simulation = Simulation::new(run, Messages::All)?;
+    let (mut pace, mut events) = (Pace::default(), Vec::new());
+    loop {
+        let ended = simulation.advance(&mut pace, &mut events);
+        take(&mut events);
+        if let Some(ended) = ended? {
+            return Ok(ended);
+        }
+    }
+}
