@@ -2,51 +2,73 @@
 
 use std::hash::{Hash as _, Hasher};
 use tidemark_proto::event::{Detail, Event};
-use xxhash_rust::xxh3::Xxh3Default;
+use xxhash_rust::xxh3::xxh3_64;
 
-/// The hash of all events so far. It does not depend on how they were split into batches.
+/// The hash of all events so far.
 #[derive(Default)]
-pub struct Fingerprint {
-    hash: Xxh3Default,
-    fields: Fields,
-}
+pub struct Fingerprint(Mixer);
 
 impl Fingerprint {
     /// Adds those of the events that a run with this level of detail keeps.
     pub fn add(&mut self, events: &[Event], detail: Detail) {
-        self.fields.0.clear();
         for event in events {
             if detail == Detail::All || event.detail() <= detail {
-                event.hash(&mut self.fields);
+                // A mixer of its own lets the processor work on several events at once.
+                let mut own = Mixer::default();
+                event.hash(&mut own);
+                self.0.write_u64(own.finish());
             }
         }
-        self.hash.update(&self.fields.0);
     }
 
     /// The hash, in hex.
     #[must_use]
     pub fn text(&self) -> String {
-        format!("{:016x}", self.hash.digest())
+        format!("{:016x}", self.0.finish())
     }
 }
 
-/// Collects the fields of events, since XXH3 is fast only on long inputs.
+/// Hashes one number at a time. The hashers of libraries are either slow on such short inputs, or may change with their versions.
+/// Each step can be undone, so events that differ in one field never have the same hash.
 #[derive(Default)]
-struct Fields(Vec<u8>);
+struct Mixer(u64);
 
-impl Hasher for Fields {
+impl Hasher for Mixer {
     #[inline]
-    fn write(&mut self, bytes: &[u8]) {
-        self.0.extend_from_slice(bytes);
+    fn write_u64(&mut self, number: u64) {
+        self.0 = (self.0 ^ number)
+            .wrapping_add(1)
+            .wrapping_mul(ODD)
+            .rotate_left(29);
     }
 
-    /// The variant of an enum.
     #[inline]
-    fn write_isize(&mut self, variant: isize) {
-        self.0.push(variant as u8);
+    fn write_u32(&mut self, number: u32) {
+        self.write_u64(number.into());
+    }
+
+    #[inline]
+    fn write_u16(&mut self, number: u16) {
+        self.write_u64(number.into());
+    }
+
+    #[inline]
+    fn write_u8(&mut self, number: u8) {
+        self.write_u64(number.into());
+    }
+
+    #[inline]
+    fn write_usize(&mut self, number: usize) {
+        self.write_u64(number as u64);
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        self.write_u64(xxh3_64(bytes));
     }
 
     fn finish(&self) -> u64 {
-        xxhash_rust::xxh3::xxh3_64(&self.0)
+        self.0
     }
 }
+
+const ODD: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -53,6 +53,7 @@ use std::time::Duration;
 use tidemark_proto::event::{Event, Invocation, Kind, Operation, Outcome};
 use tidemark_proto::id::{OperationId, Role};
 use tidemark_stats::lookup::Lookup;
+use tidemark_stats::packed::Packed;
 use writes::{Told, Write, Writes};
 
 /// What the store does with concurrent writes, which decides what a read must return.
@@ -308,7 +309,7 @@ impl Judge {
         let index = writes.begin(invocation, &told);
         let read_at = match behind {
             Some(answer) => answer.read_at,
-            None => source.map(|_| invocation.invoked),
+            None => source.map(|_| Packed::of(invocation.invoked)),
         };
         writes.date_context(index, read_at);
         let answer = Answer {
@@ -350,7 +351,7 @@ impl Judge {
         let writes = &mut self.keys[place as usize].1;
         writes.resolve(index, &read, operation.outcome);
         if operation.context_from == Some(operation.id) {
-            answer.read_at = Some(operation.returned);
+            answer.read_at = Some(Packed::of(operation.returned));
             writes.date_context(index, answer.read_at);
         }
         let others = told.indices.into_iter();
@@ -391,7 +392,7 @@ impl Judge {
         let answer = Answer {
             place,
             is_write: false,
-            read_at: Some(operation.returned),
+            read_at: Some(Packed::of(operation.returned)),
             has_forgotten: versions.has_forgotten || versions.has_unmatched,
             versions: versions.indices,
         };

@@ -17,7 +17,7 @@ use crate::figures::{Divergence, Figures, Freshness, Measured, RunFigures, TVisi
 use crate::hlog;
 use crate::holdings::Holdings;
 use crate::judge::{Judge, Lookahead};
-use crate::messages::Messages;
+use crate::messages::{Message, Messages};
 use crate::metric::arrivals::Arrivals;
 use crate::metric::atomicity::Atomicity;
 use crate::metric::availability::Availability;
@@ -189,16 +189,13 @@ impl Observation {
             self.end = self.end.max(event.at());
         }
         let message = self.messages.observe(event, self.memory);
-        let is_message = matches!(
-            event,
-            Event::Sent { .. } | Event::Received { .. } | Event::Fate(_)
-        );
-        let (mut verdict, mut place, mut key) = (None, None, None);
-        if !is_message {
-            self.phases.observe(event);
-            verdict = self.judge.observe(event);
-            self.holdings.observe(event, &self.judge);
+        if let Event::Sent { .. } | Event::Received { .. } | Event::Fate(_) = event {
+            return self.observe_message(event, message);
         }
+        self.phases.observe(event);
+        let verdict = self.judge.observe(event);
+        self.holdings.observe(event, &self.judge);
+        let (mut place, mut key) = (None, None);
         match event {
             Event::Invoked(write) => key = self.judge.number(&write.key),
             Event::Returned(operation) => {
@@ -218,21 +215,17 @@ impl Observation {
             place,
             key,
             message,
-            verdict,
+            verdict: verdict.as_ref(),
             judge: &self.judge,
             holdings: &self.holdings,
         };
         self.plain.observe(&seen);
         self.arrivals.observe(&seen);
-        self.legs.observe(&seen);
         self.exposure.observe(&seen);
         self.repair.observe(&seen);
         // Without every event, causes can only be likely, and only for other stores.
         if self.facts.detail >= Detail::Faults {
             self.causes.observe(&seen);
-        }
-        if is_message {
-            return;
         }
         self.lag.observe(&seen);
         self.members.observe(&seen);
@@ -368,6 +361,35 @@ impl Observation {
 }
 
 impl Observation {
+    /// Shows an event about a message to the metrics that look at such events.
+    fn observe_message(&mut self, event: &Event, message: Message) {
+        let seen = Seen {
+            event,
+            phases: &self.phases,
+            memory: self.memory,
+            place: None,
+            key: None,
+            message,
+            verdict: None,
+            judge: &self.judge,
+            holdings: &self.holdings,
+        };
+        self.plain.observe(&seen);
+        if let Event::Fate(_) = event {
+            self.exposure.observe(&seen);
+        } else {
+            self.legs.observe(&seen);
+        }
+        if let Event::Received { .. } = event {
+            self.arrivals.observe(&seen);
+        } else {
+            self.repair.observe(&seen);
+        }
+        if self.facts.detail >= Detail::Faults {
+            self.causes.observe(&seen);
+        }
+    }
+
     fn run_figures(&self, whole: &Phase) -> RunFigures {
         RunFigures {
             plan: self.facts.plan.clone(),

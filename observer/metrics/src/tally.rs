@@ -4,7 +4,6 @@
 //! of the reads are stale, clustering cannot be seen, and the design effect of the other phases is assumed: the number of reads
 //! that are worth one independent read.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 use tidemark_stats::interval::{bootstrap, wilson};
@@ -17,12 +16,14 @@ pub(crate) const BLOCK: Duration = Duration::from_millis(250);
 /// For each block, how many opportunities counted, and how many there were.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
-    blocks: BTreeMap<u32, (u64, u64)>,
+    /// Sorted by block.
+    blocks: Vec<(u32, (u64, u64))>,
     /// The current block, which is not in `blocks` yet.
     last: (u32, (u64, u64)),
 }
 
 impl Tally {
+    #[inline]
     pub(crate) fn add(&mut self, block: u32, counts: bool) {
         if self.last.0 != block {
             self.settle();
@@ -45,14 +46,32 @@ impl Tally {
     fn settle(&mut self) {
         let (block, (count, of)) = std::mem::take(&mut self.last);
         if count + of > 0 {
-            let sum = self.blocks.entry(block).or_default();
+            // Operations return nearly in the order in which they began.
+            let near = self.blocks.len().saturating_sub(NEAR);
+            let from = if near > 0 && self.blocks[near].0 <= block {
+                near
+            } else {
+                0
+            };
+            let place = from + self.blocks[from..].partition_point(|(other, _)| *other < block);
+            if self
+                .blocks
+                .get(place)
+                .is_none_or(|(other, _)| *other != block)
+            {
+                self.blocks.insert(place, (block, (0, 0)));
+            }
+            let (_, sum) = &mut self.blocks[place];
             *sum = (sum.0 + count, sum.1 + of);
         }
     }
 
     pub(crate) fn sum(&self, blocks: Range<u32>) -> (u64, u64) {
         let last = Some(self.last).filter(|(block, _)| blocks.contains(block));
-        let blocks = self.blocks.range(blocks).map(|(block, sum)| (*block, *sum));
+        let place = |block| self.blocks.partition_point(|(other, _)| *other < block);
+        let blocks = self.blocks[place(blocks.start)..place(blocks.end)]
+            .iter()
+            .copied();
         blocks
             .chain(last)
             .fold((0, 0), |sum, (_, block)| (sum.0 + block.0, sum.1 + block.1))
@@ -65,8 +84,12 @@ impl Tally {
     /// The counts in at most [`MOST_BLOCKS`] blocks, made by joining neighbours.
     fn joined(&self) -> Vec<(u64, u64)> {
         let newest = Some(self.last.0).filter(|_| self.last.1 != (0, 0));
-        let ends = [self.blocks.keys().next(), self.blocks.keys().next_back()];
-        let ends = ends.into_iter().flatten().copied().chain(newest);
+        let ends = [self.blocks.first(), self.blocks.last()];
+        let ends = ends
+            .into_iter()
+            .flatten()
+            .map(|(block, _)| *block)
+            .chain(newest);
         let Some((first, last)) = ends.clone().min().zip(ends.max()) else {
             return Vec::new();
         };
@@ -162,6 +185,7 @@ fn total(parts: &[Tally]) -> (u64, u64) {
     totals.fold((0, 0), |sum, part| (sum.0 + part.0, sum.1 + part.1))
 }
 
+const NEAR: usize = 8;
 const MOST_BLOCKS: u32 = 400;
 /// With fewer blocks, resampling is pointless.
 const FEWEST_BLOCKS: usize = 8;

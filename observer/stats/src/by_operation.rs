@@ -10,7 +10,7 @@ use tidemark_proto::time::nanoseconds;
 pub struct ByOperation<V> {
     /// For [`PAGE`] consecutive ids, the place of each in `slots`, counted from 1; 0 if it has no value.
     pages: Lookup<u64, [u32; PAGE]>,
-    slots: Vec<Option<(OperationId, V)>>,
+    slots: Vec<Option<V>>,
     free: Vec<u32>,
 }
 
@@ -31,14 +31,12 @@ impl<V> ByOperation<V> {
     }
 
     pub fn get(&self, id: OperationId) -> Option<&V> {
-        let (_, value) = self.slots[self.slot(id)?].as_ref()?;
-        Some(value)
+        self.slots[self.slot(id)?].as_ref()
     }
 
     pub fn get_mut(&mut self, id: OperationId) -> Option<&mut V> {
         let slot = self.slot(id)?;
-        let (_, value) = self.slots[slot].as_mut()?;
-        Some(value)
+        self.slots[slot].as_mut()
     }
 
     /// The value of an operation. If it has none, `new` makes it.
@@ -51,8 +49,7 @@ impl<V> ByOperation<V> {
                 u32::try_from(self.slots.len()).expect("fewer than 2^32 operations at once")
             });
         }
-        let slot = &mut self.slots[*place as usize - 1];
-        &mut slot.get_or_insert_with(|| (id, new())).1
+        self.slots[*place as usize - 1].get_or_insert_with(new)
     }
 
     pub fn remove(&mut self, id: OperationId) -> Option<V> {
@@ -61,7 +58,7 @@ impl<V> ByOperation<V> {
             return None;
         };
         let place = std::mem::take(&mut page.get_mut()[line]);
-        let (_, value) = self.slots[(place as usize).checked_sub(1)?].take()?;
+        let value = self.slots[(place as usize).checked_sub(1)?].take()?;
         if *page.get() == [0; PAGE] {
             page.remove();
         }
@@ -71,14 +68,20 @@ impl<V> ByOperation<V> {
 
     /// Keeps only the values for which `is_kept` holds.
     pub fn retain(&mut self, is_kept: impl Fn(&V) -> bool) {
-        // Backwards, so that the freed slots are filled from the front.
-        for slot in (0..self.slots.len()).rev() {
-            if let Some((id, value)) = &self.slots[slot]
-                && !is_kept(value)
-            {
-                self.remove(*id);
-            }
+        for slot in &mut self.slots {
+            slot.take_if(|value| !is_kept(value));
         }
+        self.pages.retain(|_, page| {
+            for place in page.iter_mut().filter(|place| **place > 0) {
+                *place *= u32::from(self.slots[*place as usize - 1].is_some());
+            }
+            *page != [0; PAGE]
+        });
+        // Backwards, so that the free slots are filled from the front.
+        let places = (1..=self.slots.len() as u32).rev();
+        self.free.clear();
+        self.free
+            .extend(places.filter(|place| self.slots[*place as usize - 1].is_none()));
     }
 
     fn slot(&self, id: OperationId) -> Option<usize> {

@@ -13,6 +13,8 @@ pub mod jackknife;
 #[doc(hidden)]
 pub mod lookup;
 #[doc(hidden)]
+pub mod packed;
+#[doc(hidden)]
 pub mod ranges;
 #[doc(hidden)]
 pub mod rate;

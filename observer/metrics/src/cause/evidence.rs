@@ -11,10 +11,10 @@ use std::time::Duration;
 use tidemark_proto::event::{Event, FaultSpan, MachineChange, Operation, Passage, Verdict};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
-use tidemark_proto::time::nanoseconds;
 use tidemark_proto::upkeep::{Chore, Upkeep};
 use tidemark_stats::by_operation::{ByOperation, RecentOperations};
 use tidemark_stats::lookup::{Lookup, memory};
+use tidemark_stats::packed::Packed;
 
 /// The writes of a run with their messages, and the state changes of machines. Needs every event. Forgets a write once every node
 /// it was sent to has held it for ten seconds of plan time.
@@ -27,8 +27,8 @@ pub struct Evidence {
     pub most_writes: usize,
     /// The write that each message belongs to, until the message's fate is known.
     sent: Lookup<Number, OperationId>,
-    /// When nodes received the `Fetch` of a read, in nanoseconds.
-    asked: RecentOperations<SmallVec<[(NodeId, u64); 3]>>,
+    /// When nodes received the `Fetch` of a read.
+    asked: RecentOperations<SmallVec<[(NodeId, Packed); 3]>>,
     replicas: Lookup<Bytes, SmallVec<[NodeId; 3]>>,
     pub(super) machines: BTreeMap<NodeId, Vec<(Duration, MachineChange)>>,
     collected: Lookup<(NodeId, Bytes), Duration>,
@@ -51,18 +51,29 @@ struct Write {
 struct Leg {
     to: NodeId,
     way: Option<Way>,
-    received: Option<Duration>,
+    received: Option<Packed>,
     /// When the node first held the write, however it got there.
-    held: Option<Duration>,
+    held: Option<Packed>,
 }
 
 /// What the network did with a message.
 pub(super) struct Way {
     /// `None` if it never arrived.
-    pub(super) arrives: Option<Duration>,
+    arrives: Option<Packed>,
     /// The first fault whose rule touched the message, as an index into `Evidence::faults`.
-    fault: Option<usize>,
+    fault: Option<u32>,
     is_faulty: bool,
+}
+
+impl Way {
+    /// Whether the message had not arrived by this time.
+    pub(super) fn is_missing(&self, at: Duration) -> bool {
+        self.arrives.is_none_or(|arrives| arrives.time() > at)
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        self.arrives.is_none()
+    }
 }
 
 /// A hint for one node, kept by another.
@@ -124,7 +135,10 @@ impl Evidence {
                 method: Method::Store,
                 ..
             } => {
-                self.write(*operation).leg(*to).received.get_or_insert(*at);
+                self.write(*operation)
+                    .leg(*to)
+                    .received
+                    .get_or_insert(Packed::of(*at));
             }
             Event::Received {
                 at,
@@ -134,7 +148,7 @@ impl Evidence {
                 ..
             } => {
                 let asked = self.asked.touch(*at, self.memory, *operation);
-                asked.push((*to, nanoseconds(*at)));
+                asked.push((*to, Packed::of(*at)));
             }
             Event::Fate(passage) if passage.method == Method::Store.name() => self.pass(passage),
             Event::Fate(passage) if Appends::carry(passage) => {
@@ -149,7 +163,10 @@ impl Evidence {
             Event::Stored(stored) => {
                 for version in &stored.versions {
                     if let Some(write) = self.writes.get_mut(*version) {
-                        write.leg(stored.node).held.get_or_insert(stored.at);
+                        write
+                            .leg(stored.node)
+                            .held
+                            .get_or_insert(Packed::of(stored.at));
                     }
                 }
             }
@@ -206,7 +223,7 @@ impl Evidence {
     ) -> Blame {
         let mut asked = self.asked.get(read.id).into_iter().flatten();
         let asked = asked.rfind(|(to, _)| *to == node);
-        let asked = asked.map_or(read.invoked, |(_, at)| Duration::from_nanos(*at));
+        let asked = asked.map_or(read.invoked, |(_, at)| at.time());
         let write = self.writes.get(write);
         let likely = || {
             if self.appends.exist() {
@@ -229,12 +246,12 @@ impl Evidence {
         let blame = match leg {
             Some(Leg {
                 held: Some(held), ..
-            }) if *held <= asked => self.gone(node, &read.key, *held, asked),
+            }) if held.time() <= asked => self.gone(node, &read.key, held.time(), asked),
             Some(Leg {
                 way: Some(way),
                 received,
                 ..
-            }) => self.under_way(node, way, *received, asked),
+            }) => self.under_way(node, way, received.map(Packed::time), asked),
             Some(_) | None => self.never_sent(node, &read.key, write, asked),
         };
         blame.unwrap_or_else(likely)
@@ -274,11 +291,14 @@ impl Evidence {
         received: Option<Duration>,
         asked: Duration,
     ) -> Option<Blame> {
-        let fault = || way.fault.map(|fault| self.faults[fault].name.clone());
+        let fault = || {
+            way.fault
+                .map(|fault| self.faults[fault as usize].name.clone())
+        };
         let is_cut = way
             .fault
-            .is_some_and(|fault| self.faults[fault].kind == PARTITION);
-        let Some(arrives) = way.arrives else {
+            .is_some_and(|fault| self.faults[fault as usize].kind == PARTITION);
+        let Some(arrives) = way.arrives.map(Packed::time) else {
             let cause = if is_cut { Cause::Cut } else { Cause::Dropped };
             return Some(Blame {
                 cause,
@@ -375,12 +395,12 @@ impl Evidence {
             rules.filter_map(|rule| self.faults.iter().position(|fault| fault.name == rule));
         Way {
             arrives: match passage.verdict {
-                Verdict::Delivered | Verdict::Duplicated => {
-                    Some(passage.at + passage.achieved.unwrap_or(passage.intended))
-                }
+                Verdict::Delivered | Verdict::Duplicated => Some(Packed::of(
+                    passage.at + passage.achieved.unwrap_or(passage.intended),
+                )),
                 Verdict::Lost | Verdict::Answered | Verdict::Reset => None,
             },
-            fault: places.next(),
+            fault: places.next().map(|place| place as u32),
             is_faulty: passage.faulty,
         }
     }
@@ -428,7 +448,10 @@ impl Evidence {
         }
         let is_old = |at: Duration| at + self.memory / EVERYWHERE < now;
         self.writes.retain(|write| {
-            let is_everywhere = write.legs.iter().all(|leg| leg.held.is_some_and(is_old));
+            let is_everywhere = write
+                .legs
+                .iter()
+                .all(|leg| leg.held.map(Packed::time).is_some_and(is_old));
             !(is_old(write.begun) && is_everywhere && write.hints.is_empty())
         });
         if self.writes.count() > self.most_writes {

@@ -28,7 +28,7 @@ impl Appends {
 
     pub(super) fn pass(&mut self, passage: &Passage, way: Way) {
         let held_up = self.0.entry(passage.to).or_default();
-        if passage.faulty || way.arrives.is_none() {
+        if passage.faulty || way.is_lost() {
             if held_up.len() == MOST {
                 held_up.pop_front();
             }
@@ -43,7 +43,7 @@ impl Appends {
         let mut ways = since
             .take_while(|(entered, _)| *entered <= at)
             .map(|(_, way)| way);
-        ways.find(|way| way.arrives.is_none_or(|arrives| arrives > at))
+        ways.find(|way| way.is_missing(at))
     }
 }
 

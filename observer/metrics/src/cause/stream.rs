@@ -46,9 +46,7 @@ impl Streams {
     /// What had not arrived at a node at this time, preferably of what was sent since a write was complete.
     pub(super) fn missing(&self, node: NodeId, complete: Duration, at: Duration) -> Option<&Way> {
         let held_up = self.0.get(&node)?.iter();
-        let mut missing = held_up.filter(|(entered, way)| {
-            *entered <= at && way.arrives.is_none_or(|arrives| arrives > at)
-        });
+        let mut missing = held_up.filter(|(entered, way)| *entered <= at && way.is_missing(at));
         // Of what is older, the latest: the node may have received the rest, but shown that to no read.
         let since = missing.clone().find(|(entered, _)| *entered >= complete);
         let (_, way) = since.or_else(|| missing.next_back())?;

@@ -2,10 +2,10 @@
 
 use super::Indices;
 use std::collections::VecDeque;
-use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId, Role};
 use tidemark_stats::by_operation::ByOperation;
 use tidemark_stats::lookup::Lookup;
+use tidemark_stats::packed::Packed;
 
 /// The versions in an operation's answer.
 pub(super) struct Answer {
@@ -14,7 +14,7 @@ pub(super) struct Answer {
     /// Whether some versions in it were already forgotten.
     pub(super) has_forgotten: bool,
     /// When the latest read behind it returned: this operation, or the one that its context comes from.
-    pub(super) read_at: Option<Duration>,
+    pub(super) read_at: Option<Packed>,
     /// A write's own version comes first.
     pub(super) versions: Indices,
 }

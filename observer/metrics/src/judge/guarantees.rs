@@ -90,8 +90,9 @@ impl<'a> Reading<'a> {
                     .filter(|write| is_of_one_session(write.id, self.begun.1));
                 Guarantee::new(staleness(self.begun.0, own))
             }),
-            monotonic_reads: read_before
-                .map(|own| Guarantee::new(self.forgot(own.found_before(self.begun)))),
+            monotonic_reads: read_before.map(|own| {
+                Guarantee::new(self.forgot(own.found_outside(&self.uncovered.covered, self.begun)))
+            }),
             monotonic_reads_single_value: read_before
                 .map(|own| Guarantee::new(self.went_back(own))),
             monotonic_writes: self.monotonic_writes(),
@@ -164,11 +165,9 @@ impl<'a> Reading<'a> {
     /// How many versions that the session had read are newer than everything in the answer.
     fn went_back(&self, own: &Session) -> Option<Staleness> {
         let mut back: Option<Staleness> = None;
-        for (index, at) in own.found_before(self.begun) {
-            // A version read before the answer's writes were complete cannot be newer than they are.
-            if self.answer.iter().any(|(finish, _)| *finish > at) {
-                continue;
-            }
+        // A version read before the answer's writes were complete cannot be newer than they are.
+        let complete = self.answer.iter().map(|(finish, _)| *finish).max();
+        for (index, at) in own.found_since(complete.unwrap_or_default(), self.begun) {
             let write = self.writes.get(index).filter(|write| !write.has_failed());
             let is_newer = write.is_some_and(|write| {
                 let started = (write.begun, write.id);

@@ -3,7 +3,9 @@
 use super::order::{Moment, precedes};
 use smallvec::SmallVec;
 use std::time::Duration;
+use tidemark_proto::id::OperationId;
 use tidemark_stats::lookup::lacking;
+use tidemark_stats::packed::Packed;
 use tidemark_stats::ranges::Ranges;
 
 #[derive(Default)]
@@ -11,49 +13,92 @@ pub(super) struct Session {
     /// The first end of an acknowledged write of its own.
     pub(super) wrote: Option<Moment>,
     found: SmallVec<[Found; 1]>,
+    /// No version in `found` has this index or a higher one, and none was read after this time. Most questions end here.
+    bounds: (u32, Duration),
 }
 
 /// A version that one of its reads has returned.
 struct Found {
     index: u32,
-    read: Moment,
+    read: (Packed, OperationId),
     /// When a later read returned something that supersedes it instead.
-    replaced: Option<Duration>,
+    replaced: Option<Packed>,
 }
 
 impl Session {
     /// The versions that it had read before an operation of its own began, and when it first read each.
     pub(super) fn found_before(&self, began: Moment) -> impl Iterator<Item = (u32, Duration)> {
-        let found = self.found.iter();
-        found
-            .filter(move |found| precedes(found.read, began))
-            .map(|found| (found.index, found.read.0))
+        before(&self.found, began)
+    }
+
+    /// Those of them that are not in `covered`.
+    pub(super) fn found_outside<'a>(
+        &'a self,
+        covered: &'a Ranges,
+        began: Moment,
+    ) -> impl Iterator<Item = (u32, Duration)> {
+        let end = self.bounds.0;
+        let found = if covered.count_below(end) == end {
+            &[]
+        } else {
+            &self.found[..]
+        };
+        before(found, began).filter(|(index, _)| !covered.contains(*index))
+    }
+
+    /// Those of them that it first read at this time or later.
+    pub(super) fn found_since(
+        &self,
+        since: Duration,
+        began: Moment,
+    ) -> impl Iterator<Item = (u32, Duration)> {
+        let found = if self.bounds.1 < since {
+            &[]
+        } else {
+            &self.found[..]
+        };
+        before(found, began).filter(move |(_, at)| *at >= since)
     }
 
     /// Records what a read returned. `covered` also has everything that this supersedes.
-    pub(super) fn read(&mut self, read: Moment, returned: &[u32], covered: &Ranges) {
-        for found in &mut self.found {
-            if covered.contains(found.index) && !returned.contains(&found.index) {
-                found.replaced.get_or_insert(read.0);
-            }
-        }
-        // Only operations that began before the replacement still need the version: later ones that miss it miss the replacement too.
+    pub(super) fn read(&mut self, (at, read): Moment, returned: &[u32], covered: &Ranges) {
+        let (now, oldest) = (
+            Packed::of(at),
+            Packed::of(at.saturating_sub(LONGEST_OPERATION)),
+        );
         self.found.retain(|found| {
-            found
-                .replaced
-                .is_none_or(|at| at + LONGEST_OPERATION >= read.0)
+            if found.replaced.is_none()
+                && covered.contains(found.index)
+                && !returned.contains(&found.index)
+            {
+                found.replaced = Some(now);
+            }
+            // Only operations that began before the replacement still need the version: later ones that miss it miss the replacement
+            // too.
+            found.replaced.is_none_or(|at| at >= oldest)
         });
-        let known: SmallVec<[u32; 8]> = self.found.iter().map(|found| found.index).collect();
+        let is_any_known = returned.iter().any(|index| *index < self.bounds.0);
+        let known = self.found.iter().take_while(|_| is_any_known);
+        let known: SmallVec<[u32; MOST_FOUND]> = known.map(|found| found.index).collect();
         for index in lacking(returned, &known) {
+            self.bounds = (self.bounds.0.max(index + 1), self.bounds.1.max(at));
             self.found.push(Found {
                 index,
-                read,
+                read: (now, read),
                 replaced: None,
             });
         }
-        let excess = self.found.len().saturating_sub(MOST_FOUND);
-        self.found.drain(..excess);
+        if self.found.len() > MOST_FOUND {
+            self.found.drain(..self.found.len() - MOST_FOUND);
+        }
     }
+}
+
+fn before(found: &[Found], began: Moment) -> impl Iterator<Item = (u32, Duration)> {
+    found.iter().filter_map(move |Found { index, read, .. }| {
+        let at = read.0.time();
+        precedes((at, read.1), began).then_some((*index, at))
+    })
 }
 
 /// How long a replaced version is remembered. The guarantees of a longer operation may be judged without it.

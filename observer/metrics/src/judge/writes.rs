@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_proto::event::{Invocation, Kind, Operation, Outcome};
 use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_stats::packed::Packed;
 use tidemark_stats::ranges::Ranges;
 
 /// The writes of one key, in the order in which they began.
@@ -68,7 +69,7 @@ pub(super) struct Write {
     /// It may also have superseded every write with a lower index than this.
     pub(super) doubt: u32,
     /// The first return of a read that found it.
-    seen: Option<Moment>,
+    seen: Option<(Packed, OperationId)>,
     /// The outcome that it will have, if it is open and that is known.
     foreseen: Option<Outcome>,
     /// Whether it became an ancestor of other writes before it was known to have taken effect.
@@ -76,12 +77,14 @@ pub(super) struct Write {
     /// Whether its context came from a read that found nothing, and so may cover tombstones.
     found_nothing: bool,
     /// When the read behind its context returned.
-    read_at: Option<Duration>,
+    read_at: Option<Packed>,
     /// Whether its session had read a version of the key before.
     pub(super) follows_reads: bool,
     /// The versions read before that are not among its ancestors.
-    pub(super) read_apart: Option<Box<[u32]>>,
+    pub(super) read_apart: Option<Box<Apart>>,
 }
+
+type Apart = SmallVec<[u32; 4]>;
 
 #[derive(Clone, Copy, PartialEq)]
 enum State {
@@ -179,13 +182,11 @@ impl Writes {
         }
         let begun = (invocation.invoked, invocation.id);
         let session = self.session(invocation.id);
-        let found = session.into_iter().flat_map(|own| own.found_before(begun));
-        let found: SmallVec<[u32; 4]> = found.map(|(index, _)| index).collect();
-        let apart = found
-            .iter()
-            .copied()
-            .filter(|index| !ancestors.contains(*index));
-        let apart: Box<[u32]> = apart.collect();
+        let follows_reads = session.is_some_and(|own| own.found_before(begun).next().is_some());
+        let found = session
+            .into_iter()
+            .flat_map(|own| own.found_outside(&ancestors, begun));
+        let apart: Apart = found.map(|(index, _)| index).collect();
         self.open += 1;
         self.recent.push_back(Write {
             id: invocation.id,
@@ -199,8 +200,8 @@ impl Writes {
             read_at: None,
             is_late: false,
             found_nothing: !is_blind && told.versions.is_empty(),
-            follows_reads: !found.is_empty(),
-            read_apart: Some(apart).filter(|apart| !apart.is_empty()),
+            follows_reads,
+            read_apart: (!apart.is_empty()).then(|| Box::new(apart)),
         });
         index
     }
@@ -419,7 +420,7 @@ impl Write {
     }
 
     fn seen_at(&self) -> Option<Duration> {
-        self.seen.map(|(at, _)| at)
+        self.seen.map(|(at, _)| at.time())
     }
 
     pub(super) fn has_failed(&self) -> bool {

@@ -23,6 +23,7 @@ use tidemark_proto::span::Span;
 use tidemark_proto::time::nanoseconds;
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::interval::wilson;
+use tidemark_stats::packed::Packed;
 use tidemark_stats::spread;
 use tidemark_stats::spread::{Distribution, MS, quantile, spread};
 use tidemark_stats::thinned::Thinned;
@@ -43,7 +44,7 @@ pub(crate) struct Arrivals {
     knows_arrivals: bool,
 }
 
-type Times = SmallVec<[(NodeId, Duration); 3]>;
+type Times = SmallVec<[(NodeId, Packed); 3]>;
 
 struct Pair {
     block: u32,
@@ -90,7 +91,7 @@ impl Metric for Arrivals {
             } => {
                 self.knows_arrivals = true;
                 let times = self.reads.touch(*at, seen.memory, *operation);
-                times.push((*to, *at));
+                times.push((*to, Packed::of(*at)));
             }
             Event::Returned(operation) if self.knows_arrivals => {
                 let times = self.reads.remove(operation.id).unwrap_or_default();
@@ -223,7 +224,7 @@ impl Arrivals {
         }
         let (times, _) = self.writes.touch(at, memory, write);
         if !times.iter().any(|(known, _)| *known == node) {
-            times.push((node, at));
+            times.push((node, Packed::of(at)));
         }
     }
 
@@ -242,9 +243,9 @@ impl Arrivals {
         }
         let leg = |node: &NodeId| {
             let arrival = reached.iter().find(|(to, _)| to == node);
-            let known = arrival.map(|(_, at)| at.saturating_sub(read.invoked));
+            let known = arrival.map(|(_, at)| at.time().saturating_sub(read.invoked));
             let own = || (read.coordinator == Some(*node)).then(|| own_leg(read));
-            Some((*node, known.or_else(own)?))
+            Some((*node, Packed::of(known.or_else(own)?)))
         };
         let awaited: Option<Times> = read.answered.iter().map(leg).collect();
         let Some(awaited) = awaited.filter(|awaited| !awaited.is_empty()) else {
@@ -258,7 +259,7 @@ impl Arrivals {
             t_star: None,
         };
         for (node, at) in arrived {
-            pair.arrive(*node, *at);
+            pair.arrive(*node, at.time());
         }
         if pair.is_closed() {
             self.closed.add(pair.t_star());
@@ -287,7 +288,7 @@ impl Pair {
             return;
         };
         let (_, leg) = self.awaited.swap_remove(place);
-        let bound = at.saturating_sub(self.complete + leg);
+        let bound = at.saturating_sub(self.complete + leg.time());
         self.t_star = Some(self.t_star.map_or(bound, |least| least.min(bound)));
     }
 

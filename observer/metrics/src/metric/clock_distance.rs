@@ -74,6 +74,8 @@ struct Key {
 
 struct Counters {
     actor: Actor,
+    /// Its entry in the reference now.
+    latest: u64,
     /// When the actor's entry in the reference rose, and to what. The first one may be older than any read.
     rises: VecDeque<(Duration, u64)>,
     /// Its recent dots, sorted, and when the write behind each was complete.
@@ -132,6 +134,9 @@ impl ClockDistance {
                 .iter()
                 .find(|(actor, _)| *actor == counters.actor);
             let known = entry.map_or(0, |(_, counter)| *counter);
+            if known >= counters.latest {
+                continue;
+            }
             let mut rises = counters.rises.iter().rev();
             let reference = rises.find(|(at, _)| *at <= read.invoked);
             if let Some((_, counter)) = reference.filter(|(_, counter)| *counter > known) {
@@ -167,7 +172,7 @@ impl Key {
             });
             let counters = &mut self.actors[place];
             let oldest = || now.saturating_sub(memory);
-            if counters.rises.back().is_none_or(|(_, last)| last < counter) {
+            if counters.latest < *counter {
                 counters.rise(*counter, now, oldest());
             }
             if Some(entry) == dot {
@@ -181,6 +186,7 @@ impl Counters {
     fn of(actor: Actor) -> Self {
         Self {
             actor,
+            latest: 0,
             rises: VecDeque::with_capacity(1),
             dots: VecDeque::with_capacity(1),
             old: Vec::new(),
@@ -188,6 +194,7 @@ impl Counters {
     }
 
     fn rise(&mut self, counter: u64, now: Duration, oldest: Duration) {
+        self.latest = counter;
         self.rises.push_back((now, counter));
         while self.rises.get(1).is_some_and(|(at, _)| *at < oldest) {
             self.rises.pop_front();

@@ -5,11 +5,11 @@
 use super::{Metric, Run, Seen};
 use crate::figures::{Lag as Figures, Measured};
 use smallvec::SmallVec;
-use std::time::Duration;
 use tidemark_proto::event::{Detail, Event, Kind, Outcome};
 use tidemark_proto::id::NodeId;
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::lookup::grown;
+use tidemark_stats::packed::Packed;
 use tidemark_stats::spread::{Distribution, MS};
 
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub(crate) struct Lag {
 
 #[derive(Default)]
 struct Write {
-    complete: Option<Duration>,
+    complete: Option<Packed>,
     holders: SmallVec<[NodeId; 3]>,
 }
 
@@ -43,7 +43,7 @@ impl Metric for Lag {
                     if !write.holders.contains(&stored.node) {
                         if let Some(complete) = write.complete {
                             let lags = grown(&mut self.lags, write.holders.len());
-                            lags.add_time(stored.at.saturating_sub(complete));
+                            lags.add_time(stored.at.saturating_sub(complete.time()));
                         }
                         write.holders.push(stored.node);
                     }
@@ -61,7 +61,7 @@ impl Metric for Lag {
                 let write = self
                     .writes
                     .touch(operation.returned, seen.memory, operation.id);
-                write.complete = Some(operation.returned);
+                write.complete = Some(Packed::of(operation.returned));
                 for place in 0..write.holders.len() {
                     grown(&mut self.lags, place).add(0);
                 }

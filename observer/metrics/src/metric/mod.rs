@@ -255,7 +255,7 @@ pub(crate) struct Seen<'a> {
     /// What is known of a message whose fate this is.
     pub(crate) message: Message,
     /// Only for an answered read of the load.
-    pub(crate) verdict: Option<Verdict>,
+    pub(crate) verdict: Option<&'a Verdict>,
     /// Has already seen the event, as have the holdings.
     pub(crate) judge: &'a Judge,
     pub(crate) holdings: &'a Holdings,

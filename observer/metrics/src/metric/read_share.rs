@@ -32,7 +32,7 @@ impl Metric for ReadShare {
 
     fn observe(&mut self, seen: &Seen<'_>) {
         if let Some((read, place)) = seen.answered_read()
-            && let Some(Verdict::Judged(judgement)) = &seen.verdict
+            && let Some(Verdict::Judged(judgement)) = seen.verdict
             && let Some(is_so) = (self.says)(read, judgement)
         {
             self.reads.at(place.phase).add(place.block, is_so);

@@ -8,6 +8,7 @@ use super::{State, Told, Writes};
 use crate::judge::View;
 use crate::judge::order::Moment;
 use tidemark_proto::event::Outcome;
+use tidemark_stats::packed::Packed;
 use tidemark_stats::ranges::Ranges;
 
 impl Writes {
@@ -38,7 +39,7 @@ impl Writes {
     pub(super) fn see(&mut self, index: u32, read: Moment) {
         let next = self.next_index();
         if let Some(write) = self.get_mut(index) {
-            write.seen.get_or_insert(read);
+            write.seen.get_or_insert((Packed::of(read.0), read.1));
             if matches!(write.state, State::Unknown) {
                 write.doubt = write.doubt.min(next);
             }

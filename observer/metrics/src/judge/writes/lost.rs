@@ -6,6 +6,7 @@ use crate::judge::{Lost, View};
 use std::time::Duration;
 use tidemark_proto::event::Kind;
 use tidemark_proto::id::OperationId;
+use tidemark_stats::packed::Packed;
 
 impl Writes {
     /// The acknowledged writes that are lost if only these versions are held, and the number of further ones that are forgotten.
@@ -17,7 +18,7 @@ impl Writes {
     }
 
     /// Records when the read behind a write's context returned.
-    pub(in crate::judge) fn date_context(&mut self, index: u32, read_at: Option<Duration>) {
+    pub(in crate::judge) fn date_context(&mut self, index: u32, read_at: Option<Packed>) {
         if let Some(write) = self.get_mut(index) {
             write.read_at = read_at;
         }
@@ -51,7 +52,11 @@ impl Writes {
         // No answer says which tombstones its read met, and a write with its context covers them.
         let is_covered = |delete: &Write| {
             let mut writes = held.versions.iter().filter_map(holds);
-            writes.any(|write| write.read_at.is_some_and(|read| delete.begun <= read))
+            writes.any(|write| {
+                write
+                    .read_at
+                    .is_some_and(|read| delete.begun <= read.time())
+            })
         };
         let missed = self.missed(&uncovered, held.versions);
         let missed = missed.filter(|write| write.kind != Kind::Delete || !is_covered(write));

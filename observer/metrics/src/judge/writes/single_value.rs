@@ -15,7 +15,8 @@ impl Write {
 
     /// If it gets no acknowledgement: the end of the first read that returned it.
     pub(in crate::judge) fn witness(&self) -> Option<Moment> {
-        self.seen.filter(|_| match self.state {
+        let seen = self.seen.map(|(at, read)| (at.time(), read));
+        seen.filter(|_| match self.state {
             State::Open => self.foreseen.is_some_and(|outcome| outcome != Outcome::Ok),
             State::Complete(_) => false,
             State::Failed | State::Unknown => true,

@@ -1,0 +1,21 @@
+//! Times in half the room, for tables that have one for every operation.
+
+use std::num::NonZeroU64;
+use std::time::Duration;
+use tidemark_proto::time::nanoseconds;
+
+/// A time of less than 584 years. It takes 8 bytes, also in an `Option`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Packed(NonZeroU64);
+
+impl Packed {
+    #[inline]
+    pub fn of(time: Duration) -> Self {
+        Self(NonZeroU64::MIN.saturating_add(nanoseconds(time)))
+    }
+
+    #[inline]
+    pub fn time(self) -> Duration {
+        Duration::from_nanos(self.0.get() - 1)
+    }
+}
