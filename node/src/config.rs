@@ -12,6 +12,7 @@ use crate::replication::log::{LogOptions, Placement};
 use crate::storage::{self, Storage, modelled};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use tidemark_proto::event::Detail;
@@ -39,9 +40,12 @@ impl Choice {
     /// The options of a replication strategy that keeps a log; `None` for any other.
     #[must_use]
     pub fn log(&self) -> Option<LogOptions> {
-        let entry = find("replication", replication::ENTRIES, &self.kind).ok()?;
-        let has_log = entry.promises.contains(&Promise::OneLog);
-        has_log.then(|| parse(&self.options).ok()).flatten()
+        self.has_log().then(|| parse(&self.options).ok()).flatten()
+    }
+
+    fn has_log(&self) -> bool {
+        let entry = find("replication", replication::ENTRIES, &self.kind);
+        entry.is_ok_and(|entry| entry.promises.contains(&Promise::OneLog))
     }
 }
 
@@ -119,35 +123,58 @@ pub fn partitioner_of(
     config: &Config,
     roster: &Roster,
 ) -> Result<Box<dyn Partitioner>, ConfigError> {
-    if let Some(log) = config.replication.log() {
-        return Ok(Box::new(Placement::new(&log, roster.nodes())));
-    }
-    let choice = &config.partitioner;
-    build("partitioner", partitioner::ENTRIES, choice, |build| {
-        build(&choice.options, config.seed, roster)
-    })
+    Layout::of(config).partitioner(roster)
 }
 
-/// Like [`partitioner_of`], but the nodes of a simulation share the result. A ring for each of them would take quadratic time and memory.
-pub(crate) fn shared_partitioner(
-    config: &Config,
-    roster: &Roster,
-) -> Result<Arc<dyn Partitioner>, ConfigError> {
-    type Built = (Config, Roster, Weak<dyn Partitioner>);
-    thread_local! {
-        static LATEST: RefCell<Option<Built>> = const { RefCell::new(None) };
-    }
-    LATEST.with_borrow_mut(|latest| {
-        let same = latest
-            .as_ref()
-            .filter(|it| (&it.0, &it.1) == (config, roster));
-        if let Some(shared) = same.and_then(|it| it.2.upgrade()) {
-            return Ok(shared);
+/// The part of a configuration that decides where keys belong.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Layout {
+    seed: u64,
+    partitioner: Choice,
+    /// The replication strategy, if it keeps a log.
+    log: Option<Choice>,
+}
+
+impl Layout {
+    pub(crate) fn of(config: &Config) -> Self {
+        Self {
+            seed: config.seed,
+            partitioner: config.partitioner.clone(),
+            log: config
+                .replication
+                .has_log()
+                .then(|| config.replication.clone()),
         }
-        let new = Arc::from(partitioner_of(config, roster)?);
-        *latest = Some((config.clone(), roster.clone(), Arc::downgrade(&new)));
-        Ok(new)
-    })
+    }
+
+    fn partitioner(&self, roster: &Roster) -> Result<Box<dyn Partitioner>, ConfigError> {
+        if let Some(log) = self.log.as_ref().and_then(Choice::log) {
+            return Ok(Box::new(Placement::new(&log, roster.nodes())));
+        }
+        let choice = &self.partitioner;
+        build("partitioner", partitioner::ENTRIES, choice, |build| {
+            build(&choice.options, self.seed, roster)
+        })
+    }
+
+    /// A partitioner that the nodes of a simulation share. A ring for each of them would take quadratic time and memory. The latest
+    /// few are kept, since nodes go through a membership change at different times.
+    pub(crate) fn shared(&self, roster: &Roster) -> Result<Arc<dyn Partitioner>, ConfigError> {
+        type Built = (Layout, Roster, Weak<dyn Partitioner>);
+        thread_local! {
+            static LATEST: RefCell<VecDeque<Built>> = const { RefCell::new(VecDeque::new()) };
+        }
+        LATEST.with_borrow_mut(|latest| {
+            let mut same = latest.iter().filter(|it| (&it.1, &it.0) == (roster, self));
+            if let Some(shared) = same.find_map(|it| it.2.upgrade()) {
+                return Ok(shared);
+            }
+            let new = Arc::from(self.partitioner(roster)?);
+            latest.truncate(2);
+            latest.push_front((self.clone(), roster.clone(), Arc::downgrade(&new)));
+            Ok(new)
+        })
+    }
 }
 
 /// The storage of a node in its first life.

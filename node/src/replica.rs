@@ -3,7 +3,7 @@
 mod batch;
 
 use crate::admission::Admission;
-use crate::config::{Config, ConfigError, build, partitioner, shared_partitioner};
+use crate::config::{Config, ConfigError, Layout, build, partitioner};
 use crate::context::Context;
 use crate::deletion::{self, Deletion};
 use crate::durability::Durability;
@@ -358,18 +358,20 @@ impl Replica {
     }
 
     fn next_alarm(&self) -> Option<Duration> {
-        let repairs = self
-            .repairs
-            .iter()
-            .map(|repair| repair.next_timeout(&self.shelf));
-        let others = [
-            self.replication.next_timeout(),
-            self.membership.next_timeout(),
-            self.deletion.next_timeout(),
-            self.handover.next_timeout(),
-            self.feed.next_timeout(&self.shelf),
-        ];
-        others.into_iter().chain(repairs).flatten().min()
+        let mut first = self.replication.next_timeout();
+        let mut consider = |due: Option<Duration>| {
+            if let Some(due) = due {
+                first = Some(first.map_or(due, |first| first.min(due)));
+            }
+        };
+        consider(self.membership.next_timeout());
+        consider(self.deletion.next_timeout());
+        consider(self.handover.next_timeout());
+        consider(self.feed.next_timeout(&self.shelf));
+        for repair in &self.repairs {
+            consider(repair.next_timeout(&self.shelf));
+        }
+        first
     }
 
     /// Simulates a process crash and returns the storage that survives.
@@ -430,9 +432,8 @@ impl Replica {
 
 /// A node's view at startup. It uses the stored roll if there is one, and otherwise the plan's initial members.
 fn view(config: &Config, storage: &dyn Storage) -> Result<View, ConfigError> {
-    let own = config.clone();
-    let lists =
-        move |roster: &Roster| shared_partitioner(&own, roster).map_err(|error| error.to_string());
+    let layout = Layout::of(config);
+    let lists = move |roster: &Roster| layout.shared(roster).map_err(|error| error.to_string());
     let first = Roll::of(Roster::of(config.nodes.iter().copied()));
     let known = storage
         .record(ROLL)

@@ -3,6 +3,7 @@
 //! Membership strategies change beliefs through [`Context::believe`](crate::context::Context::believe), and [`crate::handover`]
 //! changes the members. All other code only reads the view. Two nodes may have different views, and experiments study the effects.
 
+use crate::partitioner::recalled::Recalled;
 use crate::partitioner::{Partitioner, PreferenceList, Roster};
 use crate::roll::{Roll, UnderWay};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,8 @@ pub struct View {
     build: BuildLists,
     /// The partitioner for the members before the change in progress.
     before: Arc<dyn Partitioner>,
+    /// Its answers for recent keys.
+    recalled: Recalled,
     /// The partitioner for the members after it.
     after: Option<Arc<dyn Partitioner>>,
     /// The nodes that are suspected or believed to be down.
@@ -56,6 +59,7 @@ impl View {
     ) -> Result<Self, String> {
         let mut view = Self {
             before: build(&roll.roster)?,
+            recalled: Recalled::default(),
             after: None,
             nodes: Vec::new(),
             coming: Vec::new(),
@@ -106,7 +110,9 @@ impl View {
             (Some(UnderWay { step, .. }), Some(after)) if step.reads_after() => {
                 after.preference(key, n)
             }
-            _ => self.before.preference(key, n),
+            _ => self
+                .recalled
+                .list(key, n, || self.before.preference(key, n)),
         }
     }
 
@@ -176,7 +182,7 @@ impl View {
             None => self.after = None,
         }
         if let Some(before) = before {
-            self.before = before;
+            (self.before, self.recalled) = (before, Recalled::default());
         }
         self.nodes = roll.roster.nodes().to_vec();
         let members: BTreeSet<_> = roll.roster.nodes().iter().collect();

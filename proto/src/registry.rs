@@ -280,7 +280,7 @@ pub fn find<'a, B>(
 
 /// Parses a strategy's options. The error names the option that is unknown, missing or of the wrong type.
 pub fn parse<T: DeserializeOwned>(options: &Options) -> Result<T, OptionError> {
-    serde_path_to_error::deserialize(Value::Object(options.clone())).map_err(located)
+    serde_path_to_error::deserialize(options).map_err(located)
 }
 
 fn located(error: serde_path_to_error::Error<serde_json::Error>) -> OptionError {

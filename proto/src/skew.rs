@@ -102,6 +102,7 @@ impl SteadyClock {
 
     /// Returns what the clock shows at `now`.
     #[must_use]
+    #[inline]
     pub fn read(&self, now: Duration) -> Duration {
         let passed = now.saturating_sub(self.since);
         if self.drift == 0.0 {
@@ -113,6 +114,7 @@ impl SteadyClock {
 
     /// Returns when the clock will first show `time` or more.
     #[must_use]
+    #[inline]
     pub fn when(&self, time: Duration) -> Duration {
         let left = time.saturating_sub(self.shown);
         if self.drift == 0.0 {

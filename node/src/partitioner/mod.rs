@@ -3,6 +3,7 @@
 mod digit_sum;
 mod fixed_partitions;
 mod nearest;
+pub(crate) mod recalled;
 mod rendezvous;
 mod slot_ring;
 mod token_ring;

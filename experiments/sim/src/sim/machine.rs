@@ -108,6 +108,7 @@ impl Machine {
     }
 
     /// Has the node take an input; `out` gets what may leave now. Returns `false` if the node is down.
+    #[inline(always)]
     pub(super) fn handle(
         &mut self,
         now: Duration,

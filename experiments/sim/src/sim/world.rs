@@ -339,6 +339,8 @@ impl World {
     }
 
     /// Gives a node an input, now or once it has worked off earlier ones.
+    // An input is large, so the steps on its way to the node are inlined to spare copies.
+    #[inline(always)]
     pub(super) fn work(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
         if self.machines[to].paused.is_some() {
             return self.hold(to, input, about);
@@ -362,6 +364,7 @@ impl World {
     }
 
     /// Has a node take an input, or keeps it while the node waits for its disk.
+    #[inline(always)]
     pub(super) fn handle(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
         if self.machines[to].is_syncing() {
             return self.machines[to].wait((input, about));
@@ -390,6 +393,7 @@ impl World {
         self.arm(node, self.machines[node].next_timeout());
     }
 
+    #[inline(always)]
     fn take(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
         let (machine, operation) = (&mut self.machines[to], operation_of(&input));
         let (id, sync_latency) = (machine.id, self.options.sync_latency.as_ref());
