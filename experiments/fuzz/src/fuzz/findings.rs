@@ -1,5 +1,6 @@
 //! Runs a plan, and finds the promises that it breaks.
 
+use super::changes::changes;
 use super::history::Ancestry;
 use super::judged::Seen;
 use super::promised::{comes_to_rest, garbles_calls, loses_writes, outlasts_sweeps, promised};
@@ -11,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use tidemark_plan::plan::Plan;
-use tidemark_proto::event::{Event, FaultSpan};
-use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::event::Event;
+use tidemark_proto::id::OperationId;
 use tidemark_proto::registry::Promise;
 use tidemark_proto::span::Span;
 use tidemark_proto::upkeep::Chore;
@@ -201,7 +202,7 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
     }
     findings.insert(RETURNS, returns(&trial.events));
     if comes_to_rest(plan) && (plan.log().is_none() || !loses_writes(trial)) {
-        findings.insert(CHANGES, changes(&trial.events));
+        findings.insert(CHANGES, changes(trial));
     }
     for (_, record) in findings.iter_mut().filter(|(name, _)| takes_time(name)) {
         if record.broken.is_some() && logs::loses_leaders(trial) {
@@ -232,28 +233,6 @@ fn returns(events: &[Event]) -> Record {
     let open = begun.difference(&ended).next();
     let told = open.map(|open| format!("{open} never returned"));
     record.broken = record.broken.or(told);
-    record
-}
-
-/// Checks that each membership change is completed.
-fn changes(events: &[Event]) -> Record {
-    let mut changes: Vec<&FaultSpan> = Vec::new();
-    for event in events {
-        if let Event::Fault(span) = event
-            && span.is_change_of_members()
-        {
-            // The last report counts.
-            changes.retain(|other| !other.is_same(span));
-            changes.push(span);
-        }
-    }
-    let mut record = Record::default();
-    for change in changes {
-        // If it fails, the reason follows the names of the nodes.
-        let mut names = change.about.split(", ");
-        let is_complete = names.all(|name| name.parse::<NodeId>().is_ok());
-        record.add(|| (!is_complete).then(|| format!("{}: {}", change.name, change.about)));
-    }
     record
 }
 

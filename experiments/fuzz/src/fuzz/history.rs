@@ -39,6 +39,13 @@ struct Written {
     is_repeated: bool,
 }
 
+/// The writes of one key that have reached a replica.
+#[derive(Default)]
+pub(super) struct Reached {
+    pub(super) writes: BTreeSet<OperationId>,
+    numbers: Set,
+}
+
 /// The writes that a context surely covers, and those that it may cover: an answer does not say which tombstones its read found.
 #[derive(Clone, Default)]
 struct Past {
@@ -132,29 +139,33 @@ impl Ancestry {
         write.is_repeated && (is_old || self.writes.iter().filter(is_before).count() > memory.most)
     }
 
-    /// The writes that reached a replica, and are neither held any more nor covered by what is held.
-    pub(super) fn unexcused(
+    /// Notes that these writes have reached a replica.
+    pub(super) fn reach<'a>(
         &self,
-        reached: &BTreeSet<OperationId>,
-        held: &[OperationId],
-    ) -> Vec<OperationId> {
-        let places = held.iter().filter_map(|held| self.places.get(held));
-        let pasts: Vec<_> = places
-            .map(|place| &self.writes[*place].past.perhaps)
-            .collect();
-        let is_excused = |write: &&OperationId| {
-            let place = self.places.get(write);
-            place.is_none_or(|place| {
-                pasts
-                    .iter()
-                    .any(|past| past.contains(self.writes[*place].number))
-            })
-        };
-        let missing = reached.iter().filter(|write| !held.contains(write));
-        missing
-            .filter(|write| !is_excused(write))
-            .copied()
-            .collect()
+        reached: &mut Reached,
+        writes: impl IntoIterator<Item = &'a OperationId>,
+    ) {
+        for write in writes {
+            reached.writes.insert(*write);
+            if let Some(place) = self.places.get(write) {
+                reached.numbers.insert(self.writes[*place].number);
+            }
+        }
+    }
+
+    /// The first write that reached a replica, and is neither held any more nor covered by what is held.
+    pub(super) fn unexcused(&self, reached: &Reached, held: &[OperationId]) -> Option<OperationId> {
+        let written = |write: &OperationId| Some(&self.writes[*self.places.get(write)?]);
+        let mut excused = Set::default();
+        for held in held.iter().filter_map(written) {
+            excused.insert(held.number);
+            excused.join(&held.past.perhaps);
+        }
+        if excused.covers(&reached.numbers) {
+            return None;
+        }
+        let mut writes = reached.writes.iter().copied();
+        writes.find(|write| written(write).is_some_and(|it| !excused.contains(it.number)))
     }
 
     fn invoke(&mut self, write: &Invocation) {
@@ -218,6 +229,15 @@ impl Set {
     fn contains(&self, place: usize) -> bool {
         let word = self.0.get(place / 64);
         word.is_some_and(|word| word & (1 << (place % 64)) != 0)
+    }
+
+    fn covers(&self, other: &Self) -> bool {
+        let own = self.0.iter().chain(std::iter::repeat(&0));
+        other
+            .0
+            .iter()
+            .zip(own)
+            .all(|(other, own)| other & !own == 0)
     }
 
     fn insert(&mut self, place: usize) {

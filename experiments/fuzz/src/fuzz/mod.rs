@@ -1,6 +1,7 @@
 //! `tidemark fuzz`: draws plans from seeds, runs them in the simulator, and checks that the store keeps its promises.
 
 mod candidate;
+mod changes;
 #[doc(hidden)]
 pub mod corpus;
 mod dice;

@@ -1,11 +1,15 @@
-//! Checks what partitioners promise, with all members that a plan has over time and the keys that it uses.
+//! Checks what partitioners promise, with all members that a plan has over time and the keys that it uses. Also finds where keys
+//! belong at the end.
 
 use super::findings::Record;
+use super::replicas::Replicas;
 use super::trial::Trial;
 use bytes::Bytes;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_node::config::{Config, partitioner_of};
 use tidemark_node::partitioner::{Change, PreferenceList, Roster};
+use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::members::steps;
 use tidemark_proto::event::Event;
 use tidemark_proto::id::NodeId;
@@ -37,7 +41,12 @@ pub(super) fn records(trial: &Trial<'_>) -> BTreeMap<Promise, Record> {
         && let Ok(partitioner) = partitioner_of(&config, &roster)
     {
         let first = |key: u32| partitioner.preference(&key.to_be_bytes(), 1)[0];
-        let owners: BTreeSet<_> = (0..5_000).map(first).collect();
+        let mut owners = BTreeSet::new();
+        for owner in (0..5_000).map(first) {
+            if owners.insert(owner) && owners.len() == roster.nodes().len() {
+                break;
+            }
+        }
         let is_kept = owners.len() == roster.nodes().len();
         add(Promise::EveryNodeOwns, is_kept, &|| {
             format!("only {owners:?} ever come first in a preference list")
@@ -66,6 +75,47 @@ pub(super) fn records(trial: &Trial<'_>) -> BTreeMap<Promise, Record> {
         before = after;
     }
     records
+}
+
+/// The replicas of each key at the end: those that were reported last.
+///
+/// That report can be outdated: a host that catches up reports old placements, so does a node that missed a change, and a cluster that
+/// loses all its disks returns to its first members. So if it names a node without the key, another placement counts whose nodes are
+/// exactly those with the key: an earlier one, or that of the plan's last members.
+pub(super) fn placements<'a>(
+    trial: &'a Trial<'_>,
+    replicas: &Replicas<'_>,
+) -> BTreeMap<&'a Bytes, Vec<NodeId>> {
+    let mut reports: BTreeMap<&Bytes, Vec<&[NodeId]>> = BTreeMap::new();
+    for event in &trial.events {
+        if let Event::Placed { key, nodes } = event {
+            reports.entry(key).or_default().push(nodes);
+        }
+    }
+    let (plan, members) = (trial.plan, trial.plan.members());
+    let planned = LazyCell::new(|| partitioner_of(&plan.config(), &last_members(plan)).ok());
+    let placements = reports.into_iter().filter_map(|(key, reports)| {
+        let holds = |node: &NodeId| replicas.digest(*node, key).is_some();
+        let last = reports.last()?.to_vec();
+        if last.iter().all(holds) {
+            return Some((key, last));
+        }
+        let planned = planned
+            .iter()
+            .map(|it| it.preference(key, plan.replicas()).to_vec());
+        let mut others = reports.into_iter().rev().map(<[_]>::to_vec).chain(planned);
+        let held = others.find(|nodes| members.iter().all(|it| holds(it) == nodes.contains(it)));
+        Some((key, held.unwrap_or(last)))
+    });
+    placements.collect()
+}
+
+/// The members after all changes of a plan.
+pub(super) fn last_members(plan: &Plan) -> Roster {
+    let changes = steps(plan).into_iter().map(|step| step.change);
+    changes.fold(Roster::of(plan.nodes()), |roster, change| {
+        roster.after(change)
+    })
 }
 
 /// Whether a join moves replicas only to the joining node, and a leave only from the leaving one.

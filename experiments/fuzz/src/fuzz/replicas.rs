@@ -1,9 +1,9 @@
 //! Checks what single replicas promise, by following everything that they held.
 
 use super::findings::Record;
-use super::history::{Ancestry, Memory};
+use super::history::{Ancestry, Memory, Reached};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use tidemark_proto::event::{Event, MachineChange, Stored};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
@@ -30,7 +30,7 @@ struct Held {
     versions: Vec<OperationId>,
     digest: u64,
     /// Every write that the node held since it last held nothing.
-    reached: BTreeSet<OperationId>,
+    reached: Reached,
 }
 
 impl<'a> Replicas<'a> {
@@ -105,46 +105,42 @@ impl<'a> Replicas<'a> {
             let (versions, key) = (names(versions), String::from_utf8_lossy(key));
             format!("{node} holds {versions} of {key} at {at:?}, by {method}")
         };
-        let back = versions
-            .iter()
-            .find(|version| held.reached.contains(version) && !held.versions.contains(version));
+        let back = versions.iter().find(|version| {
+            held.reached.writes.contains(version) && !held.versions.contains(version)
+        });
         if let (Some(back), Some(memory)) = (back, self.memory) {
             self.has_forgotten |= self.ancestry.may_be_forgotten(*back, *at, memory);
         }
-        held.reached.extend(versions);
+        self.ancestry.reach(&mut held.reached, versions);
         held.versions.clone_from(versions);
         held.digest = *digest;
-        let lost = self.ancestry.unexcused(&held.reached, versions);
-        let pairs = versions.iter().flat_map(|newer| {
-            let others = versions.iter();
-            others.map(move |older| (newer, older))
-        });
-        let read = pairs
-            .into_iter()
-            .find(|(newer, older)| self.ancestry.had_read(**newer, **older));
-        let has_siblings = versions.len() > 1;
-        for (promise, broken) in [
-            (
-                Promise::DeletesForGood,
-                back.map(|back| format!("{back} is back")),
-            ),
-            (
-                Promise::KeepsConcurrent,
-                (lost.first())
-                    .map(|lost| format!("{lost} was dropped, although no write superseded it")),
-            ),
-            (
-                Promise::SupersedesWhatWasRead,
-                read.map(|(newer, older)| format!("the writer of {newer} had read {older}")),
-            ),
-            (
-                Promise::NoSiblings,
-                has_siblings.then(|| "there are siblings".to_owned()),
-            ),
-        ] {
+        let ancestry = self.ancestry;
+        // The search for a fault is left out once a promise is broken.
+        let mut check = |promise, broken: &dyn Fn() -> Option<String>| {
             let record = self.records.entry(promise).or_default();
-            record.add(|| broken.map(|broken| format!("{broken}: {}", said())));
-        }
+            record.add(|| broken().map(|broken| format!("{broken}: {}", said())));
+        };
+        check(Promise::DeletesForGood, &|| {
+            Some(format!("{} is back", back?))
+        });
+        check(Promise::KeepsConcurrent, &|| {
+            let lost = ancestry.unexcused(&held.reached, versions)?;
+            Some(format!(
+                "{lost} was dropped, although no write superseded it"
+            ))
+        });
+        check(Promise::SupersedesWhatWasRead, &|| {
+            let mut pairs = versions.iter().flat_map(|newer| {
+                let others = versions.iter();
+                others.map(move |older| (newer, older))
+            });
+            let (newer, older) =
+                pairs.find(|(newer, older)| ancestry.had_read(**newer, **older))?;
+            Some(format!("the writer of {newer} had read {older}"))
+        });
+        check(Promise::NoSiblings, &|| {
+            (versions.len() > 1).then(|| "there are siblings".to_owned())
+        });
     }
 
     /// Compares what a node held before its crash with what it reports after it.
@@ -156,7 +152,8 @@ impl<'a> Replicas<'a> {
             let after = after.entry(key.clone()).or_default();
             let (was, is) = (names(&before.versions), names(&after.versions));
             if was == is {
-                after.reached.extend(before.reached);
+                self.ancestry
+                    .reach(&mut after.reached, &before.reached.writes);
             }
             record.add(|| {
                 let key = String::from_utf8_lossy(&key);

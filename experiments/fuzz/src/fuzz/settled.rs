@@ -1,15 +1,14 @@
 //! Checks what must hold once all nodes have been up for a while without load: repairs, hints and beliefs.
 
 use super::findings::Record;
+use super::placing::{last_members, placements};
 use super::promised::{has_time_for_hints, takes_hints};
 use super::replicas::Replicas;
 use super::trial::Trial;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_node::partitioner::Roster;
 use tidemark_plan::plan::Plan;
-use tidemark_plan::plan::members::steps;
 use tidemark_proto::event::{Event, Kind, MachineChange, Operation, Outcome, Verdict};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
@@ -172,10 +171,7 @@ pub(super) fn beliefs(trial: &Trial<'_>) -> Record {
             _ => {}
         }
     }
-    let steps = steps(trial.plan).into_iter().map(|step| step.change);
-    let members = steps.fold(Roster::of(trial.plan.nodes()), |roster, change| {
-        roster.after(change)
-    });
+    let members = last_members(trial.plan);
     let is_member = |node: &NodeId| members.nodes().contains(node);
     beliefs.retain(|(watcher, peer), _| is_member(watcher) && is_member(peer));
     let mut record = Record::default();
@@ -288,7 +284,7 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
     }
     let mut record = Record::default();
     for (key, last) in last {
-        let nodes = placed.get(key).copied().unwrap_or_default();
+        let nodes = placed.get(key).map_or(&[][..], Vec::as_slice);
         let is_quiet = last.is_alone && last.under_way <= 0 && disturbed < last.read.invoked;
         let has_all = nodes.iter().all(|node| last.answered.contains(node));
         if nodes.is_empty() || !is_quiet || !has_all {
@@ -303,34 +299,6 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
         });
     }
     record
-}
-
-/// The replicas of each key at the end: those that were reported last.
-///
-/// That report can be outdated: a host that catches up reports old placements, and a cluster that loses all its disks returns to its
-/// first members. So if it names a node without the key, an earlier placement counts whose nodes are exactly those with the key.
-fn placements<'a>(
-    trial: &'a Trial<'_>,
-    replicas: &Replicas<'_>,
-) -> BTreeMap<&'a Bytes, &'a [NodeId]> {
-    let mut reports: BTreeMap<&Bytes, Vec<&[NodeId]>> = BTreeMap::new();
-    for event in &trial.events {
-        if let Event::Placed { key, nodes } = event {
-            reports.entry(key).or_default().push(nodes);
-        }
-    }
-    let members = trial.plan.members();
-    let placements = reports.into_iter().filter_map(|(key, reports)| {
-        let holds = |node: &NodeId| replicas.digest(*node, key).is_some();
-        let is_held = |nodes: &&[NodeId]| members.iter().all(|it| holds(it) == nodes.contains(it));
-        let last = *reports.last()?;
-        let earlier = reports
-            .into_iter()
-            .rfind(is_held)
-            .filter(|_| !last.iter().all(holds));
-        Some((key, earlier.unwrap_or(last)))
-    });
-    placements.collect()
 }
 
 /// The middle of the quiet phase. By then, nodes have had time to settle.

@@ -113,6 +113,14 @@ fn convergence_is_not_judged_while_delayed_messages_arrive() {
     assert!(run.text.contains("a fault delayed"), "{}", run.text);
 }
 
+/// If this fails, the store is blamed for refusing a change that rests on one which no disk remembers.
+#[test]
+fn a_change_is_not_judged_if_the_one_before_is_forgotten() {
+    let run = Run::of("sim/answers/members-forgotten", &[]);
+    assert_eq!(run.code, Some(10), "{}", run.text);
+    assert!(run.text.contains("its first members"), "{}", run.text);
+}
+
 struct Run {
     out: TempDir,
     code: Option<i32>,

@@ -1,0 +1,71 @@
+//! Checks that each membership change is completed.
+
+use super::findings::Record;
+use super::promised::takes_hints;
+use super::trial::Trial;
+use std::collections::BTreeSet;
+use tidemark_proto::event::{Event, FaultSpan, MachineChange};
+use tidemark_proto::id::NodeId;
+use tidemark_proto::upkeep::Chore;
+
+pub(super) fn changes(trial: &Trial<'_>) -> Record {
+    let mut changes: Vec<&FaultSpan> = Vec::new();
+    for event in &trial.events {
+        if let Event::Fault(span) = event
+            && span.is_change_of_members()
+        {
+            // The last report counts.
+            changes.retain(|other| !other.is_same(span));
+            changes.push(span);
+        }
+    }
+    let mut record = Record::default();
+    for (place, change) in changes.into_iter().enumerate() {
+        // If it fails, the reason follows the names of the nodes.
+        let mut names = change.about.split(", ");
+        let is_complete = names.all(|name| name.parse::<NodeId>().is_ok());
+        if !is_complete && place > 0 && forgets_members(trial) {
+            record.skipped = Some(FORGOTTEN);
+            continue;
+        }
+        record.add(|| (!is_complete).then(|| format!("{}: {}", change.name, change.about)));
+    }
+    record.skipped = record.skipped.filter(|_| record.broken.is_none());
+    record
+}
+
+/// Whether at some time every node that knew of a change had lost its data. The cluster then returns to its first members.
+fn forgets_members(trial: &Trial<'_>) -> bool {
+    let mut knowing = BTreeSet::new();
+    trial
+        .events
+        .iter()
+        .enumerate()
+        .any(|(place, event)| match event {
+            Event::Upkeep(upkeep) if upkeep.chore == Chore::MembersChanged => {
+                knowing.insert(upkeep.node);
+                false
+            }
+            Event::Machine { node, change, .. } if change.is_death() => {
+                let next = trial.events[place + 1..]
+                    .iter()
+                    .find_map(|event| match event {
+                        Event::Machine {
+                            node: other,
+                            change:
+                                change @ (MachineChange::Restarted | MachineChange::RestartedEmpty),
+                            ..
+                        } if other == node => Some(*change),
+                        _ => None,
+                    });
+                let is_lost = [Some(*change), next]
+                    .into_iter()
+                    .flatten()
+                    .any(|change| takes_hints(trial.plan, change));
+                is_lost && knowing.remove(node) && knowing.is_empty()
+            }
+            _ => false,
+        })
+}
+
+const FORGOTTEN: &str = "every node that knew of an earlier change lost its data, so the cluster returned to its first members";
