@@ -16,6 +16,7 @@ mod negative;
 mod overlay;
 mod overload;
 mod predictions;
+mod replays;
 mod scripts;
 mod sweeps;
 mod updates;

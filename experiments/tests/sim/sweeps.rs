@@ -590,7 +590,7 @@ fn the_newest_result_has_a_name_and_old_histories_can_go() {
 /// If this fails, `why` sends users of a sweep from one error to the next, or a run that is repeated gets a folder whose name a shell
 /// splits.
 #[test]
-fn a_run_of_a_sweep_can_be_recreated_and_repeated() {
+fn a_run_of_a_sweep_can_be_explained_and_repeated() {
     let out = tempfile::tempdir().unwrap();
     let tidemark = |words: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tidemark"));
@@ -606,7 +606,7 @@ fn a_run_of_a_sweep_can_be_recreated_and_repeated() {
     assert!(is_ok, "{error}");
     let folder = fs::canonicalize(out.path().join("latest")).unwrap();
     let (is_ok, error) = tidemark(&["why", folder.to_str().unwrap()]);
-    assert!(!is_ok && error.contains("--cell r-1 --seed 7"), "{error}");
+    assert!(is_ok && error.contains("runs/r-1-7"), "{error}");
     let run = folder.join("runs/r-1-7");
     let (is_ok, error) = tidemark(&["run", run.to_str().unwrap()]);
     assert!(is_ok, "{error}");

@@ -22,7 +22,7 @@ pub struct Replay(Run);
 /// The content of `replay.json`.
 #[derive(Serialize, Deserialize)]
 struct Remembered {
-    events_xxh3: String,
+    events_hash: String,
 }
 
 impl Replay {
@@ -32,7 +32,7 @@ impl Replay {
         if !folder.path().join(FILE).exists() {
             return Ok(None);
         }
-        let Remembered { events_xxh3 } = folder.read_json(FILE)?;
+        let Remembered { events_hash } = folder.read_json(FILE)?;
         let replay = Self::trusted(&Plan {
             events: Detail::All,
             ..record.plan.clone()
@@ -43,7 +43,7 @@ impl Replay {
         }
         let (manifest, path) = (&record.manifest, folder.path().display());
         ensure!(
-            fingerprint.text() == events_xxh3,
+            fingerprint.text() == events_hash,
             "simulating {path} again gives other events than it had: the program or a file of the plan has changed; \
              use tidemark {} (commit {:?}), or make a new run:\n{}",
             manifest.version,
@@ -62,8 +62,8 @@ impl Replay {
     }
 
     pub(super) fn remember(folder: &Folder, fingerprint: &Fingerprint) -> anyhow::Result<()> {
-        let events_xxh3 = fingerprint.text();
-        folder.write_json(FILE, &Remembered { events_xxh3 })
+        let events_hash = fingerprint.text();
+        folder.write_json(FILE, &Remembered { events_hash })
     }
 
     /// The events, simulated as far as they are asked for. Those of one moment come in the order that they have in files.
