@@ -2,7 +2,8 @@
 
 use super::Plan;
 use super::check::at;
-use crate::workload::Workload;
+use super::members::steps;
+use crate::workload::{self, Workload};
 use tidemark_proto::event::Detail;
 use tidemark_proto::span::{Period, Span};
 use tidemark_support::diagnostic::error::PlanError;
@@ -19,21 +20,24 @@ pub(super) fn in_backend(plan: &Plan, backend: &str) -> Option<PlanError> {
 #[must_use]
 pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String {
     let runs = plans.len() * seeds;
-    let bytes_of = |plan: &&Plan| {
-        let happenings = match plan.events {
-            Detail::All => estimated(plan),
-            Detail::Arrivals => estimated(plan) * ARRIVING,
-            Detail::Faults | Detail::None => 0.0,
-        };
-        operations(plan) * OPERATION_BYTES + happenings * HAPPENING_BYTES
-    };
-    let all = duration(plans, backend, seeds, jobs);
-    let bytes = plans.iter().map(bytes_of).fold(1e6, f64::max);
-    let (time, bytes) = (time(all.max(1.0)), size(bytes as u64));
-    match runs {
-        0 | 1 => format!("a run in {backend} takes about {time} and {bytes} of disk"),
-        runs => format!(
-            "{runs} runs in {backend} take about {time}, {jobs} at a time; each uses {bytes} of disk until it is analysed"
+    let history = plans
+        .iter()
+        .map(|plan| history_bytes(plan))
+        .fold(0.0, f64::max);
+    let time = time(duration(plans, backend, seeds, jobs));
+    let disk = |bytes: f64| size((REPORT_BYTES + bytes) as u64);
+    match (runs, backend) {
+        (0 | 1, _) => format!(
+            "a run in {backend} takes about {time} and {} of disk",
+            disk(history)
+        ),
+        (_, "sim") => format!(
+            "{runs} runs in sim take about {time}, {jobs} at a time, and {} of disk",
+            disk(runs as f64 * FIGURES_BYTES)
+        ),
+        _ => format!(
+            "{runs} runs in {backend} take about {time}, {jobs} at a time; each uses {} of disk until it is analysed",
+            disk(history)
         ),
     }
 }
@@ -41,12 +45,51 @@ pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String
 /// How many seconds it takes to run these plans with `seeds` seeds each, `jobs` runs at a time.
 #[doc(hidden)]
 pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f64 {
+    let runs = plans.len() * seeds;
     let time_of = |plan: &&Plan| match backend {
         "real" => (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale,
-        _ => A_RUN + estimated(plan) / ANALYSED,
+        _ => simulated(plan, runs == 1),
     };
     let all: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
-    all / jobs.clamp(1, (plans.len() * seeds).max(1)) as f64
+    A_REPORT + all / jobs.clamp(1, runs.max(1)) as f64
+}
+
+/// How many seconds a simulated run takes, with its figures.
+fn simulated(plan: &Plan, keeps_history: bool) -> f64 {
+    let mut each = A_HAPPENING;
+    if !steps(plan).is_empty() {
+        each += READ_BACK;
+    } else if keeps_history && plan.events == Detail::All {
+        each += WRITTEN;
+    }
+    if plan.check_promises {
+        each += CHECKED;
+    }
+    let keys = keys(plan);
+    A_RUN + (estimated(plan) + keys * per_operation(plan)) * each + keys * A_KEY
+}
+
+fn history_bytes(plan: &Plan) -> f64 {
+    let keys = keys(plan);
+    let share = match plan.events {
+        Detail::All => 1.0,
+        Detail::Arrivals => ARRIVING,
+        Detail::Faults | Detail::None => 0.0,
+    };
+    let happenings = estimated(plan) + keys * per_operation(plan);
+    (operations(plan) + keys) * OPERATION_BYTES + happenings * share * HAPPENING_BYTES
+}
+
+/// How many keys get a first value beside the load: before it begins, or before each probe.
+fn keys(plan: &Plan) -> f64 {
+    workload::of(&plan.workload).map_or(0.0, |workload| match workload.lead().is_zero() {
+        true => workload.records() as f64,
+        false => operations(plan),
+    })
+}
+
+fn per_operation(plan: &Plan) -> f64 {
+    AN_OPERATION * (1 + plan.replicas()) as f64
 }
 
 /// The least size in bytes of the values written before the load begins.
@@ -123,7 +166,7 @@ fn operations(plan: &Plan) -> f64 {
 /// Estimates the happenings of a simulated run: those of the load, and those of the nodes' periodic work.
 #[doc(hidden)]
 pub fn estimated(plan: &Plan) -> f64 {
-    let operations = operations(plan) * AN_OPERATION * (1 + plan.replicas()) as f64;
+    let operations = operations(plan) * per_operation(plan);
     let options = [&plan.membership, &plan.deletion]
         .into_iter()
         .chain(&plan.repair);
@@ -163,7 +206,8 @@ pub fn time(seconds: f64) -> String {
         .into_iter()
         .find(|(_, length)| seconds >= 2.0 * length);
     let (name, length) = unit.unwrap_or(("s", 1.0));
-    format!("{:.0} {name}", seconds / length)
+    let digits = usize::from(seconds < 2.0);
+    format!("{:.digits$} {name}", seconds.max(0.1) / length)
 }
 
 /// Happenings simulated per second.
@@ -172,14 +216,23 @@ const A_SECOND: f64 = 1e6;
 const AN_OPERATION: f64 = 3.0;
 /// Happenings per node and period of periodic work: messages to other nodes, and their replies.
 const A_ROUND: f64 = 4.0;
-/// Happenings simulated, written and analysed per second.
-const ANALYSED: f64 = 5e4;
-/// The fixed cost of a run in seconds.
-const A_RUN: f64 = 0.05;
+/// Seconds to simulate a happening and compute figures from it.
+const A_HAPPENING: f64 = 1.6e-6;
+/// What is added if its events are written, if they are also read back, and if promises are checked.
+const WRITTEN: f64 = 0.7e-6;
+const READ_BACK: f64 = 4e-6;
+const CHECKED: f64 = 5e-6;
+/// The seconds that each key, each run, and the plots of a report take.
+const A_KEY: f64 = 20e-6;
+const A_RUN: f64 = 0.01;
+const A_REPORT: f64 = 0.07;
+const REPORT_BYTES: f64 = 0.7e6;
+/// What is left of a run without its history.
+const FIGURES_BYTES: f64 = 0.25e6;
 const OPERATION_BYTES: f64 = 600.0;
 const HAPPENING_BYTES: f64 = 140.0;
 /// The share of happenings that is written if only arrivals are kept.
-const ARRIVING: f64 = 0.6;
+const ARRIVING: f64 = 0.3;
 /// More than any machine's memory.
 const MOST_BYTES: u64 = 1_000_000_000_000;
 /// Ports that nothing else on a machine needs.
