@@ -91,12 +91,14 @@ pub enum Law {
 enum Samples {
     /// The latencies.
     List(Vec<Span>),
-    /// A CSV file with latencies in milliseconds.
+    /// A file of latencies: a table, or the output of a tool such as ping.
     File {
         /// The path of the file, relative to the plan.
         file: String,
-        /// The name of the column; needed if there are several.
+        /// The name of the column; needed if several could hold latencies.
         column: Option<String>,
+        /// The unit of its numbers, like `us`; by default what the file says, or else `ms`.
+        unit: Option<String>,
     },
 }
 

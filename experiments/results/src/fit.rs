@@ -1,17 +1,20 @@
 //! Reads the latencies that `--latency` names: percentiles, distributions, files, runs and published fits.
 
+mod file;
+
+#[doc(hidden)]
+pub use file::warn_of;
+
 use crate::prediction::legs::latencies;
 use crate::record::Folder;
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::Path;
 use tidemark_netfuzz::Distribution;
-use tidemark_plan::plan::samples::{LONGEST_MS, Table, read_files};
+use tidemark_plan::plan::samples::{LONGEST_MS, read_files};
 use tidemark_predict::predict::{Latencies, Legs, Trip};
 use tidemark_proto::span::Span;
-use tidemark_stats::words::{counted, milliseconds};
 use tidemark_support::diagnostic::path::Path as PlanPath;
 use tidemark_support::exit::{Class, Classed as _};
 
@@ -46,6 +49,16 @@ struct Given {
     highest: Option<(f64, f64)>,
 }
 
+impl Given {
+    fn of(distribution: &Distribution) -> Self {
+        let highest = distribution.highest_percentile();
+        Self {
+            latencies: latencies(distribution),
+            highest: highest.map(|(percent, at)| (percent, at.as_f64() / 1e6)),
+        }
+    }
+}
+
 /// Reads latencies: one text for all of them, or one for each part, which begins with the part's name.
 ///
 /// # Errors
@@ -70,7 +83,7 @@ pub fn fit(texts: &[String]) -> anyhow::Result<Fit> {
         let (part, text) = named.unwrap_or(("", text));
         let given = match text.strip_prefix("file:") {
             Some(file) => {
-                let (columns, read) = columns(file)?;
+                let (columns, read) = file::columns(file)?;
                 files += &read;
                 columns
             }
@@ -140,73 +153,6 @@ fn measured(path: &Path) -> anyhow::Result<Legs> {
     legs.with_context(none).class(Class::Usage)
 }
 
-/// Reads the latencies of a file, by part, and says what it read. The path may end in a colon and the name of a column.
-fn columns(text: &str) -> anyhow::Result<(Vec<(String, Given)>, String)> {
-    let named = text.rsplit_once(':');
-    let named = named.filter(|_| !Path::new(text).exists());
-    let (path, column) = named.map_or((text, None), |(path, column)| (path, Some(column)));
-    let file = File::open(path)
-        .with_context(|| path.to_owned())
-        .class(Class::File)?;
-    let read = || {
-        let located = |error| anyhow!("{path}:{error}");
-        let table = Table::read(file).map_err(located)?;
-        let (mut columns, mut said) = (Vec::new(), String::new());
-        for (place, part) in chosen(path, &table.names, column)? {
-            let mut samples = table.column(place).map_err(located)?;
-            let latencies = Latencies::samples(&samples).context("a column has no latencies")?;
-            let highest = None;
-            columns.push((part, Given { latencies, highest }));
-            samples.sort_unstable_by(f64::total_cmp);
-            let [p50, p99] = [50, 99].map(|percent| {
-                let rank = (samples.len() * percent).div_ceil(100);
-                milliseconds(samples[rank - 1])
-            });
-            let count = counted(samples.len() as u64, "values");
-            let of = match table.names[place].as_str() {
-                "" => String::new(),
-                name => format!(" of {name}"),
-            };
-            said += &format!("{path}: {count}{of}, p50 {p50}, p99 {p99}\n");
-        }
-        anyhow::Ok((columns, said))
-    };
-    read().class(Class::Usage)
-}
-
-/// The places of the columns to read, each with its part, which is empty for the whole round trip.
-fn chosen(
-    path: &str,
-    names: &[String],
-    column: Option<&str>,
-) -> anyhow::Result<Vec<(usize, String)>> {
-    let is_part = |name: &str| PARTS.iter().any(|(part, _)| *part == name);
-    match (column, names) {
-        (Some(column), _) => {
-            let place = names.iter().position(|name| name == column);
-            let choices = || {
-                let names = names.join(", ");
-                format!("{path} has no column {column:?}; choose one of: {names}")
-            };
-            let part = if is_part(column) { column } else { "" };
-            Ok(vec![(place.with_context(choices)?, part.to_owned())])
-        }
-        // The only column may have any name.
-        (None, [name]) if !is_part(name) => Ok(vec![(0, String::new())]),
-        (None, _) => {
-            if let Some(unknown) = names.iter().find(|name| !is_part(name)) {
-                let last = &names[names.len() - 1];
-                bail!(
-                    "{path}:1: unknown column {unknown:?}; to read one column, use file:{path}:{last}. For separate write and \
-                     read columns, use --latency write:file:{path}:COLUMN --latency read:file:{path}:COLUMN. Or rename the columns to: {}",
-                    parts_explained()
-                );
-            }
-            Ok(names.iter().cloned().enumerate().collect())
-        }
-    }
-}
-
 /// Parses percentiles, a constant time, or a distribution as a plan writes it.
 fn distribution(text: &str) -> anyhow::Result<Given> {
     let is_percentiles =
@@ -214,9 +160,7 @@ fn distribution(text: &str) -> anyhow::Result<Given> {
     let written = if is_percentiles {
         let pairs = text.split(',').map(|pair| {
             let (name, time) = pair.split_once('=')?;
-            // Dashboards show times like "950 µs".
-            let time = time.replace(' ', "").replace(['µ', 'μ'], "u");
-            Some((name.trim().to_owned(), json!(time)))
+            Some((name.trim().to_owned(), json!(time.trim())))
         });
         let percentiles: Option<Map<_, _>> = pairs.collect();
         percentiles.map(|percentiles| json!({ "percentiles": percentiles }))
@@ -231,13 +175,7 @@ fn distribution(text: &str) -> anyhow::Result<Given> {
         if let Some(error) = errors.first() {
             bail!("{error}");
         }
-        let distribution: Distribution = serde_json::from_value(written)?;
-        Ok(Given {
-            latencies: latencies(&distribution),
-            highest: distribution
-                .highest_percentile()
-                .map(|(percent, at)| (percent, at.as_f64() / 1e6)),
-        })
+        Ok(Given::of(&serde_json::from_value(written)?))
     };
     written
         .with_context(|| unknown(text))
@@ -417,16 +355,20 @@ const DISK: &str = "mixture = [{ weight = 0.38, pareto = { scale = '1.05ms', sha
 const RIAK: &str = "mixture = [{ weight = 0.982, pareto = { scale = '1.5ms', shape = 3.8 } }, { \
     weight = 0.018, exponential = '46.082949ms' }]";
 
-const FORMS: [(&str, &str); 6] = [
+const FORMS: [(&str, &str); 7] = [
     (
         "p50=1ms,p99=20ms",
         "percentiles of the round trip from a coordinator to a replica and back",
     ),
     (
         "file:<csv>",
-        "measured round trips in milliseconds, one per line; or a column for each part",
+        "measured round trips: a table, or the output of ping, k6, HdrHistogram, Prometheus or nodetool",
     ),
     ("file:<csv>:<column>", "one column of a multi-column file"),
+    (
+        "file:<csv>:<unit>",
+        "the unit, if the file does not say it and it is not ms; it may follow a column",
+    ),
     (
         "run:<folder>",
         "the latencies of a run that kept all its events",

@@ -36,6 +36,7 @@ use tidemark_proto::registry::{Options, find};
 use tidemark_report::report::promises;
 use tidemark_report::style::Style;
 use tidemark_report::summary;
+use tidemark_results::fit::warn_of;
 use tidemark_results::prediction::quorums;
 use tidemark_results::record::{Folder, SweepFolder, SweepRecord, point_latest};
 use tidemark_support::shard::Shard;
@@ -124,6 +125,9 @@ enum Planned {
 
 fn planned(request: &Request) -> anyhow::Result<Planned> {
     let draft = Draft::read(&request.plan, &request.sets())?;
+    for (file, column) in draft.latencies() {
+        warn_of(&file, &column);
+    }
     let named = request.backends.iter();
     let mut carriers: Vec<_> = named.filter_map(|name| Carrier::whole(name)).collect();
     if carriers.is_empty() {

@@ -13,11 +13,12 @@ use tidemark_plan::plan::cost::told;
 use tidemark_plan::plan::text::{explained, outline, starter};
 use tidemark_plan::plan::{Draft, Sweep, schema};
 use tidemark_plan::workload::unhonoured;
+use tidemark_results::fit::warn_of;
 use tidemark_runner::run::DEFAULT_BACKEND;
 use tidemark_stats::words::counted;
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::program::program;
-use tidemark_support::terminal::print;
+use tidemark_support::terminal::{escaped, print};
 use tidemark_sweep::sweep::Axis;
 use tidemark_sweep::sweep::words::seeds;
 
@@ -94,6 +95,11 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             let mut text = format!("ok: {}", outline(&sweep.name, &plans));
             for note in unhonoured(&sweep.plan.workload) {
                 text += &format!("ignored settings in the workload file: {note}\n");
+            }
+            for (file, column) in draft.latencies() {
+                text += &escaped(&format!("{file}: {}", column.told()));
+                text.push('\n');
+                warn_of(&file, &column);
             }
             if sweep.varies() {
                 let axis = |axis: &Axis| format!("{}: {}\n", axis.name, axis.cases.join(" | "));

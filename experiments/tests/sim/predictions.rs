@@ -228,11 +228,12 @@ fn a_column_of_a_table_is_read_by_its_name() {
         (
             ":rtt_ms",
             0,
-            "rtt.csv: 2 values of rtt_ms, p50 4 ms, p99 6 ms\n",
+            "rtt.csv: 2 values of rtt_ms, p50 4 ms, p99 6 ms (read in milliseconds)\n",
         ),
-        (":rtt_s", 2, "rtt.csv:1: the column rtt_s is in s, "),
+        (":RTT_s", 0, "p50 4 ms, p99 6 ms (read in seconds)"),
+        (":rtt_s:us", 2, "rtt_s is in seconds, not in microseconds"),
         (":rtt", 2, "choose one of: time, host, rtt_ms, rtt_s"),
-        ("", 2, "rtt.csv:rtt_s. For separate"),
+        ("", 2, "several columns: time, host, rtt_ms, rtt_s."),
     ] {
         let latency = format!("file:{}{column}", table.display());
         let output = tidemark(&["predict", "--latency", &latency, "--trials", "10"]);

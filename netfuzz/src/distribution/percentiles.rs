@@ -105,6 +105,15 @@ impl TryFrom<Written> for Percentiles {
                 "one percentile does not determine the others; give two or more, like p50 and p99",
             ));
         }
+        if let [first, .., last] = &all[..]
+            && last.percent < 1.0
+        {
+            let [(low, meant_low), (high, meant_high)] =
+                [first, last].map(|it| (it.percent, (it.percent * 1e8).round() / 1e6));
+            return Err(OptionError::new(format!(
+                "p{low} to p{high} are below 1%; did you mean p{meant_low} to p{meant_high}?"
+            )));
+        }
         for pair in all.windows(2) {
             let [low, high] = [&pair[0], &pair[1]];
             if high.at <= low.at || high.percent == low.percent {

@@ -5,7 +5,7 @@ use super::builtin::{is_built_in, read};
 use super::carrier::BACKEND;
 use super::layers::{Change, Layers, in_source, parse, set};
 use super::oracle::{self, GOAL, ORACLE};
-use super::samples::{place_files, read_files};
+use super::samples::{Column, columns, place_files, read_files};
 use super::vary::{SEED, VARY};
 use super::{Plan, check, cost, foreign, machine, schema, shape};
 use crate::workload::place_file;
@@ -34,6 +34,13 @@ impl Draft {
     pub fn read(plan: &str, sets: &[String]) -> anyhow::Result<Self> {
         let (name, text) = read(plan)?;
         Self::of(name, text, plan, sets)
+    }
+
+    /// The files of latencies that the plan names, each with what was read from it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn latencies(&self) -> Vec<(String, Column)> {
+        columns(serde_json::to_value(&self.whole.table).unwrap_or_default())
     }
 
     /// A plan that is part of the program, but cannot be run by its name.

@@ -1,24 +1,23 @@
-//! Reads measured latencies from CSV files, for predictions and for `samples` in plans: one measurement per row, in milliseconds.
-//!
-//! A first row without numbers names the columns. Fields may be empty, so that columns can differ in length.
+//! Reads measured latencies from files, for predictions and for `samples` in plans. `format/` has the formats.
+
+mod column;
+mod format;
+mod numbers;
+mod table;
+mod text;
+mod unit;
+
+pub use table::Table;
+#[doc(hidden)]
+pub use {column::Column, table::subject, unit::Unit};
 
 use serde_json::{Map, Value, json};
-use std::io::Read;
+use std::fmt::Display;
+use std::fs::File;
 use std::path::Path as FilePath;
-use std::time::Duration;
 use thiserror::Error;
-use tidemark_proto::span::Span;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
-use tidemark_support::diagnostic::source;
-
-/// The columns of a file. Only the columns that are asked for must hold latencies.
-#[derive(Debug)]
-pub struct Table {
-    /// The names of the columns; a single empty one if the file has no names.
-    pub names: Vec<String>,
-    rows: Vec<csv::StringRecord>,
-}
 
 /// An error in a file, with its line.
 #[derive(Debug, Error)]
@@ -30,86 +29,11 @@ pub struct TableError {
     pub reason: String,
 }
 
-impl Table {
-    /// Reads a CSV file. Several columns must have names.
-    pub fn read(file: impl Read) -> Result<Self, TableError> {
-        let mut reader = csv::ReaderBuilder::new()
-            .trim(csv::Trim::All)
-            .has_headers(false)
-            .from_reader(file);
-        let rows: Result<Vec<_>, _> = reader.records().collect();
-        let mut rows = rows.map_err(|error| wrong(&error))?;
-        let refuse = |reason: String| Err(TableError { line: 1, reason });
-        let Some(first) = rows.first() else {
-            return refuse("the file is empty".to_owned());
-        };
-        let names: Vec<String> = if first.iter().any(|field| field.parse::<f64>().is_err()) {
-            rows.remove(0).iter().map(str::to_owned).collect()
-        } else if first.len() == 1 {
-            vec![String::new()]
-        } else {
-            return refuse(format!("the {} columns have no names", first.len()));
-        };
-        let mut seen = names.iter().enumerate();
-        if let Some((_, twice)) = seen.find(|(place, name)| names[..*place].contains(name)) {
-            return refuse(format!("two columns are called {twice:?}"));
-        }
-        Ok(Self { names, rows })
+impl TableError {
+    fn new(line: u64, reason: impl Display) -> Self {
+        let reason = reason.to_string();
+        Self { line, reason }
     }
-
-    /// The latencies of a column, in milliseconds. There must be one at least.
-    pub fn column(&self, place: usize) -> Result<Vec<f64>, TableError> {
-        let name = match self.names[place].as_str() {
-            "" => "the latency",
-            name => name,
-        };
-        if let Some(unit) = other_unit(name) {
-            let reason = format!(
-                "the column {name} is in {unit}, but must be in milliseconds; convert and rename it"
-            );
-            return Err(TableError { line: 1, reason });
-        }
-        let mut column = Vec::new();
-        for row in &self.rows {
-            match (&row[place], row[place].parse::<f64>()) {
-                ("", _) => {}
-                (_, Ok(ms)) if (0.0..=LONGEST_MS).contains(&ms) => column.push(ms),
-                (text, _) => {
-                    let reason = format!(
-                        "{name} is {text:?}, but must be milliseconds from 0 to {LONGEST_MS}"
-                    );
-                    let line = row.position().map_or(1, csv::Position::line);
-                    return Err(TableError { line, reason });
-                }
-            }
-        }
-        if column.is_empty() {
-            let reason = format!("{name} is missing: no row has one");
-            return Err(TableError { line: 1, reason });
-        }
-        Ok(column)
-    }
-}
-
-/// The unit at the end of a column's name, like `rtt_seconds` or `rtt (us)`, unless it is milliseconds.
-fn other_unit(name: &str) -> Option<&str> {
-    let mut words = name.split(|c: char| !c.is_alphanumeric());
-    let last = words.rfind(|word| !word.is_empty())?;
-    let is_other = OTHER_UNITS.contains(&last.to_lowercase().as_str());
-    // On its own, `s` is a part of the round trip.
-    (is_other && name != "s").then_some(last)
-}
-
-fn wrong(error: &csv::Error) -> TableError {
-    let line = error.position().map_or(1, csv::Position::line);
-    let reason = match error.kind() {
-        csv::ErrorKind::UnequalLengths {
-            expected_len, len, ..
-        } => format!("there are {len} fields, but {expected_len} columns"),
-        csv::ErrorKind::Utf8 { .. } => "it is not UTF-8".to_owned(),
-        _ => error.to_string(),
-    };
-    TableError { line, reason }
 }
 
 /// Makes the paths of a plan's sample files relative to the plan.
@@ -133,48 +57,79 @@ pub fn place_files(plan: &FilePath, table: &mut toml::Table) {
 
 /// Replaces each `samples = { file = … }` with the latencies in the file, so that the plan no longer needs it.
 pub fn read_files(value: &mut Value, path: &Path, errors: &mut Vec<PlanError>) {
+    each_file(value, path, &mut |path, from| {
+        let law = read_file(from).and_then(|(file, column)| law(file, &column));
+        law.map_err(|reason| errors.push(PlanError::new(path, reason)))
+            .ok()
+    });
+}
+
+/// The files that a plan's `samples` name and that can be read, each with its column.
+#[doc(hidden)]
+#[must_use]
+pub fn columns(mut value: Value) -> Vec<(String, Column)> {
+    let (mut columns, mut seen) = (Vec::new(), Vec::new());
+    each_file(&mut value, &Path::default(), &mut |_, from| {
+        if !seen.contains(from) {
+            seen.push(from.clone());
+            columns.extend(read_file(from).map(|(file, column)| (file.to_owned(), column)));
+        }
+        None
+    });
+    columns
+}
+
+type Options = Map<String, Value>;
+
+/// Calls `read` with every table that names a file. What it returns takes the place of `samples`.
+fn each_file(
+    value: &mut Value,
+    path: &Path,
+    read: &mut dyn FnMut(Path, &Options) -> Option<Options>,
+) {
     match value {
         Value::Object(fields) => {
+            let from = fields.get(SAMPLES).and_then(Value::as_object);
+            let from = from.filter(|from| from.contains_key(FILE));
+            if let Some(law) = from.and_then(|from| read(path.key(SAMPLES), from)) {
+                fields.shift_remove(SAMPLES);
+                return fields.extend(law);
+            }
             for (key, value) in fields {
-                let path = path.key(key);
-                match value {
-                    Value::Object(from) if key == SAMPLES && from.contains_key(FILE) => {
-                        match read_file(from) {
-                            Ok(samples) => *value = samples,
-                            Err(reason) => errors.push(PlanError::new(path, reason)),
-                        }
-                    }
-                    _ => read_files(value, &path, errors),
-                }
+                each_file(value, &path.key(key), read);
             }
         }
         Value::Array(items) => {
             for (index, item) in items.iter_mut().enumerate() {
-                read_files(item, &path.index(index), errors);
+                each_file(item, &path.index(index), read);
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
 
-fn read_file(from: &Map<String, Value>) -> Result<Value, String> {
-    let unknown = from
+fn read_file(from: &Options) -> Result<(&str, Column), String> {
+    if let Some(key) = from
         .keys()
-        .find(|key| ![FILE, COLUMN].contains(&key.as_str()));
-    if let Some(key) = unknown {
-        return Err(format!("unknown key {key}; choose {FILE} or {COLUMN}"));
+        .find(|key| ![FILE, COLUMN, UNIT].contains(&key.as_str()))
+    {
+        return Err(format!(
+            "unknown key {key}; choose {FILE}, {COLUMN} or {UNIT}"
+        ));
     }
     let Some(file) = from[FILE].as_str() else {
         return Err(format!("{FILE} is {}, but must be text", from[FILE]));
     };
-    let bytes = source::read(FilePath::new(file));
-    let bytes = bytes.map_err(|error| format!("{file} cannot be read: {error}"))?;
+    let unit = from.get(UNIT).map(|unit| {
+        let named = unit.as_str().and_then(Unit::named);
+        named.ok_or_else(|| format!("{UNIT} is {unit}; choose ns, us, ms or s"))
+    });
+    let opened = File::open(file).map_err(|error| format!("{file} cannot be read: {error}"))?;
     let located = |error: TableError| format!("{file}:{error}");
-    let table = Table::read(&bytes[..]).map_err(located)?;
-    let place = match (from.get(COLUMN), &table.names[..]) {
-        (None, [_]) => Some(0),
-        (None, _) => None,
-        (Some(column), names) => names.iter().position(|name| column == name),
+    let table = Table::open(opened).map_err(located)?;
+    let place = match from.get(COLUMN) {
+        None => table.evident(),
+        Some(column) => column.as_str().and_then(|name| table.place(name)),
     };
     let Some(place) = place else {
         let names = table.names.join(", ");
@@ -183,73 +138,38 @@ fn read_file(from: &Map<String, Value>) -> Result<Value, String> {
             Some(column) => format!("{COLUMN} is {column}, but {file} has {names}"),
         });
     };
-    let samples = table.column(place).map_err(located)?;
-    let span = |ms: &f64| Span(Duration::from_nanos((ms * 1e6).round() as u64)).to_string();
-    Ok(json!(samples.iter().map(span).collect::<Vec<_>>()))
+    Ok((
+        file,
+        table.latencies(place, unit.transpose()?).map_err(located)?,
+    ))
+}
+
+/// The distribution of a column, as a plan writes it.
+fn law(file: &str, column: &Column) -> Result<Options, String> {
+    let law = match column.samples() {
+        Ok(samples) if samples.len() > MOST_IN_A_PLAN => {
+            let count = samples.len();
+            return Err(format!(
+                "{file} has {count} values, but a plan takes at most {MOST_IN_A_PLAN}; keep a random part of them"
+            ));
+        }
+        Ok(samples) => {
+            json!({ SAMPLES: samples.iter().copied().map(column::span).collect::<Vec<_>>() })
+        }
+        Err(distribution) => json!(distribution),
+    };
+    serde_json::from_value(law).map_err(|error| error.to_string())
 }
 
 /// About a month. Longer latencies must be in the wrong unit.
 #[doc(hidden)]
 pub const LONGEST_MS: f64 = 2.6e9;
-const OTHER_UNITS: [&str; 14] = [
-    "ns",
-    "nanos",
-    "nanoseconds",
-    "us",
-    "µs",
-    "usec",
-    "micros",
-    "microseconds",
-    "s",
-    "sec",
-    "secs",
-    "second",
-    "seconds",
-    "minutes",
-];
+/// Every run keeps them in its manifest.
+const MOST_IN_A_PLAN: usize = 1_000_000;
 const SAMPLES: &str = "samples";
 const FILE: &str = "file";
 const COLUMN: &str = "column";
+const UNIT: &str = "unit";
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn columns_are_found_by_their_names() {
-        let table = Table::read("s, a,at\n4,2,noon\n5,,\n".as_bytes()).unwrap();
-        assert_eq!(table.names, ["s", "a", "at"]);
-        assert_eq!(table.column(0).unwrap(), [4.0, 5.0]);
-        assert_eq!(table.column(1).unwrap(), [2.0]);
-        let table = Table::read("1.5\n2\n".as_bytes()).unwrap();
-        assert_eq!(table.names, [""]);
-        assert_eq!(table.column(0).unwrap(), [1.5, 2.0]);
-    }
-
-    /// If this fails, an error does not say what is wrong with a file, or where.
-    #[test]
-    fn what_has_no_latencies_is_refused_with_its_line() {
-        for (text, said) in [
-            ("", "1: the file is empty"),
-            ("1,2\n", "1: the 2 columns have no names"),
-            ("w,a,w\n", "1: two columns are called \"w\""),
-            ("w\n", "1: w is missing"),
-            ("w\n1\nx\n", "3: w is \"x\""),
-            ("w\n-3\n", "2: w is \"-3\""),
-            ("w\nNaN\n", "2: w is \"NaN\""),
-            ("1\ninf\n", "2: the latency is \"inf\""),
-            (
-                "rtt_seconds\n0.001\n",
-                "1: the column rtt_seconds is in seconds",
-            ),
-            ("RTT (us)\n900\n", "1: the column RTT (us) is in us"),
-            ("w,a\n\n1,2\n1\n", "4: there are 1 fields, but 2 columns"),
-        ] {
-            let table = Table::read(text.as_bytes());
-            let error = table.and_then(|table| table.column(0)).expect_err(text);
-            assert!(error.to_string().starts_with(said), "{text:?}: {error}");
-        }
-        let error = Table::read(&b"w\n1\n\xff\n"[..]).expect_err("no text");
-        assert_eq!(error.to_string(), "3: it is not UTF-8");
-    }
-}
+mod tests;

@@ -1,0 +1,43 @@
+//! HdrHistogram's table of percentiles, as in `.hgrm` files and the output of wrk2. It does not say its unit.
+
+use super::super::text::lines;
+use super::{Format, Found, Layout, TableError, hundredfold};
+
+pub(super) const FORMAT: Format = Format { layout, column };
+
+fn layout(text: &str) -> Result<Option<Layout>, TableError> {
+    let mut heads = lines(text).filter(|(_, line)| is_head(line));
+    let first = heads.next();
+    match heads.next() {
+        Some((line, _)) => Err(TableError::new(
+            line,
+            "a second table of percentiles begins; keep one",
+        )),
+        None => Ok(first.map(|_| Layout::of(["Value"]))),
+    }
+}
+
+fn column(text: &str, _: &str) -> Result<Found, TableError> {
+    let mut found = Found::percentiles();
+    found.cells.prefers_comma = true;
+    let rows = lines(text).skip_while(|(_, line)| !is_head(line)).skip(1);
+    for (line, row) in rows.take_while(|(_, row)| !row.starts_with(['#', '-'])) {
+        let read = || {
+            let mut cells = row.split_whitespace();
+            let (time, share) = (cells.next()?, cells.next()?.replace(',', ".").parse().ok()?);
+            (0.0..=1.0)
+                .contains(&share)
+                .then_some((time, share, cells.next()?.parse().ok()?))
+        };
+        let wrong = || TableError::new(line, "the row is not a value, a share and a count");
+        let (time, share, count) = read().ok_or_else(wrong)?;
+        found.push_percentile(line, hundredfold(share), time);
+        found.count = (share == 1.0).then_some(count);
+    }
+    Ok(found)
+}
+
+fn is_head(line: &str) -> bool {
+    let words = line.split_whitespace().take(3);
+    line.starts_with("Value ") && words.eq(["Value", "Percentile", "TotalCount"])
+}

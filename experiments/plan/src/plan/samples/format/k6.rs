@@ -1,0 +1,110 @@
+//! What `k6 run --out csv` and `--out json` write: a row for each value of each metric.
+
+use super::super::text::lines;
+use super::super::unit::Unit;
+use super::delimited::Sheet;
+use super::{Format, Found, Layout, TableError};
+use serde::Deserialize;
+
+pub(super) const FORMAT: Format = Format { layout, column };
+
+fn layout(text: &str) -> Result<Option<Layout>, TableError> {
+    let is_k6 = |(_, line): (u64, &str)| {
+        line.starts_with(['{', '[']) && line.contains(['"', '{'])
+            || line.contains(NAME) && line.contains(VALUE)
+    };
+    if !lines(text).take(2).any(is_k6) {
+        return Ok(None);
+    }
+    let mut layout = Layout::of([""; 0]);
+    each(text, &mut |_, metric, _| {
+        if !COUNTS.contains(&metric)
+            && !layout.names.iter().any(|name| name == metric)
+            && layout.names.len() < MOST_METRICS
+        {
+            if metric.ends_with("_req_duration") {
+                layout.likely.push(layout.names.len());
+            }
+            layout.names.push(metric.to_owned());
+        }
+    })?;
+    match layout.names.is_empty() {
+        true => Err(TableError::new(
+            1,
+            "it is the output of k6, but has no times",
+        )),
+        false => Ok(Some(layout)),
+    }
+}
+
+fn column(text: &str, name: &str) -> Result<Found, TableError> {
+    let is_built_in = ["http_req_", "grpc_req_", "ws_", "iteration_", "group_"]
+        .iter()
+        .any(|start| name.starts_with(start));
+    let mut found = Found {
+        unit: is_built_in.then_some(Unit::MILLISECONDS),
+        ..Found::samples()
+    };
+    each(text, &mut |line, metric, value| {
+        if metric == name {
+            found.cells.push(line, value);
+        }
+    })?;
+    Ok(found)
+}
+
+/// Calls `take` with the line, the metric and the value of every row.
+fn each(text: &str, take: &mut dyn FnMut(u64, &str, &str)) -> Result<(), TableError> {
+    if text.trim_start().starts_with(['{', '[']) {
+        for (line, row) in lines(text) {
+            let wrong = |_| {
+                TableError::new(
+                    line,
+                    "it is JSON, but not what k6 run --out json writes; convert it to CSV",
+                )
+            };
+            let Point { metric, data } = serde_json::from_str(row).map_err(wrong)?;
+            if let Some(value) = data.value {
+                take(line, &metric, &value.to_string());
+            }
+        }
+        return Ok(());
+    }
+    let Some(sheet) = Sheet::of(text)? else {
+        return Ok(());
+    };
+    let places = sheet.place(NAME).zip(sheet.place(VALUE));
+    let (name, value) = places
+        .ok_or_else(|| TableError::new(1, format!("the columns {NAME} and {VALUE} are missing")))?;
+    sheet.each(&mut |line, row| take(line, &row[name], &row[value]))
+}
+
+#[derive(Deserialize)]
+struct Point {
+    metric: String,
+    data: Data,
+}
+
+#[derive(Deserialize)]
+struct Data {
+    value: Option<f64>,
+}
+
+const NAME: &str = "metric_name";
+const VALUE: &str = "metric_value";
+/// The built-in metrics that are no times.
+const COUNTS: [&str; 12] = [
+    "checks",
+    "data_received",
+    "data_sent",
+    "dropped_iterations",
+    "http_req_failed",
+    "http_reqs",
+    "iterations",
+    "vus",
+    "vus_max",
+    "ws_msgs_received",
+    "ws_msgs_sent",
+    "ws_sessions",
+];
+const MOST_METRICS: usize = 1_000;

@@ -1,0 +1,105 @@
+//! The seam of formats in which tools write latencies.
+
+mod delimited;
+mod hgrm;
+mod k6;
+mod listed;
+mod nodetool;
+mod ping;
+mod prometheus;
+
+use super::TableError;
+use super::numbers::Cells;
+use super::unit::Unit;
+
+pub(super) struct Format {
+    /// The columns of a text; `None` if it has another format.
+    pub(super) layout: fn(&str) -> Result<Option<Layout>, TableError>,
+    /// The column of one of those names.
+    pub(super) column: fn(&str, &str) -> Result<Found, TableError>,
+}
+
+pub(super) struct Layout {
+    pub(super) names: Vec<String>,
+    /// The places of the columns that seem to hold latencies.
+    pub(super) likely: Vec<usize>,
+}
+
+/// A column as the file has it.
+pub(super) struct Found {
+    pub(super) cells: Cells,
+    /// If the cells are percentiles: the percent of each, from 0 to 100.
+    pub(super) percents: Option<Vec<f64>>,
+    /// How many values the percentiles are of.
+    pub(super) count: Option<u64>,
+    /// The unit, if the format says it rather than the column's name.
+    pub(super) unit: Option<Unit>,
+    /// Whether milliseconds are too unlikely to be assumed.
+    pub(super) needs_unit: bool,
+}
+
+impl Layout {
+    fn of(names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let names = names.into_iter().map(Into::into).collect();
+        Self {
+            names,
+            likely: Vec::new(),
+        }
+    }
+}
+
+impl Found {
+    fn samples() -> Self {
+        Self {
+            cells: Cells::new(),
+            percents: None,
+            count: None,
+            unit: None,
+            needs_unit: false,
+        }
+    }
+
+    fn percentiles() -> Self {
+        Self {
+            percents: Some(Vec::new()),
+            ..Self::samples()
+        }
+    }
+
+    fn push_percentile(&mut self, line: u64, percent: f64, time: &str) {
+        self.percents.get_or_insert_default().push(percent);
+        self.cells.push(line, time);
+    }
+}
+
+/// The percent that a label like `99%`, `p99.9` or `Max` names. A bare number is none.
+fn percent(label: &str) -> Option<f64> {
+    let label = label.trim().to_lowercase().replace(',', ".");
+    let number = match label.as_str() {
+        "min" => "0",
+        "median" => "50",
+        "max" => "100",
+        label => label.strip_suffix('%').or(label.strip_prefix('p'))?,
+    };
+    number
+        .trim()
+        .parse()
+        .ok()
+        .filter(|percent| (0.0..=100.0).contains(percent))
+}
+
+/// A share as a percent. 0.999 times 100 would not be exactly 99.9.
+fn hundredfold(share: f64) -> f64 {
+    format!("{share}e2").parse().unwrap_or(f64::NAN)
+}
+
+/// Every format. The first one that takes a text reads it.
+pub(super) const FORMATS: [Format; 7] = [
+    k6::FORMAT,
+    prometheus::FORMAT,
+    hgrm::FORMAT,
+    nodetool::FORMAT,
+    ping::FORMAT,
+    listed::FORMAT,
+    delimited::FORMAT,
+];

@@ -1,0 +1,81 @@
+//! The output of Cassandra's `nodetool proxyhistograms` and `nodetool tablehistograms`.
+
+use super::super::text::lines;
+use super::super::unit::Unit;
+use super::{Format, Found, Layout, TableError, percent};
+
+pub(super) const FORMAT: Format = Format { layout, column };
+
+fn layout(text: &str) -> Result<Option<Layout>, TableError> {
+    let mut heads = lines(text).filter(|(_, line)| is_head(line));
+    let Some((_, head)) = heads.next() else {
+        return Ok(None);
+    };
+    if let Some((line, _)) = heads.next() {
+        return Err(TableError::new(
+            line,
+            "a second table of percentiles begins; keep one",
+        ));
+    }
+    Ok(Some(Layout::of(
+        names(head)
+            .into_iter()
+            .filter(|name| name.ends_with(LATENCY)),
+    )))
+}
+
+fn column(text: &str, name: &str) -> Result<Found, TableError> {
+    let mut rows = lines(text).skip_while(|(_, line)| !is_head(line));
+    let names = rows.next().map(|(_, head)| names(head)).unwrap_or_default();
+    let place = names
+        .iter()
+        .position(|other| other == name)
+        .unwrap_or_default();
+    let mut found = Found {
+        needs_unit: true,
+        ..Found::percentiles()
+    };
+    found.cells.prefers_comma = true;
+    for (line, row) in rows {
+        let cells: Vec<_> = row.split_whitespace().collect();
+        // Only some columns have a unit, and those of latencies come first.
+        found.unit = found
+            .unit
+            .or_else(|| Unit::named(cells[0].strip_prefix('(')?.strip_suffix(')')?));
+        match percent(cells[0]) {
+            Some(percent) if cells.len() == names.len() => {
+                found.push_percentile(line, percent, cells[place])
+            }
+            Some(_) => {
+                return Err(TableError::new(
+                    line,
+                    format!(
+                        "there are {} fields, but {} columns",
+                        cells.len(),
+                        names.len()
+                    ),
+                ));
+            }
+            None => {}
+        }
+    }
+    Ok(found)
+}
+
+fn is_head(line: &str) -> bool {
+    line.starts_with("Percentile  ")
+        && line.contains("Read Latency")
+        && line.contains("Write Latency")
+}
+
+/// The names in a head. A long one is only one space away from its neighbour.
+fn names(head: &str) -> Vec<String> {
+    let head = head.replace(LATENCY, "Latency  ");
+    let names = head
+        .split("  ")
+        .map(str::trim)
+        .filter(|name| !name.is_empty());
+    names.map(str::to_owned).collect()
+}
+
+const LATENCY: &str = "Latency";

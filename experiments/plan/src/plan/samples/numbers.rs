@@ -1,0 +1,152 @@
+//! Reads the cells of one column as times, with a decimal point or a decimal comma, and with or without units.
+
+use super::unit::Unit;
+use super::{LONGEST_MS, TableError};
+
+/// Cells, and what is known of them.
+pub(super) struct Cells {
+    /// The cells, each followed by a line feed. One string takes a fraction of the memory of many.
+    texts: String,
+    lines: Vec<u64>,
+    /// Whether the file is of a kind in which `1,200` is less than 2.
+    pub(super) prefers_comma: bool,
+}
+
+impl Cells {
+    pub(super) fn new() -> Self {
+        Self {
+            texts: String::new(),
+            lines: Vec::new(),
+            prefers_comma: false,
+        }
+    }
+
+    pub(super) fn push(&mut self, line: u64, text: &str) {
+        self.texts
+            .extend(text.chars().filter(|letter| !letter.is_whitespace()));
+        self.texts.push('\n');
+        self.lines.push(line);
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (u64, &str)> {
+        self.lines.iter().copied().zip(self.texts.lines())
+    }
+
+    /// The times in milliseconds, and whether their unit was assumed. `unit` is that of cells without one.
+    pub(super) fn times(
+        &self,
+        name: &str,
+        unit: Option<Unit>,
+    ) -> Result<(Vec<f64>, bool), TableError> {
+        let mark = self.decimal_mark(name)?;
+        let (mut times, mut bare, mut has_units) = (Vec::new(), None, false);
+        for (line, text) in self.iter() {
+            let (digits, word) = split(text);
+            let own = Unit::named(word);
+            let value = number(digits, mark).filter(|_| word.is_empty() || own.is_some());
+            let ms = value.map(|value| own.or(unit).unwrap_or(Unit::MILLISECONDS).ms(value));
+            let Some(ms) = ms.filter(|ms| (0.0..=LONGEST_MS).contains(ms)) else {
+                let text: String = text.chars().take(SHOWN).collect();
+                let reason = format!(
+                    "{name} is {text:?}, but must be a time from 0 to 30 days, like 1.2 or 950 us"
+                );
+                return Err(TableError::new(line, reason));
+            };
+            has_units |= own.is_some();
+            bare = bare.or((own.is_none() && ms > 0.0).then_some((line, text)));
+            times.push(ms);
+        }
+        match bare.filter(|_| unit.is_none()) {
+            Some((line, text)) if has_units => Err(TableError::new(
+                line,
+                format!("{name} is {text:?} without a unit, but other rows have one"),
+            )),
+            bare => Ok((times, bare.is_some())),
+        }
+    }
+
+    fn decimal_mark(&self, name: &str) -> Result<char, TableError> {
+        let mut unclear = None;
+        for (line, text) in self.iter() {
+            let (digits, _) = split(text);
+            let Some(last) = digits.rfind([',', '.']) else {
+                continue;
+            };
+            let (mark, other) = if digits[last..].starts_with(',') {
+                (',', '.')
+            } else {
+                ('.', ',')
+            };
+            if digits[..last].contains(mark) {
+                return Ok(other);
+            }
+            if !is_grouped(digits, mark) {
+                return Ok(mark);
+            }
+            if mark == ',' {
+                unclear = unclear.or(Some((line, text)));
+            }
+        }
+        match unclear {
+            None => Ok('.'),
+            Some(_) if self.prefers_comma => Ok(','),
+            Some((line, text)) => Err(TableError::new(
+                line,
+                format!(
+                    "{name} is {text:?}, and no row shows whether that is a decimal comma; write a decimal point, and no separators of thousands"
+                ),
+            )),
+        }
+    }
+}
+
+/// Whether a text is a number, with or without a unit of time.
+pub(super) fn is_number(text: &str) -> bool {
+    let text: String = text
+        .chars()
+        .filter(|letter| !letter.is_whitespace())
+        .collect();
+    let (digits, word) = split(&text);
+    let is_one = ['.', ',']
+        .into_iter()
+        .any(|mark| number(digits, mark).is_some());
+    is_one && (word.is_empty() || Unit::named(word).is_some())
+}
+
+/// A number, and the letters after it.
+fn split(text: &str) -> (&str, &str) {
+    text.split_at(text.trim_end_matches(char::is_alphabetic).len())
+}
+
+fn number(digits: &str, mark: char) -> Option<f64> {
+    let group = if mark == '.' { ',' } else { '.' };
+    if mark == '.' && !digits.contains([',', '\'']) {
+        return digits.parse().ok();
+    }
+    let (whole, fraction) = digits.split_once(mark).unwrap_or((digits, "0"));
+    let group = [group, '\'']
+        .into_iter()
+        .find(|group| whole.contains(*group));
+    let whole = match group {
+        Some(group) => is_grouped(whole, group).then(|| whole.replace(group, ""))?,
+        None => whole.to_owned(),
+    };
+    format!("{whole}.{fraction}")
+        .parse()
+        .ok()
+        .filter(|_| !digits.is_empty())
+}
+
+/// Whether digits are in groups of thousands, like `12,400`.
+fn is_grouped(digits: &str, by: char) -> bool {
+    let is_digits = |group: &str| group.bytes().all(|byte| byte.is_ascii_digit());
+    let mut groups = digits.split(by);
+    let first = groups.next().unwrap_or_default();
+    (1..=3).contains(&first.len())
+        && is_digits(first)
+        && !first.starts_with('0')
+        && groups.all(|group| group.len() == 3 && is_digits(group))
+}
+
+/// How many letters of a wrong cell an error shows.
+const SHOWN: usize = 60;

@@ -1,0 +1,249 @@
+//! Files as tools write them, and as other systems and locales save them.
+
+use super::*;
+
+fn told(bytes: &[u8], column: Option<&str>) -> Result<String, String> {
+    let table = Table::read(bytes).map_err(|error| error.to_string())?;
+    let place = column.map_or(table.evident(), |name| table.place(name));
+    let place = place.ok_or_else(|| format!("choose one of: {}", table.names.join(", ")))?;
+    let column = table
+        .latencies(place, None)
+        .map_err(|error| error.to_string())?;
+    Ok(column.told().replace('\u{a0}', " "))
+}
+
+/// If this fails, a tool's output is refused or misread.
+#[test]
+fn files_are_read_as_their_tools_mean_them() {
+    for (text, column, expected) in FILES {
+        let wide: Vec<u8> = format!("\u{feff}{text}")
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
+        let saved = [
+            (*text).into(),
+            text.trim_end().into(),
+            format!("\u{feff}{}\r\n", text.replace('\n', "\r\n")).into_bytes(),
+            text.replace('\n', "\r").into_bytes(),
+            text.chars().map(|letter| letter as u8).collect(),
+            wide,
+        ];
+        for bytes in saved {
+            assert_eq!(
+                told(&bytes, *column).as_deref(),
+                Ok(*expected),
+                "{}",
+                String::from_utf8_lossy(&bytes)
+            );
+        }
+    }
+}
+
+#[test]
+fn columns_are_found_by_their_names() {
+    let table = Table::read("s, a,at\n4,2,noon\n5,,\n".as_bytes()).unwrap();
+    assert_eq!(table.names, ["s", "a", "at"]);
+    assert_eq!(table.column(0).unwrap(), [4.0, 5.0]);
+    assert_eq!(table.column(1).unwrap(), [2.0]);
+    let table = Table::read("1.5\n2\n".as_bytes()).unwrap();
+    assert_eq!(table.names, [""]);
+    assert_eq!(table.column(0).unwrap(), [1.5, 2.0]);
+}
+
+/// If this fails, an error does not say what is wrong with a file, or where.
+#[test]
+fn what_is_wrong_or_ambiguous_is_refused_with_its_line() {
+    for (text, said) in [
+        ("", "1: the file is empty"),
+        ("1,2\n", "1: the 2 columns have no names"),
+        ("w,a,w\n", "1: two columns are called \"w\""),
+        ("w\n", "1: w is missing"),
+        ("rtt\r\n1.2\r\nslow\r\n", "3: rtt is \"slow\""),
+        ("w\n\n\n-3\n", "4: w is \"-3\""),
+        ("w\nNaN\n", "2: w is \"NaN\""),
+        ("1\ninf\n", "2: the latency is \"inf\""),
+        ("w,a\n\n1,2\n1\n", "4: there are 1 fields, but 2 columns"),
+        (
+            "rtt\n\"1,200\"\n900\n",
+            "2: rtt is \"1,200\", and no row shows",
+        ),
+        ("rtt\n1.5\n\"2,5\"\n", "3: rtt is \"2,5\""),
+        ("rtt\n2 ms\n900\n", "3: rtt is \"900\" without a unit"),
+        (
+            "us_rtt\n900\n",
+            "1: it is unclear whether us_rtt is in microseconds",
+        ),
+        ("rtt_ms,rtt_s\n4,0.004\n", "choose one of: rtt_ms, rtt_s"),
+        ("host,bytes\nn1,400\n", "choose one of: host, bytes"),
+        ("percentile,rtt\n50,2\n99,1\n", "1: rtt: p99 is 1"),
+        (
+            "rtt_bucket{le=\"1\"} 1\nrtt_bucket{le=\"2\"} 2\nrtt_bucket{le=\"+Inf\"} 3\n",
+            "1: rtt has no unit",
+        ),
+        (
+            "rtt_seconds_bucket{le=\"1\"} 1\n",
+            "1: rtt_seconds has no bucket +Inf",
+        ),
+        (
+            "Reply from 192.0.2.2: bytes=32 time<1ms TTL=128\n",
+            "1: this ping does not tell",
+        ),
+        ("{\"rtt\": [1, 2]}\n", "1: it is JSON"),
+        ("PK\u{3}\u{4}", "1: it is a workbook"),
+    ] {
+        let error = told(text.as_bytes(), None).expect_err(text);
+        assert!(error.starts_with(said), "{text:?}: {error}");
+    }
+}
+
+#[test]
+fn an_endless_line_is_refused_at_once() {
+    let error = Table::read(std::io::repeat(b'1')).unwrap_err();
+    assert!(
+        error.reason.contains("longer than 1000000 bytes"),
+        "{error}"
+    );
+}
+
+#[test]
+fn numbers_in_an_unlikely_unit_are_doubted_until_it_is_named() {
+    for (text, unit, doubt) in [
+        ("0.0012\n0.0014\n", "s", "in seconds"),
+        ("1200\n1400\n", "us", "in microseconds"),
+    ] {
+        let table = Table::read(text.as_bytes()).unwrap();
+        let assumed = table.latencies(0, None).unwrap().doubt().unwrap();
+        assert!(assumed.contains(doubt), "{assumed}");
+        let named = table.latencies(0, Unit::named(unit)).unwrap();
+        assert_eq!(
+            (
+                named.doubt(),
+                column::span(named.samples().unwrap()[0]).to_string()
+            ),
+            (None, "1.2ms".to_owned())
+        );
+    }
+}
+
+const FILES: &[(&str, Option<&str>, &str)] = &[
+    (
+        "latencyUs\n1200\n1400\n900\n",
+        None,
+        "3 values of latencyUs, p50 1.2 ms, p99 1.4 ms (read in microseconds)",
+    ),
+    (
+        "Zeit;RTT (µs);\n12:00;1.200,5;\n12:01;900;\n;;\n",
+        None,
+        "2 values of RTT (µs), p50 0.9 ms, p99 1.2 ms (read in microseconds)",
+    ),
+    (
+        "host\tLatency\nn1\t1,25\nn2\t2\n",
+        Some("latency"),
+        "2 values of Latency, p50 1.25 ms, p99 2 ms (taken to be in milliseconds)",
+    ),
+    (
+        "rtt\n1,25\n2,5\n",
+        None,
+        "2 values of rtt, p50 1.25 ms, p99 2.5 ms (taken to be in milliseconds)",
+    ),
+    (
+        "1,25\n2,05\n",
+        None,
+        "2 values, p50 1.25 ms, p99 2.05 ms (taken to be in milliseconds)",
+    ),
+    (
+        "950 us\n2 ms\n",
+        None,
+        "2 values, p50 0.95 ms, p99 2 ms (units as in each row)",
+    ),
+    (
+        "# rtt_s\n1.2e-03\n2.0e-03\n",
+        None,
+        "2 values of rtt_s, p50 1.2 ms, p99 2 ms (read in seconds)",
+    ),
+    (
+        "seq  rtt_us\n1    900\n2    1100\n",
+        None,
+        "2 values of rtt_us, p50 0.9 ms, p99 1.1 ms (read in microseconds)",
+    ),
+    (
+        "round trip\n1 ms\n2 ms\n",
+        None,
+        "2 values of round trip, p50 1 ms, p99 2 ms (units as in each row)",
+    ),
+    (
+        "sep=,\n\"Time\",\"n1\"\n2025-01-01 10:00:00,1.2 ms\n2025-01-01 10:00:15,950 µs\n",
+        None,
+        "2 values of n1, p50 0.95 ms, p99 1.2 ms (units as in each row)",
+    ),
+    (
+        "metric_name,timestamp,metric_value,url\nhttp_reqs,1735725600,1,/k\nhttp_req_duration,1735725600,12.4,/k\n\
+         http_req_blocked,1735725600,0.003,/k\ndata_received,1735725600,812,/k\n",
+        None,
+        "1 value of http_req_duration, p50 12.4 ms, p99 12.4 ms (read in milliseconds)",
+    ),
+    (
+        "{\"type\":\"Metric\",\"data\":{\"type\":\"trend\"},\"metric\":\"http_req_duration\"}\n\
+         {\"metric\":\"http_req_duration\",\"type\":\"Point\",\"data\":{\"value\":12.4}}\n",
+        None,
+        "1 value of http_req_duration, p50 12.4 ms, p99 12.4 ms (read in milliseconds)",
+    ),
+    (
+        "PING db2 (192.0.2.2) 56(84) bytes of data.\n64 bytes from 192.0.2.2: icmp_seq=1 ttl=64 time=1.21 ms\n\
+         64 bytes from 192.0.2.2: icmp_seq=2 ttl=64 time=0.934 ms\n64 bytes from 192.0.2.2: icmp_seq=3 ttl=64 time=12.4 ms\n\n\
+         --- db2 ping statistics ---\n3 packets transmitted, 3 received, 0% packet loss, time 2003ms\n\
+         rtt min/avg/max/mdev = 0.934/4.848/12.400/5.341 ms\n",
+        None,
+        "3 values of ping, p50 1.21 ms, p99 12.4 ms (read in milliseconds)",
+    ),
+    (
+        "Ping wird ausgeführt für db2:\nAntwort von 192.0.2.2: Bytes=32 Zeit=14ms TTL=57\n    Minimum = 14ms, Maximum = 14ms\n",
+        None,
+        "1 value of ping, p50 14 ms, p99 14 ms (read in milliseconds)",
+    ),
+    (
+        "   Value     Percentile TotalCount 1/(1-Percentile)\n\n   0.500 0.000000   1  1.00\n   1.000 0.400000 500  1.67\n\
+         1.000 0.500000 500  2.00\n  20.000 0.990000 990 100.00\n 200.000 1.000000 1000\n#[Mean = 1.900, StdDeviation = 7.100]\n",
+        None,
+        "percentiles of 1,000 values of Value, p50 1 ms, p99 20 ms (taken to be in milliseconds)",
+    ),
+    (
+        "\"Value\",\"Percentile\",\"TotalCount\",\"1/(1-Percentile)\"\n0.500,0.0,1,1.00\n1.000,0.5,500,2.00\n20.000,0.99,990,100.00\n\
+         200.000,1.0,1000,Infinity\n",
+        Some("Value"),
+        "percentiles of 1,000 values of Value, p50 1 ms, p99 20 ms (taken to be in milliseconds)",
+    ),
+    (
+        "Percentage served,Time in ms\n0,0.5\n50,1\n99,20\n",
+        None,
+        "percentiles of Time in ms, p50 1 ms, p99 20 ms (read in milliseconds)",
+    ),
+    (
+        "name,p50_us,p99_us\nget,900,20000\n",
+        None,
+        "percentiles of the row, p50 0.9 ms, p99 20 ms (read in microseconds)",
+    ),
+    (
+        "Running 30s test @ http://db2/\n  Latency Distribution\n     50%  250.00us\n     90%  491.00us\n     99%    5.80ms\n",
+        None,
+        "percentiles, p50 0.25 ms, p99 5.8 ms (units as in each row)",
+    ),
+    (
+        "# TYPE rtt_seconds histogram\nrtt_seconds_bucket{le=\"0.001\"} 500\nrtt_seconds_bucket{le=\"0.01\"} 990\n\
+         rtt_seconds_bucket{le=\"+Inf\"} 1000\n",
+        None,
+        "percentiles of 1,000 values of rtt_seconds, p50 1 ms, p99 10 ms (read in seconds)",
+    ),
+    (
+        "rtt_seconds{to=\"us:1\",quantile=\"0.5\"} 0.002\nrtt_seconds{to=\"us:1\",quantile=\"0.99\"} 0.03\n\
+         rtt_seconds{to=\"eu:1\",quantile=\"0.5\"} 1\n",
+        Some("rtt_seconds{to=us:1}"),
+        "percentiles of rtt_seconds{to=us:1}, p50 2 ms, p99 30 ms (read in seconds)",
+    ),
+    (
+        "proxy histograms\nPercentile       Read Latency      Write Latency      Range Latency\n\
+         (micros)           (micros)           (micros)\n50%     454.83   379.02   1955.67\n99%    4055.27  2816.16  10090.81\n",
+        Some("write"),
+        "percentiles of Write Latency, p50 0.379 ms, p99 2.82 ms (read in microseconds)",
+    ),
+];

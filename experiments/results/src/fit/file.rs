@@ -1,0 +1,99 @@
+//! Reads the latencies that `file:` names, and says what it understood.
+
+use super::{Given, PARTS, parts_explained};
+use anyhow::{Context as _, anyhow, bail};
+use std::fs::File;
+use std::path::Path;
+use tidemark_plan::plan::samples::{Column, Table, Unit, subject};
+use tidemark_predict::predict::Latencies;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::escaped;
+
+/// Reads the latencies of a file, by part, and says what it read. A column, a unit or both may follow the path, after colons.
+pub(super) fn columns(text: &str) -> anyhow::Result<(Vec<(String, Given)>, String)> {
+    let splits = text
+        .rmatch_indices(':')
+        .map(|(place, _)| (&text[..place], &text[place + 1..]));
+    let mut splits = std::iter::once((text, "")).chain(splits);
+    let first = text.split_once(':').unwrap_or((text, ""));
+    let (path, rest) = splits
+        .find(|(path, _)| Path::new(path).exists())
+        .unwrap_or(first);
+    let file = File::open(path)
+        .with_context(|| path.to_owned())
+        .class(Class::File)?;
+    let read = || {
+        let located = |error| anyhow!("{path}:{error}");
+        let table = Table::open(file).map_err(located)?;
+        let (name, last) = rest.rsplit_once(':').unwrap_or(("", rest));
+        let unit = Unit::named(last).filter(|_| !table.names.iter().any(|name| name == rest));
+        let name = if unit.is_some() { name } else { rest };
+        let (mut columns, mut said) = (Vec::new(), String::new());
+        for (place, part) in chosen(path, &table, name)? {
+            let column = table.latencies(place, unit).map_err(located)?;
+            let given = match column.samples() {
+                Ok(samples) => Given {
+                    latencies: Latencies::samples(samples).context("a column has no latencies")?,
+                    highest: None,
+                },
+                Err(distribution) => Given::of(distribution),
+            };
+            columns.push((part.to_owned(), given));
+            said += &format!("{path}: {}\n", escaped(&column.told()));
+            warn_of(path, &column);
+        }
+        anyhow::Ok((columns, said))
+    };
+    read().class(Class::Usage)
+}
+
+/// Tells the user if a column may not mean what it was taken to mean.
+pub fn warn_of(file: &str, column: &Column) {
+    if let Some(doubt) = column.doubt() {
+        eprintln!("tidemark: {}", escaped(&format!("{file}: {doubt}")));
+    }
+}
+
+/// The places of the columns to read, each with its part, which is empty for the whole round trip.
+fn chosen(path: &str, table: &Table, name: &str) -> anyhow::Result<Vec<(usize, &'static str)>> {
+    let names = || table.names.join(", ");
+    let part_of = |is_it: &dyn Fn(&str) -> bool| {
+        PARTS
+            .into_iter()
+            .map(|(part, _)| part)
+            .find(|part| is_it(part))
+    };
+    if !name.is_empty() {
+        let choices = || format!("{path} has no column {name:?}; choose one of: {}", names());
+        let place = table.place(name).with_context(choices)?;
+        return Ok(vec![(
+            place,
+            part_of(&|part| part == name).unwrap_or_default(),
+        )]);
+    }
+    let parts = table.names.iter().enumerate();
+    let parts =
+        parts.filter_map(|(place, name)| Some((place, part_of(&|part| subject(name) == [part])?)));
+    let parts: Vec<_> = parts.collect();
+    let has = |wanted: &[&str]| {
+        wanted
+            .iter()
+            .all(|it| parts.iter().any(|(_, part)| part == it))
+    };
+    let is_whole = (has(&["write"]) || has(&["w", "a"])) && (has(&["read"]) || has(&["r", "s"]));
+    let is_literal = |(place, part): &(usize, &str)| table.names[*place] == *part;
+    if is_whole
+        || parts.len() == table.names.len() && (parts.len() > 1 || parts.iter().all(is_literal))
+    {
+        return Ok(parts);
+    }
+    match table.evident() {
+        Some(place) => Ok(vec![(place, "")]),
+        None => bail!(
+            "{path} has several columns: {}. To read one, use file:{path}:COLUMN. For separate write and read columns, use \
+             --latency write:file:{path}:COLUMN --latency read:file:{path}:COLUMN. Or name the columns after parts; {}",
+            names(),
+            parts_explained()
+        ),
+    }
+}
