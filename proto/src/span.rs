@@ -136,6 +136,11 @@ impl FromStr for Span {
             .find(|c: char| !c.is_ascii_digit() && c != '.')
             .ok_or_else(|| refuse(": the unit is missing"))?;
         let (number, unit) = text.split_at(end);
+        // Reports and dashboards print "950 µs".
+        let unit = match unit.trim_start() {
+            "µs" | "μs" => "us",
+            unit => unit,
+        };
         let (_, scale) = UNITS
             .into_iter()
             .find(|(name, _)| *name == unit)
@@ -176,7 +181,7 @@ impl JsonSchema for Span {
         json_schema!({
             "type": "string",
             "format": "span",
-            "pattern": r"^\d+(\.\d+)?(ns|us|ms|s|m|h)$",
+            "pattern": r"^\d+(\.\d+)?\s*(ns|us|µs|μs|ms|s|m|h)$",
             "title": "a duration like \"500ms\" or \"20s\""
         })
     }
@@ -275,6 +280,9 @@ mod tests {
             assert_eq!(text.parse(), Ok(span));
             assert_eq!(span.to_string(), text);
         }
+        for typed in ["950 us", "950µs", "950\u{a0}μs", "0.95 ms"] {
+            assert_eq!(typed.parse(), "950us".parse::<Span>(), "{typed}");
+        }
         assert_eq!("0.5m".parse(), "30s".parse::<Span>());
         assert_eq!("2.500ms".parse(), "2500us".parse::<Span>());
     }
@@ -287,7 +295,7 @@ mod tests {
             "ms",
             "-1ms",
             "+1ms",
-            "1 ms",
+            "1 m s",
             "1,5ms",
             "1.ms",
             ".5ms",

@@ -18,6 +18,7 @@ use tidemark_history::manifest::Manifest;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_plan::plan::Plan;
 use tidemark_proto::event::Detail;
+use tidemark_stats::literal;
 
 /// The content of `manifest.json`: everything needed to repeat the run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -120,11 +121,18 @@ impl RunDir {
         for row in rows {
             csv.serialize(row)?;
         }
-        let text = csv.into_inner();
-        self.write(
-            name,
-            text.map_err(|error| anyhow::anyhow!("{name}: {error}"))?,
-        )
+        let plain = csv
+            .into_inner()
+            .map_err(|error| anyhow::anyhow!("{name}: {error}"))?;
+        let mut rows = csv::ReaderBuilder::new()
+            .has_headers(false)
+            .from_reader(&plain[..]);
+        let mut csv = csv::Writer::from_writer(Vec::new());
+        for row in rows.records() {
+            csv.write_record(row?.iter().map(|text| literal::cell(text).into_owned()))?;
+        }
+        csv.flush()?;
+        self.write(name, csv.get_ref())
     }
 
     pub fn write_json(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {

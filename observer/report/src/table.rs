@@ -136,7 +136,10 @@ impl Table {
     #[must_use]
     pub fn markdown(&self) -> String {
         let line = |cells: &Vec<String>| {
-            let cells: Vec<_> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
+            let cells: Vec<_> = cells
+                .iter()
+                .map(|cell| tidemark_stats::literal::markdown(cell))
+                .collect();
             format!("| {} |\n", cells.join(" | "))
         };
         let numbers = "---:|".repeat(self.heads.len().saturating_sub(1));

@@ -11,6 +11,8 @@ pub mod interval;
 pub mod isotonic;
 pub mod jackknife;
 #[doc(hidden)]
+pub mod literal;
+#[doc(hidden)]
 pub mod lookup;
 #[doc(hidden)]
 pub mod packed;

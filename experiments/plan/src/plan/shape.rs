@@ -297,6 +297,8 @@ impl<'a> Shape<'a> {
             (SYNONYMS.iter()).find(|(word, known)| *word == key && keys.contains_key(known))
         {
             format!("did you mean `{word}`?")
+        } else if is_root(path) && ["n", "r", "w"].contains(&key.to_lowercase().as_str()) {
+            format!("did you mean `replication.{}`?", key.to_lowercase())
         } else if key == "kind" && is_root(path) {
             "name its table too, as in `versioning.kind`".to_owned()
         } else if meant(key, known.clone()).is_some() {

@@ -1,12 +1,16 @@
 //! What a plan varies: `[vary]` has axes with cases. Each combination of cases is a cell, which runs with each seed.
 
 mod check;
+mod name;
+
+pub(crate) use name::slug;
 
 use super::draft::{ASIDE, Draft};
 use super::oracle::{self, GOAL, ORACLE, REPORT};
 use super::{Plan, carrier, text, to_toml};
 use anyhow::Context as _;
 use check::{alike, contradiction};
+use name::{Name, number_alike};
 use serde::Deserialize;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_support::diagnostic::error::{PlanError, PlanErrors};
@@ -155,6 +159,7 @@ impl Draft {
         let mut names: Vec<_> = (0..count)
             .map(|number| Name::new(&axes, places(&axes, number)))
             .collect();
+        number_alike(&mut names);
         if vary.is_none() {
             names = vec![Name::default()];
         }
@@ -435,60 +440,8 @@ fn places(axes: &[Axis], mut number: usize) -> Vec<usize> {
     places
 }
 
-#[derive(Default)]
-struct Name {
-    cases: Vec<usize>,
-    label: String,
-    slug: String,
-}
-
-impl Name {
-    fn new(axes: &[Axis], cases: Vec<usize>) -> Self {
-        // An axis with one case tells no cells apart.
-        let is_single = |axis: &Axis| axis.cases.len() == 1;
-        let is_alone = axes.iter().all(is_single);
-        let labels = axes.iter().zip(&cases);
-        let labels: Vec<_> = labels
-            .filter(|(axis, _)| is_alone || !is_single(axis))
-            .map(|(axis, case)| axis.cases[*case].label.as_str())
-            .collect();
-        let label = if labels.is_empty() {
-            ALL.to_owned()
-        } else {
-            labels.join(" · ")
-        };
-        Self {
-            cases,
-            slug: slug(&label),
-            label,
-        }
-    }
-
-    fn cell(&self, backend: &str, plan: Plan) -> Cell {
-        let Self { cases, label, slug } = self;
-        Cell {
-            cases: cases.clone(),
-            label: label.clone(),
-            slug: slug.clone(),
-            own: Some(slug.clone()).filter(|slug| !slug.is_empty()),
-            backend: backend.to_owned(),
-            plan,
-        }
-    }
-}
-
-/// A label as used in paths: its letters and digits, with a hyphen for anything between them.
-pub(crate) fn slug(label: &str) -> String {
-    let words = label
-        .split(|c: char| !c.is_alphanumeric())
-        .filter(|word| !word.is_empty());
-    words.collect::<Vec<_>>().join("-")
-}
-
 pub(super) const VARY: &str = "vary";
 pub(super) const SEED: &str = "seed";
-/// The name of the only cell if nothing but the seed varies.
-const ALL: &str = "all";
 const MOST_CELLS: usize = 256;
 /// The samples of all runs are in memory together.
 const MOST_RUNS: usize = 200_000;

@@ -5,6 +5,7 @@ use crate::proxy::Limits;
 use crate::spec::RuleSpec;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::io::Read as _;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::{fs, io};
@@ -87,6 +88,8 @@ pub(super) struct LinkChange {
     pub(super) paused: Option<bool>,
 }
 
+const MOST_BYTES: u64 = 16_000_000;
+
 /// The text of a rules file, which errors point into.
 pub(super) struct File {
     name: String,
@@ -99,10 +102,17 @@ impl File {
     }
 
     pub(super) fn read(path: &Path) -> io::Result<Self> {
-        Ok(Self::new(
-            path.display().to_string(),
-            fs::read_to_string(path)?,
-        ))
+        let mut bytes = Vec::new();
+        fs::File::open(path)?
+            .take(MOST_BYTES + 1)
+            .read_to_end(&mut bytes)?;
+        if bytes.len() as u64 > MOST_BYTES {
+            return Err(io::Error::other(format!(
+                "it is longer than {MOST_BYTES} bytes, the limit for rules"
+            )));
+        }
+        let text = String::from_utf8(bytes).map_err(io::Error::other)?;
+        Ok(Self::new(path.display().to_string(), text))
     }
 
     /// Parses the file. The error names the line.

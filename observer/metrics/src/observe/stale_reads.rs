@@ -8,6 +8,7 @@ use std::time::Duration;
 use tidemark_history::history::Key;
 use tidemark_proto::id::OperationId;
 use tidemark_proto::time::nanoseconds;
+use tidemark_stats::literal;
 
 /// Its name in a run's folder.
 pub(crate) const FILE: &str = "stale.csv";
@@ -81,12 +82,12 @@ impl Metric for StaleReads {
                 &row.read.to_string(),
                 &Key(&row.key).to_string(),
                 &nanoseconds(row.invoked).to_string(),
-                phase.unwrap_or_default(),
+                &literal::cell(phase.unwrap_or_default()),
                 &nanoseconds(t).to_string(),
                 &k.to_string(),
                 &row.missed.to_string(),
                 cause.unwrap_or_default(),
-                fault.unwrap_or_default(),
+                &literal::cell(fault.unwrap_or_default()),
             ]);
         }
         let bytes = csv.into_inner().expect("memory takes every row");

@@ -54,6 +54,7 @@ pub(super) fn markdown(figures: &SweepFigures) -> String {
     let groups = groups(&figures.overlays);
     for ((group, cells), plot) in groups.iter().zip(render_predicted(figures)) {
         let (name, words) = (name(figures, group), words(figures, group));
+        let [name, words] = [name, &words].map(tidemark_stats::literal::markdown);
         let _ = write!(
             text,
             "\n## {name}, predicted and measured\n\n![{words}](plots/{}.svg)\n\n",

@@ -7,6 +7,7 @@ use crate::table::{Table, table};
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::estimate::Estimate;
+use tidemark_stats::literal::markdown;
 use tidemark_stats::words::{none, number};
 use tidemark_sweep::sweep::words::{cell, estimate, facts, said};
 use tidemark_sweep::sweep::{
@@ -134,12 +135,12 @@ pub fn sweep_markdown(figures: &SweepFigures, manifest: &Manifest) -> String {
         ..
     } = manifest;
     let facts = &figures.facts;
-    let mut text = format!("# {}\n\n", facts.plan);
+    let mut text = format!("# {}\n\n", markdown(&facts.plan));
     if !facts.question.is_empty() {
-        text += &format!("{}\n\n", facts.question);
+        text += &format!("{}\n\n", markdown(&facts.question));
     }
     for sentence in headline(figures) {
-        text += &format!("{sentence}\n");
+        text += &format!("{}\n", markdown(&sentence));
     }
     let plots = plot::render_sweep(figures);
     let third = plots.iter().find(|plot| plot.name == THIRD_AXIS.0);
@@ -151,10 +152,15 @@ pub fn sweep_markdown(figures: &SweepFigures, manifest: &Manifest) -> String {
         text += "\n## Findings\n\n";
     }
     for sentence in summaries {
-        text += &format!("- {sentence}\n");
+        text += &format!("- {}\n", markdown(&sentence));
     }
     for case in cases {
-        text += &format!("- {}\n  - {}\n", case.subject, case.clauses.join("\n  - "));
+        let clauses: Vec<_> = case.clauses.iter().map(|it| markdown(it)).collect();
+        text += &format!(
+            "- {}\n  - {}\n",
+            markdown(&case.subject),
+            clauses.join("\n  - ")
+        );
     }
     text += "\n## Results\n";
     text += &format!("\n```sh\n{replay}\n```\n\n{}", cells(figures).markdown());

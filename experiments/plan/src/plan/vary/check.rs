@@ -43,14 +43,10 @@ fn settings<'a>(path: &str, value: &'a Toml) -> Vec<(String, &'a Toml)> {
     }
 }
 
-/// Finds two cells that are the same plan or would share a folder.
+/// Finds two cells that are the same plan, or one whose name has a line break.
 pub(super) fn alike(cells: &[Cell]) -> anyhow::Result<Option<PlanError>> {
     let mut plans: BTreeMap<String, &str> = BTreeMap::new();
-    let mut slugs: BTreeMap<&str, &str> = BTreeMap::new();
-    for Cell {
-        label, slug, plan, ..
-    } in cells
-    {
+    for Cell { label, plan, .. } in cells {
         let refuse = |reason: String| PlanError::new(Path::default().key(VARY), reason);
         if let Some(other) = plans.insert(serde_json::to_string(plan)?, label) {
             return Ok(Some(refuse(format!(
@@ -58,10 +54,11 @@ pub(super) fn alike(cells: &[Cell]) -> anyhow::Result<Option<PlanError>> {
                  no effect, or the command line overrides it"
             ))));
         }
-        if let Some(other) = slugs.insert(slug, label) {
-            return Ok(Some(refuse(format!(
-                "vary: the cells “{other}” and “{label}” would share the folder {slug}"
-            ))));
+        if label.contains(char::is_control) {
+            let reason = format!(
+                "vary: a cell is called {label:?}, but a name must have no line breaks or control characters"
+            );
+            return Ok(Some(refuse(reason)));
         }
     }
     Ok(None)

@@ -28,6 +28,7 @@ type Reading<T> = Result<T, String>;
 impl<'a> Properties<'a> {
     fn parse(file: &'a str, bytes: &[u8]) -> Result<Self, OptionError> {
         let mut values = BTreeMap::new();
+        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         for (number, property) in java::properties(bytes) {
             let (property, value) = property
                 .map_err(|reason| OptionError::of("file", format!("{file}:{number}: {reason}")))?;

@@ -15,6 +15,7 @@ use std::time::Duration;
 use tidemark_plan::plan::Plan;
 use tidemark_proto::id::NodeId;
 use tidemark_store::system::OWN;
+use tidemark_support::diagnostic::source;
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::program::quoted;
 use tidemark_support::token::{Token, VARIABLE};
@@ -56,7 +57,8 @@ impl Hosts {
     /// Starts the agents that are not running yet, and begins a run on all of them.
     pub fn start(file: &Path, plan: &Plan) -> anyhow::Result<Self> {
         let name = || file.display().to_string();
-        let text = std::fs::read_to_string(file)
+        let text = source::read(file)
+            .and_then(|bytes| String::from_utf8(bytes).map_err(std::io::Error::other))
             .with_context(|| format!("cannot read the list of hosts {}", name()))
             .class(Class::File)?;
         let listed = toml::from_str::<Listed>(&text)
