@@ -139,8 +139,11 @@ fn log() {
             errors
         }
     };
+    // Below this level, one comparison skips a message. HTTP/2 has dozens for every frame.
+    let levels = filter.iter().map(|(_, level)| level);
+    let finest = levels.chain(filter.default_level()).max();
     tracing_subscriber::fmt()
-        .with_max_level(LevelFilter::TRACE)
+        .with_max_level(finest.unwrap_or(LevelFilter::OFF))
         .with_writer(std::io::stderr)
         .finish()
         .with(filter)
