@@ -9,29 +9,27 @@
 //! All times in the history are the observer's. Times from other machines are corrected, as [`Correction`] says.
 
 mod clocks;
+mod reporter;
+
+pub use reporter::Reporter;
 
 use crate::history::Correction;
 use clocks::Clocks;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, Gap};
 use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::routes::Routes;
 use tidemark_proto::seen::Unreadable;
 use tidemark_proto::time::nanoseconds;
-use tidemark_proto::wire::observer_client::ObserverClient;
 use tidemark_proto::wire::observer_server::{Observer, ObserverServer};
-use tidemark_proto::wire::{Batch, HeardReceipt, Receipt, SeenEvent};
-use tokio::sync::{Notify, mpsc, oneshot, watch};
-use tokio::task::{AbortHandle, spawn_blocking};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
-use tokio_stream::wrappers::ReceiverStream;
+use tidemark_proto::wire::{Batch, Receipt};
+use tokio::task::spawn_blocking;
 use tokio_stream::{Stream, StreamExt as _};
-use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status, Streaming};
 
 /// Receives the events of all sources.
@@ -54,6 +52,30 @@ pub fn server<S: Sink>(sink: S, settled: BTreeMap<String, u64>) -> ObserverServe
         filing: Arc::new(Mutex::new(Filing::new(sink, settled))),
     })
     .max_decoding_message_size(BATCH_BYTES)
+}
+
+/// Like [`server`], but compiled in this crate, and not in its callers, which are optimized less.
+#[doc(hidden)]
+#[must_use]
+#[inline(never)]
+pub fn routes(sink: Box<dyn Sink>, settled: BTreeMap<String, u64>) -> Routes {
+    Routes::default().with(server(Boxed(sink), settled))
+}
+
+struct Boxed(Box<dyn Sink>);
+
+impl Sink for Boxed {
+    fn take(&mut self, source: &str, event: Event) {
+        self.0.take(source, event);
+    }
+
+    fn correct(&mut self, correction: &Correction) {
+        self.0.correct(correction);
+    }
+
+    fn settle(&mut self, source: &str, next: u64) -> io::Result<()> {
+        self.0.settle(source, next)
+    }
 }
 
 /// The implementation of the gRPC service.
@@ -181,295 +203,6 @@ impl<S: Sink> Filing<S> {
     }
 }
 
-/// A source's connection to the observer. Clones share it.
-#[derive(Clone, Debug)]
-pub struct Reporter {
-    queue: mpsc::Sender<Reported>,
-    overflow: Arc<Overflow>,
-    closing: Arc<Notify>,
-    left: watch::Receiver<u64>,
-    courier: AbortHandle,
-}
-
-impl Reporter {
-    /// The default limit on the events that wait to be sent, and also on those that wait for their receipts.
-    pub const LIMIT: usize = 1 << 17;
-
-    /// Reports the events of `source` to the observer at `address`. Connects in the background, and again whenever the
-    /// connection breaks. Panics outside a tokio runtime.
-    #[must_use]
-    pub fn connect(address: SocketAddr, source: &str) -> Self {
-        Self::with_limit(address, source, Self::LIMIT)
-    }
-
-    /// Like [`Reporter::connect`], with another limit. Too small a limit loses events in a burst; too large a one costs
-    /// memory while the observer is away. Panics if it is 0.
-    #[must_use]
-    pub fn with_limit(address: SocketAddr, source: &str, limit: usize) -> Self {
-        Self::with_clock(address, source, limit, (Clock::name(), 0))
-    }
-
-    /// Like [`Reporter::connect`], but the source may be on another machine. Its times count from the epoch of `clock`.
-    #[must_use]
-    pub fn since(address: SocketAddr, source: &str, clock: Clock) -> Self {
-        Self::with_clock(
-            address,
-            source,
-            Self::LIMIT,
-            (Clock::name(), clock.epoch_ns()),
-        )
-    }
-
-    fn with_clock(
-        address: SocketAddr,
-        source: &str,
-        limit: usize,
-        (clock, epoch_ns): (String, u64),
-    ) -> Self {
-        let (queue, waiting) = mpsc::channel(limit);
-        let (left, watch_left) = watch::channel(0);
-        let overflow = Arc::new(Overflow::default());
-        let closing = Arc::new(Notify::new());
-        let courier = Courier {
-            source: source.to_owned(),
-            clock,
-            epoch_ns,
-            waiting,
-            overflow: Arc::clone(&overflow),
-            closing: Arc::clone(&closing),
-            left,
-            limit,
-            kept: VecDeque::new(),
-            first: 0,
-            urgent: VecDeque::new(),
-        };
-        let task = tokio::spawn(courier.run(address));
-        Self {
-            queue,
-            overflow,
-            closing,
-            left: watch_left,
-            courier: task.abort_handle(),
-        }
-    }
-
-    /// Queues an event, from any thread, without ever blocking. If the observer is too far behind, the event is dropped,
-    /// and the history records how many were.
-    pub fn report(&self, event: Event) {
-        self.send(event, None);
-    }
-
-    /// Sends an event at once and waits until it is on disk, where it outlives this process. Returns false if it was dropped.
-    pub async fn settle(&self, event: Event) -> bool {
-        let (receipt, settled) = oneshot::channel();
-        self.send(event, Some(receipt));
-        settled.await.is_ok()
-    }
-
-    fn send(&self, event: Event, receipt: Option<oneshot::Sender<()>>) {
-        let reported = Reported { event, receipt };
-        if let Err(mpsc::error::TrySendError::Full(reported)) = self.queue.try_send(reported) {
-            self.overflow.add(reported.event.at());
-        }
-    }
-
-    /// Waits up to `within` until every event has its receipt, then disconnects. Returns the number of events without one.
-    pub async fn close(mut self, within: Duration) -> u64 {
-        self.closing.notify_one();
-        let ended = async { while self.left.changed().await.is_ok() {} };
-        // If this times out, the count below shows what is left.
-        let _ = timeout(within, ended).await;
-        let queued = self.queue.max_capacity() - self.queue.capacity();
-        self.courier.abort();
-        *self.left.borrow() + queued as u64 + self.overflow.count()
-    }
-}
-
-/// Events dropped because the queue was full, and not yet recorded as a gap.
-#[derive(Debug, Default)]
-struct Overflow(Mutex<Option<Gap>>);
-
-impl Overflow {
-    fn add(&self, at: Duration) {
-        let mut overflow = self.lock();
-        let gap = overflow.get_or_insert_with(|| Gap {
-            source: String::new(),
-            from: at,
-            until: at,
-            count: 0,
-        });
-        gap.from = gap.from.min(at);
-        gap.until = gap.until.max(at);
-        gap.count += 1;
-    }
-
-    fn count(&self) -> u64 {
-        self.lock().as_ref().map_or(0, |gap| gap.count)
-    }
-
-    fn take(&self, source: &str) -> Option<Event> {
-        let mut gap = self.lock().take()?;
-        gap.source = source.to_owned();
-        Some(Event::Gap(Box::new(gap)))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Gap>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// The task that sends a source's events to the observer.
-struct Courier {
-    source: String,
-    clock: String,
-    epoch_ns: u64,
-    waiting: mpsc::Receiver<Reported>,
-    overflow: Arc<Overflow>,
-    closing: Arc<Notify>,
-    left: watch::Sender<u64>,
-    limit: usize,
-    /// The events without a receipt, from number `first` on.
-    kept: VecDeque<SeenEvent>,
-    first: u64,
-    /// Callers that wait for a receipt, each with the number of its event.
-    urgent: VecDeque<(u64, oneshot::Sender<()>)>,
-}
-
-struct Reported {
-    event: Event,
-    /// Notified when the event has its receipt.
-    receipt: Option<oneshot::Sender<()>>,
-}
-
-impl Courier {
-    async fn run(mut self, address: SocketAddr) {
-        let dial = Endpoint::from_shared(format!("http://{address}"))
-            .expect("a socket address makes an address")
-            .connect_timeout(PATIENCE);
-        let mut pause = FIRST_PAUSE;
-        while !self.is_done() {
-            let before = self.first;
-            if let Ok(channel) = dial.connect().await {
-                // Whatever ended the connection, events without a receipt are sent again on the next one.
-                let _ = self.stream(ObserverClient::new(channel)).await;
-            }
-            pause = if self.first > before {
-                FIRST_PAUSE
-            } else {
-                (pause * 2).min(LAST_PAUSE)
-            };
-            tokio::select! {
-                () = sleep(pause) => {}
-                () = self.closing.notified() => self.waiting.close(),
-            }
-        }
-    }
-
-    /// Serves one connection until it breaks or every event has its receipt.
-    async fn stream(
-        &mut self,
-        mut client: ObserverClient<tonic::transport::Channel>,
-    ) -> Result<(), Status> {
-        let (line, batches) = mpsc::channel(BATCHES);
-        let mut receipts = client
-            .report(ReceiverStream::new(batches))
-            .await?
-            .into_inner();
-        let mut tick = interval(PERIOD);
-        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut fresh = Vec::with_capacity(BATCH);
-        // The last receipt, and whether an empty batch is waiting for one, which only serves to compare the clocks.
-        let mut heard = None::<HeardReceipt>;
-        let mut asked = false;
-        // How many of the kept events were sent on this connection, and whether the others are due.
-        let mut sent = 0;
-        let mut due = true;
-        while !self.is_done() {
-            let unsent = self.kept.len() - sent;
-            let closed = self.waiting.is_closed();
-            let room = self.kept.len() < self.limit && !(closed && self.waiting.is_empty());
-            // Urgent events share a batch with everything that arrived while the last one was on its way.
-            let urgent = sent == 0 && !self.urgent.is_empty();
-            let ready = unsent >= BATCH || unsent > 0 && (due || closed || urgent);
-            let compared = heard.is_some_and(|heard| now() - heard.heard_ns < COMPARED_FOR);
-            tokio::select! {
-                receipt = receipts.message() => {
-                    let Some(Receipt { next, answered_ns }) = receipt? else { return Ok(()) };
-                    heard = Some(HeardReceipt { answered_ns, heard_ns: now() });
-                    asked = false;
-                    sent -= self.forget(next, sent);
-                }
-                permit = line.reserve(), if ready && (compared || !asked) => {
-                    let Ok(permit) = permit else { return Ok(()) };
-                    if !compared {
-                        asked = true;
-                        permit.send(self.batch(0, Vec::new(), heard));
-                        continue;
-                    }
-                    let events = self.kept.iter().skip(sent).take(BATCH).cloned().collect::<Vec<_>>();
-                    let first = self.first + sent as u64;
-                    sent += events.len();
-                    due = false;
-                    permit.send(self.batch(first, events, heard));
-                }
-                _ = self.waiting.recv_many(&mut fresh, BATCH), if room => self.keep(&mut fresh),
-                _ = tick.tick() => {
-                    due = true;
-                    self.keep(&mut fresh);
-                }
-                () = self.closing.notified() => self.waiting.close(),
-            }
-        }
-        Ok(())
-    }
-
-    fn batch(&self, first: u64, events: Vec<SeenEvent>, heard: Option<HeardReceipt>) -> Batch {
-        Batch {
-            source: self.source.clone(),
-            first,
-            events,
-            clock: self.clock.clone(),
-            epoch_ns: self.epoch_ns,
-            sent_ns: now(),
-            heard,
-        }
-    }
-
-    fn is_done(&self) -> bool {
-        self.kept.is_empty()
-            && self.waiting.is_closed()
-            && self.waiting.is_empty()
-            && self.overflow.count() == 0
-    }
-
-    fn keep(&mut self, fresh: &mut Vec<Reported>) {
-        for Reported { event, receipt } in fresh.drain(..) {
-            let number = self.first + self.kept.len() as u64;
-            self.urgent.extend(receipt.map(|receipt| (number, receipt)));
-            self.kept.push_back(SeenEvent::from(&event));
-        }
-        let dropped = self.overflow.take(&self.source);
-        self.kept.extend(dropped.as_ref().map(SeenEvent::from));
-        self.left.send_replace(self.kept.len() as u64);
-    }
-
-    /// Forgets events before number `next`, if they are among the `sent` ones, and returns how many.
-    fn forget(&mut self, next: u64, sent: usize) -> usize {
-        let count = usize::try_from(next.saturating_sub(self.first))
-            .unwrap_or(usize::MAX)
-            .min(sent);
-        self.kept.drain(..count);
-        self.first += count as u64;
-        while let Some((_, receipt)) = self.urgent.pop_front_if(|(number, _)| *number < self.first)
-        {
-            // A caller may have stopped waiting.
-            let _ = receipt.send(());
-        }
-        self.left.send_replace(self.kept.len() as u64);
-        count
-    }
-}
-
 /// CLOCK_MONOTONIC, in nanoseconds.
 fn now() -> u64 {
     nanoseconds(Clock::since(0).elapsed())
@@ -486,22 +219,16 @@ fn unreadable(source: &str, error: &Unreadable) -> Event {
 }
 
 const SOURCES: usize = 1 << 15;
-const BATCH: usize = 1000;
-const BATCHES: usize = 4;
 const BATCH_BYTES: usize = 64 << 20;
-const PERIOD: Duration = Duration::from_millis(100);
-/// How long a receipt can be used to compare the clocks: 1 s, in nanoseconds.
-const COMPARED_FOR: u64 = 1_000_000_000;
-const PATIENCE: Duration = Duration::from_secs(1);
-const FIRST_PAUSE: Duration = Duration::from_millis(20);
-const LAST_PAUSE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::{TcpListener, ToSocketAddrs};
+    use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
     use tidemark_proto::event::{MachineChange, Milestone};
+    use tidemark_proto::wire::SeenEvent;
     use tokio::runtime::{Builder, Runtime};
+    use tokio::sync::watch;
     use tokio::task::yield_now;
     use tokio_stream::wrappers::TcpListenerStream;
     use tonic::transport::Server;

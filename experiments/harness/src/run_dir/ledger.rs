@@ -127,6 +127,22 @@ impl<F: Borrow<RunDir>> Ledger<F> {
         self.stuck.subscribe()
     }
 
+    /// Makes it a sink that is compiled in this crate, and not in its callers, which are optimized less.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_sink(self) -> Box<dyn Sink> {
+        boxed(Ledger {
+            of: PhantomData,
+            folder: self.folder,
+            tables: self.tables,
+            receipts: self.receipts,
+            corrections: self.corrections,
+            reached: self.reached,
+            refused: self.refused,
+            stuck: self.stuck,
+        })
+    }
+
     fn over(folder: &RunDir, tables: Tables<Growing>, receipts: Growing, begun: &Begun) -> Self {
         Self {
             of: PhantomData,
@@ -208,6 +224,11 @@ impl<F: Borrow<RunDir> + 'static> Sink for Ledger<F> {
         }
         written
     }
+}
+
+#[inline(never)]
+fn boxed(ledger: Ledger) -> Box<dyn Sink> {
+    Box::new(ledger)
 }
 
 /// Cuts off a partly written last correction.

@@ -24,7 +24,6 @@ use tidemark_node::server::{self, FrontOptions, Fronts, Notes, Protocol, Setting
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Detail, Event};
 use tidemark_proto::id::NodeId;
-use tidemark_proto::routes::Routes;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Stdin};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
@@ -224,7 +223,9 @@ pub async fn netfuzz(
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
     let keep = reporting.as_ref().map_or(Detail::None, |to| to.detail);
-    let line = reporting.as_ref().map(|to| Line::to(to, 0));
+    // While the proxy's own thread encodes a batch of events, the messages that become due would be late.
+    let aside = Aside::start()?;
+    let line = reporting.as_ref().map(|to| aside.line(to));
     let noted = line.clone();
     let note = Arc::new(move |event| {
         if let Some(line) = &noted {
@@ -247,9 +248,8 @@ pub async fn observer(
 ) -> anyhow::Result<()> {
     let mut stuck = ledger.stuck();
     ready()?;
-    let served = Routes::default()
-        .with(service::server(ledger, begun.settled))
-        .serve(listener, Box::pin(shutdown));
+    let served =
+        service::routes(ledger.into_sink(), begun.settled).serve(listener, Box::pin(shutdown));
     tokio::select! {
         served = served => served?,
         Ok(reason) = stuck.wait_for(Option::is_some) => {
@@ -292,6 +292,35 @@ impl Notes for Line {
     fn settle(&self, event: Event) -> Settled {
         let reporter = self.reporter.clone();
         Box::pin(async move { reporter.settle(event).await })
+    }
+}
+
+/// A thread for work that may wait. It ends when this is dropped.
+struct Aside(Option<Runtime>);
+
+impl Aside {
+    fn start() -> io::Result<Self> {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name("reporter")
+            .on_thread_start(|| _ = nice(NICENESS))
+            .enable_all()
+            .build()?;
+        Ok(Self(Some(runtime)))
+    }
+
+    fn line(&self, reporting: &Reporting) -> Line {
+        let _entered = self.0.as_ref().map(Runtime::enter);
+        Line::to(reporting, 0)
+    }
+}
+
+impl Drop for Aside {
+    fn drop(&mut self) {
+        // Dropping a runtime would block, which a task must not.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
     }
 }
 
