@@ -10,6 +10,9 @@ pub mod connection;
 mod detail;
 pub mod event;
 pub mod frames;
+#[cfg(feature = "rpc")]
+#[doc(hidden)]
+pub mod http2;
 pub mod id;
 pub mod message;
 pub mod registry;
