@@ -1,12 +1,19 @@
-//! A timer with microsecond precision: a thread that sleeps exactly until the earliest deadline.
+//! Timers with microsecond precision. The runtime's own has a resolution of 1 ms.
 //!
-//! The runtime's timer has a resolution of 1 ms. This one waits on a futex until an absolute time on CLOCK_MONOTONIC, with the
-//! smallest timer slack that the kernel allows. An earlier deadline interrupts the wait.
+//! [`Timer`] is a thread that waits on a futex until an absolute time on CLOCK_MONOTONIC, with the smallest timer slack that the
+//! kernel allows. An earlier deadline interrupts the wait. Tasks wait for an alarm instead, which wakes their runtime directly.
 
 #![expect(
     clippy::disallowed_methods,
     reason = "the timer is a shell: it owns a thread"
 )]
+
+mod agenda;
+mod alarm;
+
+pub(crate) use agenda::Agenda;
+#[doc(hidden)]
+pub use alarm::Alarm;
 
 use rustix::thread::futex::{Flags, wait_bitset, wake};
 use rustix::thread::{Timespec, set_current_timer_slack};
@@ -32,8 +39,7 @@ impl<T: Send + 'static> Timer<T> {
     ) -> std::io::Result<Self> {
         let shared = Arc::new(Shared {
             queue: Mutex::new(Queue {
-                heap: BinaryHeap::new(),
-                sequence: 0,
+                deadlines: Deadlines::new(),
                 sleeps_until: Duration::ZERO,
                 closed: false,
             }),
@@ -54,13 +60,7 @@ impl<T: Send + 'static> Timer<T> {
     /// Schedules an item for `deadline`, a time as returned by [`now`].
     pub fn schedule(&self, deadline: Duration, item: T) {
         let mut queue = self.shared.queue();
-        let sequence = queue.sequence;
-        queue.sequence += 1;
-        queue.heap.push(Reverse(Waiting {
-            deadline,
-            sequence,
-            item,
-        }));
+        queue.deadlines.push(deadline, item);
         let early = deadline < queue.sleeps_until;
         drop(queue);
         if early {
@@ -95,11 +95,46 @@ struct Shared<T> {
 }
 
 struct Queue<T> {
-    heap: BinaryHeap<Reverse<Waiting<T>>>,
-    sequence: u64,
+    deadlines: Deadlines<T>,
     /// Zero while the thread is awake.
     sleeps_until: Duration,
     closed: bool,
+}
+
+/// Items by deadline, then by age.
+struct Deadlines<T> {
+    heap: BinaryHeap<Reverse<Waiting<T>>>,
+    sequence: u64,
+}
+
+impl<T> Deadlines<T> {
+    fn new() -> Self {
+        Self {
+            heap: BinaryHeap::new(),
+            sequence: 0,
+        }
+    }
+
+    fn push(&mut self, deadline: Duration, item: T) {
+        let sequence = self.sequence;
+        self.sequence += 1;
+        self.heap.push(Reverse(Waiting {
+            deadline,
+            sequence,
+            item,
+        }));
+    }
+
+    fn first(&self) -> Option<Duration> {
+        self.heap.peek().map(|Reverse(waiting)| waiting.deadline)
+    }
+
+    /// Moves the items that are due by `now` to `due`.
+    fn take(&mut self, now: Duration, due: &mut Vec<T>) {
+        while self.first().is_some_and(|deadline| deadline <= now) {
+            due.extend(self.heap.pop().map(|Reverse(waiting)| waiting.item));
+        }
+    }
 }
 
 struct Waiting<T> {
@@ -129,18 +164,13 @@ impl<T> Shared<T> {
             if queue.closed {
                 return;
             }
-            let now = now();
-            while let Some(Reverse(next)) = queue.heap.peek()
-                && next.deadline <= now
-            {
-                due.extend(queue.heap.pop().map(|Reverse(waiting)| waiting.item));
-            }
+            queue.deadlines.take(now(), &mut due);
             if !due.is_empty() {
                 drop(queue);
                 release(due.drain(..));
                 continue;
             }
-            let next = queue.heap.peek().map(|Reverse(waiting)| waiting.deadline);
+            let next = queue.deadlines.first();
             queue.sleeps_until = next.unwrap_or(Duration::MAX);
             let bell = self.bell.load(Ordering::Acquire);
             drop(queue);

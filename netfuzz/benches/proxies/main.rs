@@ -12,10 +12,15 @@ mod table;
 
 use clap::{Parser, Subcommand};
 use load::{Load, Sample};
+use mimalloc::MiMalloc;
 use side::{Rival, Side};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::runtime::Builder;
+
+/// As in the programs `netfuzz` and `tidemark`.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// Compares the fault proxy with other proxies, which take turns in every round.
 #[derive(Parser)]

@@ -8,9 +8,10 @@ use http::HeaderMap;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tidemark_proto::connection::Connection;
+use tidemark_proto::http2::Outlet;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 pub(super) enum Outgoing {
@@ -66,7 +67,7 @@ impl Outgoing {
         let sent = match self {
             Self::Whole(data, trailers) => whole(&mut stream, data, trailers),
             Self::Released(release) => {
-                tokio::spawn(release.carry(stream));
+                tokio::spawn(release.carry(Outlet::new(stream)));
                 return;
             }
         };
@@ -115,23 +116,6 @@ async fn forward(mut body: RecvStream, caller: Arc<Connection>, outbox: Arc<Outb
         }
     };
     outbox.finish(last);
-}
-
-/// Waits until the receiver accepts more data. Returns `false` if it never will.
-async fn has_room(stream: &mut SendStream<Bytes>) -> bool {
-    poll_fn(|context| {
-        while stream.capacity() == 0 {
-            if stream.poll_reset(context).is_ready() {
-                return Poll::Ready(false);
-            }
-            match ready!(stream.poll_capacity(context)) {
-                Some(Ok(_)) => {}
-                Some(Err(_)) | None => return Poll::Ready(false),
-            }
-        }
-        Poll::Ready(true)
-    })
-    .await
 }
 
 /// Allows the sender of a body to send this many bytes more.
@@ -184,6 +168,16 @@ pub(super) struct Held {
     /// Only the first copy of a message has one.
     pub(super) ticket: Option<Ticket>,
     pub(super) _room: Option<OwnedSemaphorePermit>,
+}
+
+impl Held {
+    /// Reports that the message is forwarded at this time on CLOCK_MONOTONIC, and returns it.
+    fn deliver(self, at: Duration) -> Bytes {
+        if let Some(ticket) = self.ticket {
+            ticket.delivered(at);
+        }
+        self.frame
+    }
 }
 
 impl Outbox {
@@ -256,27 +250,31 @@ impl Outbox {
             state.reader = Some(context.waker().clone());
             return Poll::Pending;
         }
+        let now = timer::now();
+        if state.ready.len() == 1
+            && let Some(held) = state.ready.pop_front()
+        {
+            drop(state);
+            return Poll::Ready(Piece::Data(held.deliver(now)));
+        }
         let mut bytes = 0;
         let fits = |held: &&Held| {
             bytes += held.frame.len();
             bytes <= BATCH_BYTES
         };
         let count = state.ready.iter().take_while(fits).count().max(1);
-        let mut batch: Vec<Held> = state.ready.drain(..count).collect();
+        let batch: Vec<Held> = state.ready.drain(..count).collect();
         drop(state);
-        let data = match &mut batch[..] {
-            [one] => std::mem::take(&mut one.frame),
-            all => {
+        let data = match <[Held; 1]>::try_from(batch) {
+            Ok([one]) => one.deliver(now),
+            Err(all) => {
                 let mut data = BytesMut::with_capacity(BATCH_BYTES.min(bytes));
-                all.iter()
-                    .for_each(|held| data.extend_from_slice(&held.frame));
+                for held in all {
+                    data.extend_from_slice(&held.deliver(now));
+                }
                 data.freeze()
             }
         };
-        let now = timer::now();
-        for ticket in batch.into_iter().filter_map(|held| held.ticket) {
-            ticket.delivered(now);
-        }
         Poll::Ready(Piece::Data(data))
     }
 
@@ -294,34 +292,35 @@ pub(super) struct Release {
 
 impl Release {
     /// Sends what is due, until the messages end or the receiver goes away.
-    async fn carry(mut self, mut stream: SendStream<Bytes>) {
+    async fn carry(mut self, mut outlet: Outlet) {
         loop {
-            let piece = poll_fn(|context| match stream.poll_reset(context) {
+            let piece = poll_fn(|context| match outlet.stream.poll_reset(context) {
                 Poll::Ready(_) => Poll::Ready(None),
                 Poll::Pending => self.outbox.poll_next(context).map(Some),
             });
             let sent = match piece.await {
                 None => return,
                 Some(Piece::Data(data)) => {
-                    stream.reserve_capacity(1);
-                    if !data.is_empty() {
-                        tokio::select! {
-                            biased;
-                            has_room = has_room(&mut stream) => if !has_room { return },
-                            reason = self.outbox.broken() => return stream.send_reset(reason),
-                        }
+                    tokio::select! {
+                        biased;
+                        has_room = outlet.has_room(data.len()) => if !has_room { return },
+                        reason = self.outbox.broken() => return outlet.stream.send_reset(reason),
                     }
                     if let Some(source) = &mut self.source {
                         release(source, data.len());
                     }
-                    match stream.send_data(data, false) {
+                    match outlet.stream.send_data(data, false) {
                         Ok(()) => continue,
                         failed => failed,
                     }
                 }
-                Some(Piece::End(End::Finished(Some(trailers)))) => stream.send_trailers(trailers),
-                Some(Piece::End(End::Finished(None))) => stream.send_data(Bytes::new(), true),
-                Some(Piece::End(End::Broken(reason))) => return stream.send_reset(reason),
+                Some(Piece::End(End::Finished(Some(trailers)))) => {
+                    outlet.stream.send_trailers(trailers)
+                }
+                Some(Piece::End(End::Finished(None))) => {
+                    outlet.stream.send_data(Bytes::new(), true)
+                }
+                Some(Piece::End(End::Broken(reason))) => return outlet.stream.send_reset(reason),
             };
             if let Err(error) = sent {
                 tracing::debug!(%error, "the receiver of a body went away");

@@ -1,7 +1,6 @@
 //! One call: applies the fate of its request, then that of its response.
 
 use super::body::Outgoing;
-use super::judge::Ticket;
 use super::link::{Counted, Link};
 use super::message::{Broken, Message, Opening, Reader, corrupted};
 use super::stream::{Interruption, Numbers, Pump};
@@ -15,6 +14,7 @@ use h2::{Reason, RecvStream};
 use http::request::Parts;
 use http::{HeaderMap, Request, Response, StatusCode};
 use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_proto::connection::Connection;
@@ -25,27 +25,41 @@ use tidemark_proto::status::{status, unreached};
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Code, Status};
 
+type Responded = Result<Response<RecvStream>, Failure>;
 type Answered = Result<Response<Outgoing>, Broken>;
 
-pub(super) async fn answer(
-    link: Arc<Link>,
-    sender: Arc<Connection>,
-    upstream: Arc<Upstream>,
-    request: Request<RecvStream>,
-    mut answer: SendResponse<Bytes>,
-) {
-    let mut call = sender.begin();
-    let passed = async {
-        match &call {
-            Ok(_) => pass(link, &sender, upstream, request).await,
-            Err(full) => Err(Broken::Refused(Refused::Full(*full))),
+/// A connection to a link.
+pub(super) struct Caller {
+    pub(super) link: Arc<Link>,
+    /// Its limits cover both messages of a call.
+    pub(super) connection: Arc<Connection>,
+    /// Its connection to the receiver.
+    pub(super) upstream: Upstream,
+}
+
+/// A request. Its head is in a box, because every future that it passes through would otherwise hold a copy.
+pub(super) struct Asked(Box<Parts>, RecvStream);
+
+impl From<Request<RecvStream>> for Asked {
+    fn from(request: Request<RecvStream>) -> Self {
+        let (parts, body) = request.into_parts();
+        Self(Box::new(parts), body)
+    }
+}
+
+pub(super) async fn answer(caller: Arc<Caller>, asked: Asked, mut answer: SendResponse<Bytes>) {
+    let mut call = caller.connection.begin();
+    let answered = match &call {
+        Err(full) => Err(Broken::Refused(Refused::Full(*full))),
+        Ok(_) => {
+            let mut passed = pin!(pass(&caller, asked));
+            tokio::select! {
+                biased;
+                answered = &mut passed => answered,
+                // The caller gave up, or is gone.
+                _ = poll_fn(|context| answer.poll_reset(context)) => return,
+            }
         }
-    };
-    let answered = tokio::select! {
-        biased;
-        answered = passed => answered,
-        // The caller gave up, or is gone.
-        _ = poll_fn(|context| answer.poll_reset(context)) => return,
     };
     let share = call.as_mut().ok().map(|call| call.answer(0));
     let (parts, mut body) = match answered {
@@ -63,17 +77,14 @@ pub(super) async fn answer(
     }
 }
 
-async fn pass(
-    link: Arc<Link>,
-    sender: &Arc<Connection>,
-    upstream: Arc<Upstream>,
-    request: Request<RecvStream>,
-) -> Answered {
-    let (parts, body) = request.into_parts();
+async fn pass(caller: &Arc<Caller>, Asked(parts, body): Asked) -> Answered {
+    let (link, sender) = (&*caller.link, &caller.connection);
     let classified = classify(parts.uri.path()).filter(|_| is_grpc(&parts.headers));
     let Some((shape, method)) = classified.map(|(shape, name)| (shape, link.method(name))) else {
-        let request = Request::from_parts(parts, Outgoing::untouched(body, sender));
-        return match upstream.send(request).await {
+        return match (caller.upstream)
+            .send(parts, Outgoing::untouched(body, sender))
+            .await
+        {
             Ok(response) => Ok(response.map(|body| Outgoing::untouched(body, sender))),
             Err(failure) => refused(failure, link.to),
         };
@@ -83,8 +94,7 @@ async fn pass(
         given: number(&parts.headers),
         method,
         link,
-        sender,
-        upstream,
+        caller,
     };
     let mut reader = call.reader(body);
     let opening = match shape {
@@ -92,24 +102,28 @@ async fn pass(
         Shape::Peer => Opening::Begun(Vec::new()),
         Shape::Unknown => reader.open(Some(call.patience(Direction::Request))).await?,
     };
-    match opening {
-        Opening::Whole(Some(message), _) => call.single(parts, message).await,
-        Opening::Whole(None, _) => {
+    let message = match opening {
+        Opening::Whole(message, _) => message,
+        Opening::Begun(seen) => return Box::pin(call.many(parts, reader, seen)).await,
+    };
+    drop(reader);
+    let response = match message {
+        Some(message) => match call.single(parts, message).await {
+            Ok(response) => response,
+            Err(answered) => return answered,
+        },
+        None => {
             // gRPC ends such a request with an empty piece of data, not with its headers.
-            let request = Request::from_parts(parts, Outgoing::Whole(Some(Bytes::new()), None));
-            let response = call.upstream.send(request).await;
-            call.respond(response).await
+            let body = Outgoing::Whole(Some(Bytes::new()), None);
+            caller.upstream.send(parts, body).await
         }
-        Opening::Begun(seen) => call.many(parts, reader, seen).await,
-    }
+    };
+    call.respond(response).await
 }
 
 struct Call<'a> {
-    link: Arc<Link>,
-    /// The caller's connection, whose limits cover both messages of the call.
-    sender: &'a Arc<Connection>,
-    /// The caller's connection to the receiver.
-    upstream: Arc<Upstream>,
+    link: &'a Link,
+    caller: &'a Arc<Caller>,
     shape: Shape,
     /// The number that the caller gave its first message.
     given: Option<u64>,
@@ -117,40 +131,38 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
-    async fn single(self, parts: Parts, message: Message) -> Answered {
+    /// Sends a request of one message. Fails with what the caller gets instead, if a rule ends the call.
+    async fn single(&self, parts: Box<Parts>, message: Message) -> Result<Responded, Answered> {
         let k = self.numbers(Direction::Request).next();
-        let mut lane = self.link.lane(&self.method, Direction::Request);
         let judge = &self.link.judge;
-        let (fate, ticket) = judge.judge(&mut lane, k, &message);
-        let ticket = match self.unless_intercepted(&fate, ticket).await {
-            Ok(ticket) => ticket,
-            Err(answered) => return answered,
-        };
+        let (fate, ticket) = judge.judge(&mut self.method.lane(Direction::Request), k, &message);
+        if !passes(&fate) {
+            drop(ticket);
+            return Err(Box::pin(self.intercept(&fate)).await);
+        }
         let frame = message.frame.keep();
         if let [copy] = &fate.copies[..]
             && copy.delay.is_zero()
         {
             ticket.delivered(timer::now());
-            let frame = corrupted(&frame, copy.corruption);
-            let request = Request::from_parts(parts, Outgoing::Whole(Some(frame), None));
-            let response = self.upstream.send(request).await;
-            return self.respond(response).await;
+            let body = Outgoing::Whole(Some(corrupted(frame, copy.corruption)), None);
+            return Ok(self.caller.upstream.send(parts, body).await);
         }
         let mut ticket = Some(ticket);
         let (sender, mut answers) = mpsc::channel(1);
         for copy in fate.copies {
-            let frame = corrupted(&frame, copy.corruption);
-            let request = Request::from_parts(parts.clone(), Outgoing::Whole(Some(frame), None));
-            let (judge, upstream) = (self.link.judge.clone(), self.upstream.clone());
+            let body = Outgoing::Whole(Some(corrupted(frame.clone(), copy.corruption)), None);
+            let (parts, caller) = (parts.clone(), self.caller.clone());
             let (sender, ticket) = (sender.clone(), ticket.take());
             // In its own task, so that a message in flight arrives even if the caller gives up.
             tokio::spawn(async move {
+                let judge = &caller.link.judge;
                 judge.delay(message.arrival, copy.delay).await;
                 let abandoned = sender.is_closed();
                 if let Some(ticket) = ticket {
                     ticket.delivered(timer::now());
                 }
-                let response = upstream.send(request);
+                let response = caller.upstream.send(parts, body);
                 if abandoned {
                     // Nobody waits for the response, but the receiver gets time to act on the request.
                     drop(tokio::time::timeout(judge.limits.hang, response).await);
@@ -163,24 +175,23 @@ impl Call<'_> {
             });
         }
         drop(sender);
-        let response = answers.recv().await.unwrap_or_else(|| Err(Failure::gone()));
-        self.respond(response).await
+        Ok(answers.recv().await.unwrap_or_else(|| Err(Failure::gone())))
     }
 
-    async fn many(self, parts: Parts, reader: Reader, seen: Vec<Message>) -> Answered {
+    async fn many(&self, parts: Box<Parts>, reader: Reader, seen: Vec<Message>) -> Answered {
         let numbers = self.numbers(Direction::Request);
         let lane = self.link.lane(&self.method, Direction::Request);
         let (interrupt, interrupted) = oneshot::channel();
-        let (pump, outbox) = Pump::new(&self.link, lane, numbers, Some(interrupt));
+        let (pump, outbox) = Pump::new(self.link, lane, numbers, Some(interrupt));
         tokio::spawn(pump.run(reader, seen));
         let sent = outbox.clone();
-        let request = Request::from_parts(parts, Outgoing::released(outbox));
+        let body = Outgoing::released(outbox);
         let (mut sender, answer) = oneshot::channel();
-        let upstream = self.upstream.clone();
+        let caller = self.caller.clone();
         // In its own task, so that a message in flight arrives even if the caller gives up.
         tokio::spawn(async move {
             tokio::select! {
-                response = upstream.send(request) => drop(sender.send(response)),
+                response = caller.upstream.send(parts, body) => drop(sender.send(response)),
                 // After the last message, the receiver learns that the caller gave up.
                 () = async { sender.closed().await; sent.closed().await } => {}
             }
@@ -197,7 +208,7 @@ impl Call<'_> {
         }
     }
 
-    async fn respond(self, response: Result<Response<RecvStream>, Failure>) -> Answered {
+    async fn respond(&self, response: Responded) -> Answered {
         let (parts, body) = match response {
             Ok(response) => response.into_parts(),
             Err(failure) => return refused(failure, self.link.to),
@@ -206,7 +217,7 @@ impl Call<'_> {
             // It comes from an HTTP server that does not speak gRPC.
             return Ok(Response::from_parts(
                 parts,
-                Outgoing::untouched(body, self.sender),
+                Outgoing::untouched(body, &self.caller.connection),
             ));
         }
         let judge = &self.link.judge;
@@ -215,10 +226,14 @@ impl Call<'_> {
             Shape::Unary => reader.open(None).await,
             Shape::Unknown => reader.open(Some(self.patience(Direction::Response))).await,
             // The final status of a stream does not count as a message.
-            Shape::Peer => return Ok(Response::from_parts(parts, reader.untouched(self.sender))),
+            Shape::Peer => {
+                return Ok(Response::from_parts(
+                    parts,
+                    reader.untouched(&self.caller.connection),
+                ));
+            }
         };
         let mut numbers = self.numbers(Direction::Response);
-        let mut lane = self.link.lane(&self.method, Direction::Response);
         let (message, trailers) = match opening {
             // RESOURCE_EXHAUSTED would mean that the request was not carried out.
             Err(Broken::Refused(refused)) if !self.method.reads() => {
@@ -228,7 +243,8 @@ impl Call<'_> {
             Err(broken) => return Err(broken),
             Ok(Opening::Whole(message, trailers)) => (message, trailers),
             Ok(Opening::Begun(seen)) => {
-                let (pump, outbox) = Pump::new(&self.link, lane, numbers, None);
+                let lane = self.link.lane(&self.method, Direction::Response);
+                let (pump, outbox) = Pump::new(self.link, lane, numbers, None);
                 tokio::spawn(pump.run(reader, seen));
                 let body = Outgoing::released(outbox);
                 return Ok(Response::from_parts(parts, body));
@@ -236,16 +252,17 @@ impl Call<'_> {
         };
         // A bare status, without a message, is delayed and lost like any other response.
         let message = message.unwrap_or_else(Message::none);
-        let (fate, ticket) = judge.judge(&mut lane, numbers.next(), &message);
-        let ticket = match self.unless_intercepted(&fate, ticket).await {
-            Ok(ticket) => ticket,
-            Err(answered) => return answered,
-        };
+        let k = numbers.next();
+        let (fate, ticket) = judge.judge(&mut self.method.lane(Direction::Response), k, &message);
+        if !passes(&fate) {
+            drop(ticket);
+            return Box::pin(self.intercept(&fate)).await;
+        }
         // A call has only one response, so further copies are dropped.
         let copy = &fate.copies[0];
         judge.delay(message.arrival, copy.delay).await;
         ticket.delivered(timer::now());
-        let frame = Some(corrupted(&message.frame.keep(), copy.corruption));
+        let frame = Some(corrupted(message.frame.keep(), copy.corruption));
         let body = Outgoing::Whole(frame.filter(|frame| !frame.is_empty()), trailers);
         Ok(Response::from_parts(parts, body))
     }
@@ -259,7 +276,11 @@ impl Call<'_> {
     }
 
     fn reader(&self, body: RecvStream) -> Reader {
-        Reader::new(body, self.sender, self.link.judge.limits.message_bytes)
+        Reader::new(
+            body,
+            &self.caller.connection,
+            self.link.judge.limits.message_bytes,
+        )
     }
 
     /// A response has the number of its call. Without one, messages are counted per direction.
@@ -270,19 +291,23 @@ impl Call<'_> {
         }
     }
 
-    /// Returns the ticket if a copy of the message passes, otherwise what the caller gets instead.
-    async fn unless_intercepted(&self, fate: &Fate, ticket: Ticket) -> Result<Ticket, Answered> {
+    /// Returns what the caller gets in place of a message that does not pass.
+    async fn intercept(&self, fate: &Fate) -> Answered {
         match (fate.verdict(), &fate.answer) {
-            (Verdict::Delivered | Verdict::Duplicated, _) => return Ok(ticket),
-            (Verdict::Answered, Some(answer)) => return Err(Ok(intercepted(answer))),
-            (Verdict::Answered | Verdict::Reset, _) => drop(ticket),
-            (Verdict::Lost, _) => {
-                drop(ticket);
-                // Usually, the caller gives up first.
-                tokio::time::sleep(self.link.judge.limits.hang).await;
-            }
+            (Verdict::Answered, Some(answer)) => return Ok(intercepted(answer)),
+            // Usually, the caller gives up first.
+            (Verdict::Lost, _) => tokio::time::sleep(self.link.judge.limits.hang).await,
+            (Verdict::Answered | Verdict::Reset | Verdict::Delivered | Verdict::Duplicated, _) => {}
         }
-        Err(Err(Reason::CANCEL.into()))
+        Err(Reason::CANCEL.into())
+    }
+}
+
+/// Whether a copy of the message passes.
+fn passes(fate: &Fate) -> bool {
+    match fate.verdict() {
+        Verdict::Delivered | Verdict::Duplicated => true,
+        Verdict::Answered | Verdict::Reset | Verdict::Lost => false,
     }
 }
 

@@ -6,10 +6,9 @@ use super::{Journal, Limits};
 use crate::fate::Fate;
 use crate::schedule::{Carried, LaneId, Network};
 use crate::spec::Spec;
-use crate::timer::{self, Timer};
+use crate::timer::{self, Agenda};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::Waker;
 use std::time::Duration;
 use tidemark_proto::connection::{Connections, LOOK};
 use tidemark_proto::event::{Detail, Direction, Event, Passage, Verdict};
@@ -20,7 +19,7 @@ use tokio::sync::oneshot;
 /// The state that all links share.
 pub(super) struct Judge {
     state: Mutex<State>,
-    timer: Timer<Due>,
+    agenda: Agenda<Due>,
     journal: Journal,
     pub(super) limits: Limits,
     pub(super) connections: Arc<Connections>,
@@ -38,7 +37,7 @@ struct State {
 }
 
 impl Judge {
-    /// Creates a judge that lets everything pass until a network is loaded.
+    /// Creates a judge that lets everything pass until a network is loaded. Panics outside a tokio runtime.
     pub(super) fn new(journal: Journal, limits: Limits) -> std::io::Result<Self> {
         raise_file_limit();
         let network = Network::new(0, &Spec::perfect(Vec::new()));
@@ -48,7 +47,7 @@ impl Judge {
                 generation: 0,
                 epoch: timer::now(),
             }),
-            timer: Timer::start(release)?,
+            agenda: Agenda::start(release)?,
             journal,
             limits,
             connections: Connections::new(limits.connections),
@@ -157,15 +156,15 @@ impl Judge {
             return;
         }
         let (sender, due) = oneshot::channel();
-        self.timer
+        self.agenda
             .schedule(since.saturating_add(delay), Due::Wake(sender));
-        // The timer always answers, because it outlives this future.
+        // The agenda always answers, because it outlives this future.
         let _ = due.await;
     }
 
     /// Releases an announced message at `deadline`, a time on CLOCK_MONOTONIC.
     pub(super) fn hold(&self, deadline: Duration, outbox: Arc<Outbox>, held: Held) {
-        self.timer.schedule(deadline, Due::Release(outbox, held));
+        self.agenda.schedule(deadline, Due::Release(outbox, held));
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -244,14 +243,14 @@ enum Due {
     Release(Arc<Outbox>, Held),
 }
 
-fn release(batch: std::vec::Drain<'_, Due>) {
-    let mut readers: Vec<Waker> = Vec::new();
-    for due in batch {
-        match due {
-            // The task that waited may be gone.
-            Due::Wake(sender) => drop(sender.send(())),
-            Due::Release(outbox, held) => readers.extend(outbox.release(held)),
+fn release(due: Due) {
+    match due {
+        // The task that waited may be gone.
+        Due::Wake(sender) => drop(sender.send(())),
+        Due::Release(outbox, held) => {
+            if let Some(reader) = outbox.release(held) {
+                reader.wake();
+            }
         }
     }
-    readers.into_iter().for_each(Waker::wake);
 }

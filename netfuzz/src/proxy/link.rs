@@ -1,16 +1,16 @@
 //! One directed link: a listener for its sender, the address of its receiver, and its message counts.
 
+use super::call::{self, Caller};
 use super::judge::{Judge, Lane};
+use super::tcp;
 use super::upstream::Upstream;
-use super::{call, tcp};
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use h2::server::Builder;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_proto::event::Direction;
+use tidemark_proto::http2::{CONNECTION_WINDOW, HEADER_BYTES, STREAM_WINDOW};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
 use tidemark_proto::socket::Socket;
@@ -86,8 +86,13 @@ impl Link {
         if let Some(counted) = methods.get(name) {
             return counted.clone();
         }
+        let shared: Arc<str> = name.into();
+        let lane = |direction| Lane::new(self.from, self.to, shared.clone(), direction);
         let counted = Arc::new(Counted {
-            name: name.into(),
+            lanes: [Direction::Request, Direction::Response]
+                .map(lane)
+                .map(Mutex::new),
+            name: shared,
             requests: AtomicU64::new(0),
             responses: AtomicU64::new(0),
             messages: Default::default(),
@@ -135,11 +140,15 @@ impl Link {
         }
     }
 
-    /// Handles the calls of a connection in one task, so that messages due together are read and written together.
+    /// Handles the calls of a connection, each in a task that ends with the connection at the latest.
     async fn answer(self: Arc<Self>, stream: TcpStream) -> Result<(), h2::Error> {
         let limits = self.judge.limits.connections;
-        let sender = self.judge.connections.open();
-        let upstream = Arc::new(Upstream::new(self.clone()));
+        let caller = Arc::new(Caller {
+            connection: self.judge.connections.open(),
+            upstream: Upstream::new(self.clone()),
+            link: self.clone(),
+        });
+        // The windows limit only bodies that pass untouched, because messages are read at once.
         let mut connection = Builder::new()
             .initial_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
@@ -149,29 +158,21 @@ impl Link {
             .max_concurrent_reset_streams(limits.calls() as usize)
             .max_pending_accept_reset_streams(limits.cancelled as usize)
             .max_local_error_reset_streams(Some(limits.cancelled as usize))
-            .handshake(Socket::new(stream, Arc::clone(&sender)))
+            .handshake(Socket::new(stream, Arc::clone(&caller.connection)))
             .await?;
-        let mut calls = FuturesUnordered::new();
-        loop {
-            tokio::select! {
-                biased;
-                Some(()) = calls.next() => {}
-                accepted = connection.accept() => match accepted {
-                    Some(accepted) => {
-                        let (request, answer) = accepted?;
-                        let (link, sender) = (self.clone(), sender.clone());
-                        calls.push(call::answer(link, sender, upstream.clone(), request, answer));
-                    }
-                    None => return Ok(()),
-                },
-            }
+        while let Some(accepted) = connection.accept().await {
+            let (request, answer) = accepted?;
+            tokio::spawn(call::answer(caller.clone(), request.into(), answer));
         }
+        Ok(())
     }
 }
 
 /// Counts the messages of a method that arrive without a number.
 pub(super) struct Counted {
     name: Arc<str>,
+    /// The lanes that unary calls share, so that each need not look them up.
+    lanes: [Mutex<Lane>; 2],
     requests: AtomicU64,
     responses: AtomicU64,
     /// On a TCP link: the messages in each direction, without retransmissions.
@@ -181,6 +182,11 @@ pub(super) struct Counted {
 }
 
 impl Counted {
+    pub(super) fn lane(&self, direction: Direction) -> MutexGuard<'_, Lane> {
+        let lane = self.lanes[direction as usize].lock();
+        lane.unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(super) fn reads(&self) -> bool {
         [Method::Get, Method::Scan]
             .map(Method::name)
@@ -212,10 +218,6 @@ impl Counted {
     }
 }
 
-/// HTTP/2's flow-control windows, in bytes. They limit only bodies that pass untouched, because messages are read at once.
-pub(super) const STREAM_WINDOW: u32 = 2 << 20;
-pub(super) const CONNECTION_WINDOW: u32 = 8 << 20;
-pub(super) const HEADER_BYTES: u32 = 16 << 10;
 const RETRY: Duration = Duration::from_millis(50);
 const TCP: &str = "tcp";
 const OTHER: &str = "/other";

@@ -48,9 +48,9 @@ impl From<Reason> for Broken {
 }
 
 /// Corrupts the payload of a frame, but not its prefix.
-pub(super) fn corrupted(frame: &Bytes, corruption: Option<Corruption>) -> Bytes {
+pub(super) fn corrupted(frame: Bytes, corruption: Option<Corruption>) -> Bytes {
     let Some(corruption) = corruption else {
-        return frame.clone();
+        return frame;
     };
     let mut frame = BytesMut::from(&frame[..]);
     if let Some(payload) = frame.get_mut(PREFIX..) {
@@ -97,7 +97,8 @@ impl Reader {
         loop {
             let next = match patience {
                 None => self.next().await,
-                Some(patience) => match tokio::time::timeout(patience, self.next()).await {
+                Some(patience) => match Box::pin(tokio::time::timeout(patience, self.next())).await
+                {
                     Ok(next) => next,
                     Err(_) => return Ok(Opening::Begun(first.into_iter().collect())),
                 },

@@ -8,6 +8,7 @@ use super::message::{Broken, Message, Part, Reader, corrupted};
 use crate::fate::Answer;
 use crate::timer;
 use h2::Reason;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -95,11 +96,12 @@ impl Pump {
             }
         }
         let outbox = self.outbox.clone();
+        let mut closed = pin!(outbox.closed());
         loop {
             let next = tokio::select! {
                 biased;
                 next = reader.next() => next,
-                () = outbox.closed() => return,
+                () = &mut closed => return,
             };
             match next {
                 Ok(Part::Message(message)) => {
@@ -112,7 +114,7 @@ impl Pump {
                         // No message of the stream arrived, so its end does not arrive either.
                         tokio::select! {
                             () = tokio::time::sleep(self.judge.limits.hang) => {}
-                            () = outbox.closed() => {}
+                            () = &mut closed => {}
                         }
                         return outbox.finish(End::Broken(Reason::CANCEL));
                     }
@@ -182,7 +184,7 @@ impl Pump {
         for copy in fate.copies {
             let room = self.room.clone().acquire_many_owned(bytes as u32).await;
             let held = Held {
-                frame: corrupted(&frame, copy.corruption),
+                frame: corrupted(frame.clone(), copy.corruption),
                 ticket: ticket.take(),
                 _room: room.ok(),
             };
