@@ -1,9 +1,13 @@
-//! The thread that owns the replica. It handles inputs in batches and syncs once per batch.
+//! Owns the replica. It handles inputs in batches and syncs once per batch.
+//!
+//! The driver has a thread, so that sockets are served while it waits for the disk or works through a long queue. Waking that thread
+//! costs more than most inputs do, so a few inputs that cannot block are handled by the task that would wake it.
 
 use super::Reporter;
 use super::outbox::Delivery;
 use super::queue::Queue;
 use crate::conditions::{Conditions, Shared};
+use crate::config::Config;
 use crate::durability::{BATCH, Due};
 use crate::input::{Input, Output};
 use crate::partitioner::Change;
@@ -12,8 +16,8 @@ use crate::request::{Code, Enrolled, Refusal, Reply, Request, Ticket};
 use crate::storage::Failed;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tidemark_proto::event::Event;
@@ -38,6 +42,28 @@ pub(super) struct Driver {
     outputs: Vec<Output>,
     /// Whether the outbox has received anything since its task was last woken.
     has_put: bool,
+    /// The orders being handled; empty between batches.
+    batch: Vec<Order>,
+    /// When the thread wakes by itself. `None` until it first sleeps, and after a failure.
+    sleeps_until: Option<Duration>,
+    /// A failure of the storage that the thread has yet to learn.
+    failed: Option<Failed>,
+}
+
+/// Whether a storage engine may keep its caller waiting.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Waits {
+    Never,
+    Sometimes,
+}
+
+impl Waits {
+    pub(super) fn of(config: &Config) -> Self {
+        match config.storage.kind.as_str() {
+            "memory" | "model" => Self::Never,
+            _ => Self::Sometimes,
+        }
+    }
 }
 
 /// A driver's thread, which ends by itself only if the storage fails.
@@ -88,20 +114,29 @@ impl Driver {
             waiting: BTreeMap::new(),
             outputs: Vec::new(),
             has_put: false,
+            batch: Vec::new(),
+            sleeps_until: None,
+            failed: None,
         }
     }
 
     /// Starts the thread and the task that wakes it. The returned receiver resolves when the thread ends for any reason.
     pub(super) fn start(
         self,
+        waits: Waits,
         bells: &mut JoinSet<()>,
     ) -> io::Result<(Inbox, Thread, oneshot::Receiver<()>)> {
         let (alive, died) = oneshot::channel::<()>();
         let (orders, reporter) = (Arc::clone(&self.orders), self.reporter.clone());
         let name = format!("driver {}", self.reporter.id);
+        let driver = Arc::new(Mutex::new(self));
+        let at_hand = match waits {
+            Waits::Never => Arc::downgrade(&driver),
+            Waits::Sometimes => Weak::new(),
+        };
         let thread = thread::Builder::new().name(name).spawn(move || {
             let _alive = alive;
-            self.run()
+            Self::run(driver)
         })?;
         let inbox = Inbox {
             orders,
@@ -109,26 +144,70 @@ impl Driver {
             driver: thread.thread().clone(),
             reporter,
         };
-        bells.spawn(Bell(inbox.clone()).toll());
+        let bell = Bell {
+            inbox: inbox.clone(),
+            at_hand,
+        };
+        bells.spawn(bell.toll());
         Ok((inbox, thread, died))
     }
 
-    fn run(mut self) -> Result<(), Failed> {
+    fn run(driver: Arc<Mutex<Self>>) -> Result<(), Failed> {
+        let lock = || driver.lock().expect("the replica does not panic");
+        lock().take_inventory();
+        loop {
+            let Some(rest) = lock().work()? else {
+                return Ok(());
+            };
+            thread::park_timeout(rest);
+        }
+    }
+
+    fn take_inventory(&self) {
         for stored in self.replica.inventory(self.reporter.clock.elapsed()) {
             self.reporter.note(stored);
         }
-        let mut batch = Vec::with_capacity(BATCH);
-        while self.orders.take(BATCH, &mut batch) {
+    }
+
+    /// Handles orders and alarms until none is left. Returns how long the thread may sleep, or `None` if it is to end.
+    fn work(&mut self) -> Result<Option<Duration>, Failed> {
+        self.sleeps_until = None;
+        self.failed.take().map_or(Ok(()), Err)?;
+        while self.orders.take(BATCH, &mut self.batch) {
             let now = self.reporter.clock.elapsed();
             self.look_at_machine(now);
-            match self.replica.next_timeout() {
-                _ if !batch.is_empty() => self.handle(&mut batch)?,
-                None => thread::park(),
-                Some(due) if due <= now => self.handle(&mut batch)?,
-                Some(due) => thread::park_timeout(due - now),
+            let due = self.replica.next_timeout().unwrap_or(Duration::MAX);
+            if self.batch.is_empty() && due > now {
+                self.sleeps_until = Some(due);
+                return Ok(Some(due - now));
             }
+            self.handle_batch()?;
         }
-        self.replica.sync()
+        self.replica.sync().map(|()| None)
+    }
+
+    /// Handles the queued orders in place of the sleeping thread, if that is quick. Returns whether the thread may sleep on.
+    fn stand_in(&mut self) -> bool {
+        let Some(sleeps_until) = self.sleeps_until else {
+            return false;
+        };
+        self.look_at_machine(self.reporter.clock.elapsed());
+        if !self.conditions.slow_sync.is_zero() || !self.orders.take_all(FEW, &mut self.batch) {
+            return false;
+        }
+        if let Err(failed) = self.handle_batch() {
+            (self.failed, self.sleeps_until) = (Some(failed), None);
+            return false;
+        }
+        let due = self.replica.next_timeout();
+        due.is_none_or(|due| due >= sleeps_until)
+    }
+
+    fn handle_batch(&mut self) -> Result<(), Failed> {
+        let mut batch = std::mem::take(&mut self.batch);
+        let handled = self.handle(&mut batch);
+        self.batch = batch;
+        handled
     }
 
     /// Reads the current machine faults and applies them to the replica.
@@ -331,260 +410,40 @@ impl Inbox {
     }
 }
 
-/// Wakes the driver. Dropping the bell stops the driver.
-struct Bell(Inbox);
+/// Makes the driver handle its orders. Dropping the bell stops the driver.
+struct Bell {
+    inbox: Inbox,
+    /// The driver, unless only its own thread may use it.
+    at_hand: Weak<Mutex<Driver>>,
+}
 
 impl Bell {
-    /// Wakes the driver once for all inputs that arrive in one scheduler pass.
+    /// Acts once for all inputs that arrive in one scheduler pass.
     async fn toll(self) {
         loop {
-            self.0.orders.rung().await;
-            // Let all other ready tasks run first.
-            yield_now().await;
-            self.0.driver.unpark();
+            self.inbox.orders.rung().await;
+            let stand_in = |driver: Arc<Mutex<Driver>>| {
+                driver.try_lock().is_ok_and(|mut driver| driver.stand_in())
+            };
+            if !self.at_hand.upgrade().is_some_and(stand_in) {
+                // Let all other ready tasks run first.
+                yield_now().await;
+                self.inbox.driver.unpark();
+            }
         }
     }
 }
 
 impl Drop for Bell {
     fn drop(&mut self) {
-        self.0.stop();
+        self.inbox.stop();
     }
 }
 
+/// The most inputs that are handled without the thread. More are worth a second core.
+const FEW: usize = 8;
 /// Batches that take longer than this are reported.
 const SLOW: Duration = Duration::from_millis(50);
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::config::{Config, storage};
-    use bytes::Bytes;
-    use serde_json::json;
-    use tidemark_proto::clock::Clock;
-    use tidemark_proto::skew::Skew;
-    use tidemark_proto::wire::{self, StoredVersion};
-    use tokio::sync::oneshot::error::TryRecvError;
-
-    /// Otherwise a power loss could undo an acknowledged write.
-    #[test]
-    fn a_reply_waits_for_the_sync_and_a_request_to_a_peer_does_not() {
-        let mut driver = driver(json!({ "kind": "model" }));
-        let _caller = ask_now(&mut driver, put());
-        let deliveries = delivered(&driver);
-        assert!(matches!(
-            deliveries[..],
-            [Delivery::Send(_, Message::Store(_))]
-        ));
-        driver.handle(&mut Vec::new()).unwrap();
-        let deliveries = delivered(&driver);
-        assert!(matches!(
-            deliveries[..],
-            [Delivery::Reply(_, Reply::Written(_))]
-        ));
-    }
-
-    /// Otherwise replies to reads, and to writes that other replicas have acknowledged, would wait for an extra sync.
-    #[test]
-    fn what_stores_nothing_does_not_wait_for_the_sync_of_its_batch() {
-        let mut driver = driver(json!({ "kind": "model" }));
-        let get = wire::GetRequest {
-            key: "k".to_owned(),
-            ..Default::default()
-        };
-        let [(put, _one), (get, _other)] = [asked(1, put()), asked(2, get.into())];
-        driver.handle(&mut vec![put, get]).unwrap();
-        let deliveries = delivered(&driver);
-        assert!(matches!(
-            deliveries[..],
-            [
-                Delivery::Send(_, Message::Fetch(_)),
-                Delivery::Reply(_, Reply::Got(_)),
-                Delivery::Send(_, Message::Store(_)),
-                Delivery::Reply(_, Reply::Written(_)),
-            ]
-        ));
-    }
-
-    /// Otherwise an engine that never syncs would delay every reply to the end of its batch.
-    #[test]
-    fn nothing_waits_where_nothing_is_to_be_synced() {
-        for storage in [
-            json!({ "kind": "memory" }),
-            json!({ "kind": "model", "sync": "off" }),
-        ] {
-            let mut driver = driver(storage);
-            let _caller = ask_now(&mut driver, put());
-            let deliveries = delivered(&driver);
-            assert!(matches!(
-                deliveries[..],
-                [_, Delivery::Reply(_, Reply::Written(_))]
-            ));
-        }
-    }
-
-    /// Otherwise committed data would stay unsynced until the next write, or every batch would be synced.
-    #[test]
-    fn the_disk_is_given_what_the_kernel_has_once_an_interval() {
-        let interval = json!({ "kind": "model", "sync": "interval", "interval": "1s" });
-        let mut driver = driver(interval);
-        let _caller = ask_now(&mut driver, put());
-        let (replica, mut out) = (&mut driver.replica, Vec::new());
-        let due = [0, 0, 999, 1_000, 1_000, 5_000].map(|now| {
-            let due = replica.end_batch(Duration::from_millis(now), &mut out);
-            (due.unwrap(), out.drain(..).count())
-        });
-        use Due::{Commit, Nothing, Sync};
-        let nothing = (Nothing, 0);
-        let first = (Commit, 1); // The reply waits for the kernel.
-        assert_eq!(due, [first, nothing, nothing, (Sync, 0), nothing, nothing]);
-    }
-
-    /// Otherwise an overloaded node would serve abandoned requests, or waste work that other nodes have done.
-    #[test]
-    fn under_overload_what_has_waited_too_long_is_refused_if_a_client_asks_it() {
-        let mut driver = driver(json!({ "kind": "memory" }));
-        driver.reporter.clock = Clock::since(0);
-        let now = driver.reporter.clock.elapsed();
-        for interval in 0..2 {
-            let at = now + interval * Duration::from_secs(3_600);
-            driver.replica.hear_wait(at, Duration::from_millis(21));
-        }
-        let fetch = wire::Fetch {
-            key: "k".into(),
-            ..Default::default()
-        };
-        // Both have waited since the machine was started.
-        let (asked, _caller) = asked(1, put());
-        let heard = Order {
-            since: Duration::ZERO,
-            input: Input::Message(NodeId::node(2), Message::Fetch(fetch)),
-            caller: None,
-        };
-        let mut orders = vec![asked, heard];
-        driver.handle(&mut orders).unwrap();
-        let deliveries = delivered(&driver);
-        let [
-            Delivery::Send(_, Message::FetchReply(_)),
-            Delivery::Reply(_, Reply::Refused(refusal)),
-        ] = &deliveries[..]
-        else {
-            panic!("{} deliveries", deliveries.len());
-        };
-        assert_eq!(refusal.code, Code::ResourceExhausted);
-    }
-
-    /// Otherwise a client would wait for ever for a node whose driver has died.
-    #[test]
-    fn whoever_waits_for_a_driver_that_has_ended_learns_it() {
-        let driver = driver(json!({ "kind": "memory" }));
-        let (order, mut caller) = asked(1, put());
-        assert!(driver.orders.push(order).is_ok());
-        let (orders, outbox) = (Arc::clone(&driver.orders), Arc::clone(&driver.outbox));
-        drop(driver);
-        assert!(matches!(caller.try_recv(), Err(TryRecvError::Closed)));
-        let (late, _) = asked(2, put());
-        assert!(matches!(orders.push(late), Err(TrySendError::Closed(_))));
-        assert!(!outbox.take(1, &mut Vec::new()));
-    }
-
-    /// If this fails, bits never flip on a real node's disk, or flip again with every other change of its machine.
-    #[test]
-    fn bits_flip_once_and_are_found_by_the_next_read() {
-        let mut driver = driver(json!({ "kind": "model" }));
-        let keys: Vec<Bytes> = (0..100).map(|key: u32| key.to_string().into()).collect();
-        let mut damaged = |machine: Conditions| {
-            driver.machine.set(machine);
-            driver.look_at_machine(Duration::ZERO);
-            let disk = driver.replica.disk();
-            let damaged = keys.iter().filter(|key| disk.load(key).is_err()).count();
-            for key in &keys {
-                disk.store(key, vec![StoredVersion::default()]).unwrap();
-            }
-            damaged
-        };
-        let rot = Conditions {
-            rot: Some(7),
-            ..Conditions::default()
-        };
-        assert_eq!(damaged(rot), 0, "nothing is stored yet");
-        assert!((1..50).contains(&damaged(rot)));
-        assert_eq!(damaged(Conditions::default()), 0);
-    }
-
-    /// If this fails, a drift of the clock that timers use changes nothing on a real node.
-    #[test]
-    fn alarms_are_due_sooner_if_the_clock_of_timers_is_fast() {
-        let mut driver = driver(json!({ "kind": "memory" }));
-        let _caller = ask_now(&mut driver, put());
-        let due = driver.replica.next_timeout().unwrap();
-        driver.machine.set(Conditions {
-            skew: Skew::SteadyDrift(1.0),
-            ..Conditions::default()
-        });
-        driver.look_at_machine(Duration::ZERO);
-        let sooner = driver.replica.next_timeout().unwrap();
-        assert!(2 * sooner - due < Duration::from_nanos(2));
-    }
-
-    /// Makes the driver handle a client request immediately.
-    fn ask_now(driver: &mut Driver, request: Request) -> oneshot::Receiver<Reply> {
-        let (order, caller) = asked(1, request);
-        driver.carry_out(Duration::ZERO, order);
-        caller
-    }
-
-    /// A client's order that has been queued since the clock's epoch.
-    fn asked(ticket: u64, request: Request) -> (Order, oneshot::Receiver<Reply>) {
-        let (ticket, (reply, caller)) = (Ticket(ticket), oneshot::channel());
-        let order = Order {
-            since: Duration::ZERO,
-            input: Input::Request(ticket, request),
-            caller: Some((ticket, Caller::Client(reply))),
-        };
-        (order, caller)
-    }
-
-    fn delivered(driver: &Driver) -> Vec<Delivery> {
-        let mut deliveries = Vec::new();
-        assert!(driver.outbox.take(usize::MAX, &mut deliveries));
-        deliveries
-    }
-
-    /// A driver of n1 in a cluster of two that both hold every key.
-    fn driver(storage_choice: serde_json::Value) -> Driver {
-        let config: Config = serde_json::from_value(json!({
-            "seed": 7, "nodes": ["n1", "n2"], "gateways": [],
-            "partitioner": { "kind": "token-ring" }, "versioning": { "kind": "vector" },
-            "membership": { "kind": "fixed" }, "repair": [], "storage": storage_choice,
-            "replication": { "kind": "strict", "n": 2, "r": 1, "w": 1 }, "limits": {},
-            "admission": { "interval": "1h" },
-        }))
-        .unwrap();
-        let id = NodeId::node(1);
-        let replica = Replica::new(&config, id, 1, storage(&config, id, None).unwrap()).unwrap();
-        let reporter = Reporter {
-            id,
-            clock: Clock::start(),
-            note: None,
-        };
-        let outbox = Arc::new(Queue::new(config.limits.queue));
-        Driver::new(
-            replica,
-            config.limits.queue,
-            outbox,
-            reporter,
-            Shared::default(),
-        )
-    }
-
-    fn put() -> Request {
-        let (key, value) = ("k".to_owned(), "v".into());
-        wire::PutRequest {
-            key,
-            value,
-            ..Default::default()
-        }
-        .into()
-    }
-}
+mod tests;

@@ -4,27 +4,25 @@
 //! the numbering continues across calls. When a call breaks, its messages are lost, as are those queued before the next call. This spares a
 //! returning peer a burst of old messages.
 
-use super::sealed::Sealed;
 use super::{Reporter, ServeError};
 use crate::chance;
 use crate::config::Config;
+use bytes::Bytes;
 use rand::Rng;
 use std::collections::BTreeMap;
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, ready};
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 use tidemark_proto::event::Event;
+use tidemark_proto::http2::{self, Line, Outlet};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire::peer_server::SERVICE_NAME;
 use tokio::sync::mpsc::{Receiver, Sender, channel, error::TrySendError};
 use tokio::task::JoinSet;
-use tokio_stream::Stream;
-use tonic::client::Grpc;
-use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::{Channel, Endpoint};
-use tonic::{Request, Status};
+use tonic::Status;
+use tonic::codegen::http::uri::{Authority, PathAndQuery};
+use tonic::transport::Endpoint;
 
 /// The metadata that names a stream's sender.
 pub(super) const FROM: &str = "tidemark-from";
@@ -53,10 +51,7 @@ impl Links {
                 address: address.clone(),
                 error,
             })?;
-            let peer = endpoint
-                .tcp_nodelay(true)
-                .connect_timeout(LONGEST_PAUSE)
-                .connect_lazy();
+            let peer = Arc::new(Peer::at(&endpoint));
             for &method in Method::PEER {
                 let (queue, waiting) = channel(limit.max(1) as usize);
                 queues.insert((to, method), queue);
@@ -70,7 +65,7 @@ impl Links {
                 };
                 let purpose = format!("pauses of {method} to {to}");
                 let chance = chance::stream(config.seed, &purpose, reporter.id);
-                lanes.spawn(lane.carry(peer.clone(), chance));
+                lanes.spawn(lane.carry(Arc::clone(&peer), chance));
             }
         }
         Ok(Self {
@@ -96,6 +91,26 @@ impl Links {
     }
 }
 
+/// Another node. Its lanes share a connection.
+struct Peer {
+    name: Authority,
+    /// `host:port`.
+    target: Arc<str>,
+    line: Line,
+}
+
+impl Peer {
+    fn at(endpoint: &Endpoint) -> Self {
+        let name = endpoint.uri().authority();
+        let name = name.expect("an address with a scheme has a host").clone();
+        Self {
+            target: format!("{}:{}", name.host(), name.port_u16().unwrap_or(80)).into(),
+            name,
+            line: Line::new(LONGEST_PAUSE),
+        }
+    }
+}
+
 struct Lane {
     to: NodeId,
     method: Method,
@@ -108,13 +123,12 @@ struct Lane {
 
 impl Lane {
     /// Sends messages until the queue is closed and empty.
-    async fn carry(mut self, peer: Channel, mut chance: impl Rng) {
+    async fn carry(mut self, peer: Arc<Peer>, mut chance: impl Rng) {
         let mut failures = 0;
         while self.has_message().await {
             let opened = self.reporter.clock.elapsed();
-            let outcome;
-            (self, outcome) = self.stream(Grpc::new(peer.clone())).await;
-            if let Err(error) = outcome {
+            // In a box, because most lanes never have a message.
+            if let Err(error) = Box::pin(self.stream(&peer)).await {
                 let (from, to, method) = (self.reporter.id, self.to, self.method);
                 tracing::debug!(%from, %to, %method, %error, "a stream to a peer broke");
             }
@@ -148,32 +162,45 @@ impl Lane {
         self.first.is_some()
     }
 
-    /// Opens a call and lends it the lane until the call is over.
-    async fn stream(self, mut grpc: Grpc<Channel>) -> (Self, Result<(), Status>) {
+    /// Opens a call, and passes it messages until it is over.
+    async fn stream(&mut self, peer: &Peer) -> Result<(), Status> {
         let path = format!("/{SERVICE_NAME}/{}", self.method);
         let path = PathAndQuery::try_from(path).expect("method names are letters");
-        let (from, k) = (self.reporter.id.to_string(), self.next_k);
-        let loan = Loan(Arc::new(Mutex::new(Some(self))));
-        let mut request = Request::new(loan.clone());
-        let metadata = request.metadata_mut();
-        metadata.insert(FROM, from.parse().expect("names are letters and digits"));
-        metadata.insert("tidemark-k", k.into());
-        let outcome = match grpc.ready().await {
-            Ok(()) => grpc.client_streaming(request, path, Sealed).await.map(drop),
-            Err(error) => Err(Status::unavailable(error.to_string())),
-        };
-        let lane = loan.lane().take();
-        (lane.expect("only its owner takes a lane back"), outcome)
+        let mut request = http2::request(peer.name.clone(), path);
+        let (headers, from) = (request.headers_mut(), self.reporter.id.to_string());
+        headers.insert(FROM, from.parse().expect("names are letters and digits"));
+        headers.insert("tidemark-k", self.next_k.into());
+        let (response, stream) = peer.line.begin(&peer.target, request).await?;
+        let mut ended = pin!(http2::answer(response));
+        let mut outlet = Outlet::new(stream);
+        tokio::select! {
+            biased;
+            ended = &mut ended => ended.map(drop),
+            () = self.pass_on(&mut outlet) => ended.await.map(drop),
+        }
     }
 
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Message>> {
-        let message = match self.first.take() {
-            Some(message) => message,
-            None => match ready!(self.waiting.poll_recv(cx)) {
-                Some(message) => message,
-                None => return Poll::Ready(None),
-            },
-        };
+    /// Sends messages until the queue is closed and empty, or the call takes no more.
+    async fn pass_on(&mut self, outlet: &mut Outlet) {
+        while self.has_message().await {
+            let mut piece = Vec::new();
+            while piece.len() < PIECE
+                && let Some(message) = self.first.take().or_else(|| self.waiting.try_recv().ok())
+            {
+                self.number(&message);
+                http2::frame(&message.seal(), &mut piece);
+            }
+            if !outlet.has_room(piece.len()).await
+                || outlet.stream.send_data(piece.into(), false).is_err()
+            {
+                return;
+            }
+        }
+        // If the call has ended already, its response says why.
+        let _ = outlet.stream.send_data(Bytes::new(), true);
+    }
+
+    fn number(&mut self, message: &Message) {
         let k = self.next_k;
         self.next_k += 1;
         self.reporter.note(Event::Sent {
@@ -184,29 +211,6 @@ impl Lane {
             method: self.method,
             k,
         });
-        Poll::Ready(Some(message))
-    }
-}
-
-/// A lane lent to a call. A finished call may be dropped late; by then the owner has taken the lane back, so the call cannot consume any
-/// more messages.
-#[derive(Clone)]
-struct Loan(Arc<Mutex<Option<Lane>>>);
-
-impl Loan {
-    fn lane(&self) -> MutexGuard<'_, Option<Lane>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Stream for Loan {
-    type Item = Message;
-
-    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Message>> {
-        match &mut *self.lane() {
-            Some(lane) => lane.poll_next(cx),
-            None => Poll::Ready(None),
-        }
     }
 }
 
@@ -219,6 +223,8 @@ fn pause(failures: u32, chance: &mut impl Rng) -> Duration {
     longest.mul_f64(0.5 + f64::from(chance.next_u32()) / 2f64.powi(33))
 }
 
+/// Messages that are queued together are sent together, up to this many bytes.
+const PIECE: usize = 32 << 10;
 const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 

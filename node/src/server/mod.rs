@@ -1,4 +1,4 @@
-//! The shell: a driver on its own thread, a link to every other node, and the server that clients and peers connect to.
+//! The shell: a driver for the replica, a link to every other node, and the server that clients and peers connect to.
 
 mod door;
 mod driver;
@@ -6,7 +6,6 @@ mod front;
 mod link;
 mod outbox;
 mod queue;
-mod sealed;
 
 pub use front::{FrontOptions, Fronts, Protocol, SiblingPolicy};
 
@@ -15,14 +14,14 @@ use crate::config::{self, Config, ConfigError};
 use crate::replica::Replica;
 use crate::storage::{Disk, Failed};
 use door::{Reception, front::Front, grpc, peer::Peers, redis, rest};
-use driver::Driver;
+use driver::{Driver, Waits};
 use link::Links;
 use queue::Queue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::future::{Future, ready};
 use std::path::PathBuf;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -143,10 +142,12 @@ pub async fn serve(
     let limit = config.limits.queue;
     // Room for a reply to every open request, plus the messages bound for the links.
     let outbox = Arc::new(Queue::new(limit.saturating_add(config.limits.requests)));
-    lanes.spawn(outbox::deliver(Arc::clone(&outbox), outgoing));
+    outbox::start(Arc::clone(&outbox), outgoing, &mut lanes);
     let driver = Driver::new(replica, limit, outbox, reporter.clone(), conditions.clone());
     let mut bells = JoinSet::new();
-    let (inbox, thread, died) = driver.start(&mut bells).map_err(ServeError::Thread)?;
+    let (inbox, thread, died) = driver
+        .start(Waits::of(&config), &mut bells)
+        .map_err(ServeError::Thread)?;
 
     let health = HealthReporter::new();
     let (stop, stopping) = watch::channel(false);
@@ -169,7 +170,7 @@ pub async fn serve(
         limits: config.limits.clone(),
         sizes: Arc::default(),
     };
-    let mut server = pin!(grpc::open(listener, &reception, peers, &health));
+    let mut server = grpc::open(listener, &reception, peers, &health);
     let closing = async {
         shutdown.await;
         grpc::set_health(&health, ServingStatus::NotServing).await;
@@ -179,10 +180,7 @@ pub async fn serve(
     };
     let _closed = tokio::select! {
         closed = closing => closed,
-        ended = &mut server => {
-            ended?;
-            return Err(ServeError::Ended("listener", id));
-        }
+        () = &mut server => return Err(ServeError::Ended("listener", id)),
         _ = died => return Err(ended(thread.join(), id)),
     };
     // Connections still open after the timeout can safely be dropped.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
 use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 
 /// An outgoing reply or message.
 pub(super) enum Delivery {
@@ -16,8 +17,12 @@ pub(super) enum Delivery {
     Send(NodeId, Message),
 }
 
-/// Delivers the outbox's contents until the driver has stopped and the outbox is empty.
-pub(super) async fn deliver(outbox: Arc<Queue<Delivery>>, links: Links) {
+/// Starts the task that delivers the outbox's contents until the driver has stopped and the outbox is empty.
+pub(super) fn start(outbox: Arc<Queue<Delivery>>, links: Links, tasks: &mut JoinSet<()>) {
+    tasks.spawn(deliver(outbox, links));
+}
+
+async fn deliver(outbox: Arc<Queue<Delivery>>, links: Links) {
     let mut batch = Vec::new();
     while outbox.take(usize::MAX, &mut batch) {
         if batch.is_empty() {

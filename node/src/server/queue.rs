@@ -57,6 +57,16 @@ impl<T> Queue<T> {
         count > 0 || !items.is_closed
     }
 
+    /// Moves all items to `taken`, unless there are more than `most`. Returns whether it did.
+    pub(super) fn take_all(&self, most: usize, taken: &mut Vec<T>) -> bool {
+        let mut items = self.items();
+        let are_few = items.waiting.len() <= most;
+        if are_few {
+            taken.extend(items.waiting.drain(..));
+        }
+        are_few
+    }
+
     /// Rejects further items.
     pub(super) fn close(&self) {
         self.items().is_closed = true;

@@ -5,6 +5,7 @@ use super::messages::{Incoming, answer, exhausted};
 use super::sizes::Sizes;
 use crate::datatype;
 use crate::request::{self, Refusal, Reply, Request};
+use h2::RecvStream;
 use prost::Message;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -30,7 +31,7 @@ impl Clients {
     pub(super) async fn answer(
         &self,
         call: &mut Call,
-        request: http::Request<Body>,
+        request: http::Request<RecvStream>,
     ) -> Result<http::Response<Body>, Status> {
         let (head, body) = request.into_parts();
         let method = match head.uri.path().rsplit('/').next().unwrap_or_default() {

@@ -10,6 +10,7 @@ use crate::limits::FeedLimits;
 use crate::request::{Call, Code, Refusal, Reply, Request, Watch, Watched};
 use crate::server::driver::Inbox;
 use bytes::Bytes;
+use h2::RecvStream;
 use prost::Message;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -49,7 +50,7 @@ impl Streams {
     pub(super) async fn answer(
         self,
         call: &connection::Call,
-        request: http::Request<Body>,
+        request: http::Request<RecvStream>,
     ) -> Result<http::Response<Body>, Status> {
         let (head, body) = request.into_parts();
         let incoming = Incoming::new(body, call.connection(), self.most);

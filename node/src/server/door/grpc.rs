@@ -3,17 +3,18 @@
 use super::Reception;
 use super::clients::{Clients, refused};
 use super::feed::Streams;
+use super::http2;
 use super::messages::{exhausted, read_ahead};
 use super::peer::Peers;
 use crate::limits::Limits;
 use crate::partitioner::Change;
+use h2::RecvStream;
 use std::convert::Infallible;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use tidemark_proto::connection::{Call, Connection, Connections, LOOK};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::routes::Routes;
-use tidemark_proto::socket::Socket;
 use tidemark_proto::status::status;
 use tidemark_proto::wire;
 use tidemark_proto::wire::membership_server::{self, Membership, MembershipServer};
@@ -21,25 +22,34 @@ use tidemark_proto::wire::peer_server;
 use tidemark_proto::wire::{feed_server, kv_server};
 use tokio::net::TcpListener;
 use tokio::time::sleep;
-use tokio_stream::StreamExt as _;
 use tonic::body::Body;
-use tonic::codegen::{BoxFuture, Service, http};
-use tonic::transport::server::TcpIncoming;
-use tonic::transport::{Error, Server};
+use tonic::codegen::{Service as _, http};
 use tonic::{Code, Request, Response, Status};
 use tonic_health::ServingStatus;
 use tonic_health::pb::health_server::{self, HealthServer};
 use tonic_health::server::{HealthReporter, HealthService};
 
 /// Serves until the peers' streams are told to stop and all connections are closed.
-pub(in crate::server) async fn open(
+///
+/// The box makes this crate compile the future, and not its callers, which are optimized less.
+#[inline(never)]
+pub(in crate::server) fn open<'a>(
+    listener: TcpListener,
+    reception: &'a Reception,
+    peers: Peers,
+    health: &'a HealthReporter,
+) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+    Box::pin(serve(listener, reception, peers, health))
+}
+
+async fn serve(
     listener: TcpListener,
     reception: &Reception,
     peers: Peers,
     health: &HealthReporter,
-) -> Result<(), Error> {
+) {
     set_health(health, ServingStatus::Serving).await;
-    let mut stopping = peers.stopping.clone();
+    let stopping = peers.stopping.clone();
     let health = HealthService::from_health_reporter(health.clone());
     let reflection = || {
         tonic_reflection::server::Builder::configure()
@@ -68,13 +78,6 @@ pub(in crate::server) async fn open(
                 .max_decoding_message_size(SHORT),
         );
     let connections = Connections::new(peers.limits.connections);
-    let limits = connections.limits();
-    let server = Server::builder()
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
-        .max_concurrent_streams(limits.calls())
-        .http2_max_pending_accept_reset_streams(Some(limits.cancelled as usize))
-        .http2_max_local_error_reset_streams(Some(limits.cancelled as usize));
     let services = Services {
         clients: Arc::new(Clients {
             reception: reception.clone(),
@@ -91,15 +94,10 @@ pub(in crate::server) async fn open(
         peers: Arc::new(peers),
         rest,
     };
-    let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-    let opened = Arc::clone(&connections);
-    let incoming =
-        incoming.map(move |accepted| accepted.map(|stream| Socket::new(stream, opened.open())));
-    let serving = server.serve_with_incoming_shutdown(services, incoming, async move {
-        let _ = stopping.wait_for(|stop| *stop).await;
-    });
+    let services = Arc::new(services);
+    let answer = Arc::new(move |connection: &_, request| services.answer(connection, request));
     tokio::select! {
-        served = serving => served,
+        () = http2::serve(listener, &connections, answer, stopping) => {}
         never = look_after(&connections) => match never {},
     }
 }
@@ -120,7 +118,6 @@ pub(in crate::server) async fn look_after(connections: &Connections) -> Infallib
 }
 
 /// Routes calls to services. Client and peer calls bypass the generated services, which would box each call and its body again.
-#[derive(Clone)]
 struct Services {
     clients: Arc<Clients>,
     streams: Arc<Streams>,
@@ -128,23 +125,18 @@ struct Services {
     rest: Routes,
 }
 
-impl Service<http::Request<Body>> for Services {
-    type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<Self::Response, Infallible>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+impl Services {
+    fn answer(
+        &self,
+        connection: &Arc<Connection>,
+        request: http::Request<RecvStream>,
+    ) -> http2::Answer {
         if !is_grpc(request.headers()) {
-            return Box::pin(async { Ok(unsupported()) });
+            return Box::pin(async { unsupported() });
         }
-        let connection = request.extensions().get::<Arc<Connection>>();
-        let mut call = match connection.expect("every call comes from a socket").begin() {
+        let mut call = match connection.begin() {
             Ok(call) => call,
-            Err(full) => return Box::pin(async move { Ok(exhausted(full).into_http()) }),
+            Err(full) => return Box::pin(async move { exhausted(full).into_http() }),
         };
         let service = request.uri().path().split('/').nth(1);
         match service.unwrap_or_default() {
@@ -152,30 +144,30 @@ impl Service<http::Request<Body>> for Services {
                 let clients = Arc::clone(&self.clients);
                 Box::pin(async move {
                     let answer = clients.answer(&mut call, request).await;
-                    Ok(answered(call, answer))
+                    answered(call, answer)
                 })
             }
             feed_server::SERVICE_NAME => {
                 let streams = Streams::clone(&self.streams);
                 Box::pin(async move {
                     let answer = streams.answer(&call, request).await;
-                    Ok(answered(call, answer))
+                    answered(call, answer)
                 })
             }
             peer_server::SERVICE_NAME => {
                 let peers = Peers::clone(&self.peers);
                 Box::pin(async move {
                     let answer = peers.answer(&mut call, request).await;
-                    Ok(answered(call, answer))
+                    answered(call, answer)
                 })
             }
             _ => {
                 let connection = Arc::clone(call.connection());
                 let request = request.map(|body| read_ahead(body, connection));
-                let answer = self.rest.call(request);
+                let answer = self.rest.clone().call(request);
                 Box::pin(async move {
-                    let answer = answer.await?;
-                    Ok(answered(call, Ok(answer)))
+                    let Ok(answer) = answer.await;
+                    answered(call, Ok(answer))
                 })
             }
         }
@@ -261,9 +253,6 @@ fn request_bytes(limits: &Limits) -> usize {
 const CONTEXT_BYTES: usize = 1 << 20;
 /// The longest request to the other services in bytes: such requests hold only names.
 const SHORT: usize = 16 << 10;
-/// Bytes a sender may have in flight: many times what a busy link carries in 100 ms.
-const STREAM_WINDOW: u32 = 8 << 20;
-const CONNECTION_WINDOW: u32 = 64 << 20;
 const NOT_GRPC: &str =
     "this is a gRPC service: the content type must begin with application/grpc\n";
 const COMPILED: &str = "the built-in descriptors are valid";

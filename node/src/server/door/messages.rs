@@ -2,14 +2,15 @@
 //! length of a request, and would not tell when an answer has been sent.
 
 use bytes::{BufMut as _, Bytes};
-use http_body::{Body as _, Frame};
+use h2::{Reason, RecvStream};
+use http_body::Frame;
 use prost::Message;
-use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tidemark_proto::connection::{Call, Connection, Full, Owed, PIECE_BYTES};
 use tidemark_proto::frames::{Frames, PREFIX, Refused};
+use tidemark_proto::http2;
 use tokio::sync::mpsc;
 use tonic::Status;
 use tonic::body::Body;
@@ -17,13 +18,13 @@ use tonic::codegen::http::{HeaderMap, HeaderValue, Response, header};
 
 /// The messages of a request.
 pub(super) struct Incoming {
-    body: Body,
+    body: RecvStream,
     frames: Frames,
 }
 
 impl Incoming {
     /// Takes messages of at most `most` bytes.
-    pub(super) fn new(body: Body, connection: &Arc<Connection>, most: usize) -> Self {
+    pub(super) fn new(body: RecvStream, connection: &Arc<Connection>, most: usize) -> Self {
         let frames = Frames::new(Arc::clone(connection), most);
         Self { body, frames }
     }
@@ -39,17 +40,13 @@ impl Incoming {
                 Ok(None) => {}
                 Err(refused) => return Err(exhausted(refused)),
             }
-            let Some(frame) = poll_fn(|context| Pin::new(&mut self.body).poll_frame(context)).await
-            else {
+            let Some(piece) = piece(&mut self.body).await else {
                 return match self.frames.is_within_message() {
                     true => Err(Status::invalid_argument(CUT_SHORT)),
                     false => Ok(None),
                 };
             };
-            // The only other frames are trailers, which a request does not need.
-            if let Ok(data) = frame?.into_data() {
-                self.frames.arrive(data);
-            }
+            self.frames.arrive(piece?);
         }
     }
 
@@ -64,20 +61,26 @@ impl Incoming {
     }
 }
 
+/// The next piece of a request. Its trailers are of no use.
+async fn piece(body: &mut RecvStream) -> Option<Result<Bytes, Status>> {
+    match http2::piece(body).await? {
+        Err(error) if error.reason() == Some(Reason::NO_ERROR) => None,
+        piece => Some(piece.map_err(Status::from)),
+    }
+}
+
 /// Reads a request ahead of a service that may stop reading. Buffered data counts towards the connection's limits.
-pub(super) fn read_ahead(mut body: Body, connection: Arc<Connection>) -> Body {
+pub(super) fn read_ahead(mut body: RecvStream, connection: Arc<Connection>) -> Body {
     let (sender, waiting) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         loop {
-            let frame = tokio::select! {
-                frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)) => frame,
+            let piece = tokio::select! {
+                piece = piece(&mut body) => piece,
                 () = sender.closed() => return,
             };
-            let Some(frame) = frame else { return };
-            let counted = frame.and_then(|frame| match frame.into_data() {
-                Ok(data) => connection.keep(data).map(Frame::data).map_err(exhausted),
-                Err(trailers) => Ok(trailers),
-            });
+            let Some(piece) = piece else { return };
+            let counted =
+                piece.and_then(|piece| connection.keep(piece).map(Frame::data).map_err(exhausted));
             let is_last = counted.is_err();
             if sender.send(counted).is_err() || is_last {
                 return;

@@ -5,6 +5,7 @@ mod clients;
 mod feed;
 pub(super) mod front;
 pub(super) mod grpc;
+mod http2;
 mod key;
 mod messages;
 pub(super) mod peer;

@@ -6,6 +6,7 @@ use crate::limits::Limits;
 use crate::server::driver::Inbox;
 use crate::server::{Reporter, link};
 use bytes::Bytes;
+use h2::RecvStream;
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
@@ -35,7 +36,7 @@ impl Peers {
     pub(super) async fn answer(
         self,
         call: &mut Call,
-        request: http::Request<Body>,
+        request: http::Request<RecvStream>,
     ) -> Result<http::Response<Body>, Status> {
         let (head, body) = request.into_parts();
         let name = head.uri.path().rsplit('/').next().unwrap_or_default();
