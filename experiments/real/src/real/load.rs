@@ -1,14 +1,15 @@
 //! The clients of a run on real sockets: their state machine runs on its own thread, each call in its own task.
 
+use super::child;
 use super::cluster::Note;
 use anyhow::Context as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tidemark_harness::backend::{Progress, Run};
 use tidemark_harness::client::{Clients, Want};
+use tidemark_netfuzz::timer::Alarm;
 use tidemark_node::request::{Code, Refusal, Reply, Request};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::Event;
@@ -16,10 +17,12 @@ use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
 use tidemark_store::store::Store;
 use tokio::runtime::Handle;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::yield_now;
 
 #[doc(hidden)]
 pub struct Load {
-    tell: Sender<Told>,
+    tell: UnboundedSender<Told>,
     thread: JoinHandle<()>,
 }
 
@@ -41,12 +44,26 @@ impl Load {
         note: Note,
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
-        let (tell, told) = channel();
+        Self::start_on(run, store, clock, note, Some(runtime))
+    }
+
+    /// Does the same. Without a runtime, calls run on the clients' thread too, so that no other has to be woken for them.
+    pub(super) fn start_on(
+        run: &Run,
+        store: Arc<dyn Store>,
+        clock: Clock,
+        note: Note,
+        runtime: Option<&Handle>,
+    ) -> anyhow::Result<Self> {
+        let (tell, told) = unbounded_channel();
+        let clients = Clients::new(&run.plan)?;
+        let own = child::runtime()?;
         let desk = Desk {
-            clients: Clients::new(&run.plan)?,
+            clients,
             clock,
+            alarm: own.block_on(async { Alarm::new() })?,
             caller: Caller {
-                runtime: runtime.clone(),
+                runtime: runtime.unwrap_or(own.handle()).clone(),
                 store,
                 numbers: BTreeMap::new(),
                 timeout: run.plan.client.timeout.0,
@@ -56,9 +73,11 @@ impl Load {
             },
             progress: Arc::clone(&run.progress),
         };
+        // In a task, because waking the future of `block_on` takes a system call.
+        let work = own.spawn(desk.work(told));
         let thread = std::thread::Builder::new().name("clients".to_owned());
         let thread = thread
-            .spawn(move || desk.work(&told))
+            .spawn(move || drop(own.block_on(work)))
             .context("the clients' thread")?;
         Ok(Self { tell, thread })
     }
@@ -74,26 +93,35 @@ impl Load {
 struct Desk {
     clients: Clients,
     clock: Clock,
+    alarm: Alarm,
     caller: Caller,
     progress: Arc<Progress>,
 }
 
 impl Desk {
-    fn work(mut self, told: &Receiver<Told>) {
+    async fn work(mut self, mut told: UnboundedReceiver<Told>) {
         let mut wants = Vec::new();
+        let mut set = None;
         loop {
             let due = self.clients.next_due().unwrap_or(Duration::MAX);
-            let left = due.saturating_sub(self.clock.elapsed()).min(LONGEST_WAIT);
-            match told.recv_timeout(left) {
-                Ok(Told::Answer { at, attempt, reply }) => {
-                    self.clients.answered(at, attempt, reply, &mut wants);
-                }
-                Ok(Told::End) | Err(RecvTimeoutError::Disconnected) => {
-                    self.clients.abandon(self.clock.elapsed(), &mut wants);
-                    self.satisfy(&mut wants);
-                    return;
-                }
-                Err(RecvTimeoutError::Timeout) => {}
+            let is_due = due <= self.clock.elapsed();
+            if !is_due && set.replace(due) != Some(due) {
+                let epoch = Duration::from_nanos(self.clock.epoch_ns());
+                self.alarm.set(epoch.saturating_add(due));
+            }
+            tokio::select! {
+                biased;
+                told = told.recv() => match told {
+                    Some(Told::Answer { at, attempt, reply }) => {
+                        self.clients.answered(at, attempt, reply, &mut wants);
+                    }
+                    Some(Told::End) | None => {
+                        self.clients.abandon(self.clock.elapsed(), &mut wants);
+                        return self.satisfy(&mut wants);
+                    }
+                },
+                () = self.alarm.rung() => {}
+                () = yield_now(), if is_due => {}
             }
             self.clients.act(self.clock.elapsed(), &mut wants);
             self.satisfy(&mut wants);
@@ -129,7 +157,7 @@ struct Caller {
     numbers: BTreeMap<(NodeId, NodeId, Method), u64>,
     timeout: Duration,
     clock: Clock,
-    tell: Sender<Told>,
+    tell: UnboundedSender<Told>,
     note: Note,
 }
 
@@ -166,5 +194,3 @@ impl Caller {
         self.runtime.spawn(async move { answer(reply.await) });
     }
 }
-
-const LONGEST_WAIT: Duration = Duration::from_millis(100);

@@ -1,6 +1,7 @@
 //! Runs a plan on real processes on loopback: one per node, the fault proxy between them, and an observer that writes the history.
 
 mod arrivals;
+mod calls;
 pub mod child;
 mod cluster;
 #[doc(hidden)]
@@ -58,12 +59,12 @@ pub fn run(
             false => None,
         };
         let note = inventory.as_ref().map(Inventory::listening);
-        let load = Load::start(
+        let load = Load::start_on(
             run,
             cluster.store()?,
             cluster.clock(),
             note.unwrap_or_else(|| cluster.noted()),
-            runtime.handle(),
+            cluster.is_foreign().then(|| runtime.handle()),
         )?;
         let administrator = Administrator::of(&run.plan);
         let changes = Changes::start(administrator, cluster, runtime.handle())?;

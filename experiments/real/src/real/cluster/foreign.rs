@@ -3,6 +3,7 @@
 use super::super::child::Start;
 use super::super::process::Process;
 use super::Cluster;
+use crate::real::calls::Calls;
 use crate::real::deploy::Host;
 use anyhow::{Context as _, anyhow};
 use std::collections::BTreeMap;
@@ -15,7 +16,7 @@ use std::{fs, io};
 use tidemark_plan::plan::Plan;
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_store::store::Store;
-use tidemark_store::system::{ForeignSystem, Links, Nodes, Seat, SharedPort, build, installed};
+use tidemark_store::system::{ForeignSystem, Nodes, Seat, SharedPort, build, installed};
 use tidemark_support::exit::{Class, Classed as _};
 use tokio::time::timeout;
 
@@ -81,7 +82,7 @@ impl Cluster {
     /// How clients reach the nodes.
     pub(crate) fn store(&self) -> anyhow::Result<Arc<dyn Store>> {
         match &self.foreign {
-            None => Ok(Arc::new(Links::to(&self.client_links())?)),
+            None => Ok(Arc::new(Calls::on(&self.client_links())?)),
             Some(foreign) => foreign.system.connect(&self.links),
         }
     }
