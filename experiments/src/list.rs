@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use tidemark_adapters::SYSTEMS;
 use tidemark_checker::checker::model;
-use tidemark_checker::recording::format::FORMATS;
+use tidemark_checker::recording::format;
 use tidemark_metrics::figure::Figure;
 use tidemark_netfuzz::rule;
 use tidemark_node::{
@@ -51,7 +51,7 @@ pub fn seams() -> Vec<(&'static str, Vec<Row>)> {
 /// The formats that `tidemark check` reads, and the models it checks them against.
 #[must_use]
 pub fn recordings() -> Vec<(&'static str, Vec<Row>)> {
-    let formats = FORMATS.iter().map(|format| (format.name, format.about));
+    let formats = format::ENTRIES.iter().map(|it| (it.name, it.about));
     let models = model::ENTRIES.iter().map(|model| (model.name, model.about));
     vec![
         ("history format", keys(formats)),

@@ -3,23 +3,25 @@
 #![expect(clippy::disallowed_methods, reason = "a shell: it keeps to a time")]
 
 mod json;
+mod notes;
+mod source;
 mod text;
 
 #[doc(hidden)]
 pub use text::told;
 
 use crate::record::Folder;
-use anyhow::{Context as _, bail};
-use std::fmt::Display;
-use std::fs::File;
-use std::io::BufReader;
+use anyhow::Context as _;
+use source::{Source, at};
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use tidemark_checker::checker::causal::CausalReport;
-use tidemark_checker::checker::{Budget, Finding, Model, Report, Verdict, causal, check_and_tell};
-use tidemark_checker::recording::format::{FORMATS, Format};
-use tidemark_checker::recording::{Recording, format};
+use tidemark_checker::checker::{
+    Budget, Doubt, Finding, Model, Report, Verdict, causal, check_and_tell,
+};
+use tidemark_checker::recording::format::{Format, Nil, Options, Reading};
+use tidemark_checker::recording::{Recording, Value, format};
 use tidemark_harness::run_dir::RunRecord;
 use tidemark_metrics::figures::{SummaryRow, WHOLE};
 use tidemark_metrics::observe::{RunFacts, observe};
@@ -28,9 +30,9 @@ use tidemark_metrics::rows::rows;
 /// What to check, and how.
 #[derive(Clone, Debug)]
 pub struct Question {
-    /// A history file, or the folder of a run.
+    /// A history file, `-` for standard input, or the folder of a run or of a Jepsen test.
     pub path: PathBuf,
-    /// The model's name; `None` for the format's default.
+    /// The model's name; `None` to choose it from the operations.
     pub model: Option<String>,
     /// The initial value of each object, in EDN; `None` for the model's default.
     pub initial: Option<String>,
@@ -58,8 +60,10 @@ pub struct Checked {
     path: PathBuf,
     format: &'static Format,
     model: Model,
-    recording: Recording,
+    reading: Reading,
     report: Report,
+    /// Why the history is not called valid, although every key is linearizable.
+    withheld: Option<String>,
     /// `None` unless the model is a register.
     causal: Option<CausalReport>,
     metrics: Vec<SummaryRow>,
@@ -69,26 +73,36 @@ pub struct Checked {
 
 /// Reads a history and checks it.
 pub fn carry_out(question: &Question) -> anyhow::Result<Checked> {
-    carry_out_and_tell(question, &mut |_| ControlFlow::Continue(()))
+    carry_out_and_tell(question, Options::default(), &mut |_| {
+        ControlFlow::Continue(())
+    })
 }
 
 /// Does the same, and tells `first_broken` of the first broken key as soon as it is found. If that breaks, the rest is not checked.
 #[doc(hidden)]
 pub fn carry_out_and_tell(
     question: &Question,
+    options: Options,
     first_broken: &mut dyn FnMut(&str) -> ControlFlow<()>,
 ) -> anyhow::Result<Checked> {
-    let format = question.format.as_deref().map(named).transpose()?;
-    let path = &question.path;
     let Source {
-        recording,
+        path,
+        mut reading,
         format,
         run,
-    } = read(path, format)?;
-    let name = question.model.as_deref().unwrap_or(format.model);
+    } = source::read(&question.path, question.format.as_deref(), options)?;
+    let name = question
+        .model
+        .as_deref()
+        .unwrap_or_else(|| reading.model(format.model));
     let initial = question.initial.as_deref().map(format::value).transpose();
     let initial = initial.map_err(|error| anyhow::anyhow!("--initial: {}", error.what))?;
     let model = Model::new(name, initial)?;
+    // A counter, a set or a text that is not found is empty.
+    if options.nil == Some(Nil::NotFound) && !(model.entry().begins.admits)(&Value::Nil) {
+        reading.replace_not_found(&(model.entry().initial)());
+    }
+    let recording = &reading.recording;
     let began = Instant::now();
     let mut timed_out = false;
     let mut is_over = || {
@@ -98,79 +112,49 @@ pub fn carry_out_and_tell(
     let mut budget = Budget::new(question.memory, &mut is_over);
     let mut answer = None;
     let mut broken = |key: &str, finding: &Finding| {
-        *answer.get_or_insert_with(|| first_broken(&text::broken(&recording, key, finding)))
+        *answer.get_or_insert_with(|| first_broken(&text::broken(recording, key, finding)))
     };
-    let report = check_and_tell(&recording, &model, &mut budget, &mut broken);
+    let report = check_and_tell(
+        recording,
+        reading.ordered.as_ref(),
+        &model,
+        &mut budget,
+        &mut broken,
+    );
     let report = report.map_err(|error| match error.line() {
-        Some(line) => at(path, line, error),
+        Some(line) => at(&path, line, error),
         None => error.into(),
     })?;
-    let causal =
-        (model.is_register()).then(|| causal::check(&recording, model.initial(), &mut budget));
+    let is_linearizable = report.valid == Verdict::True;
+    let emptiness = reading.emptiness().filter(|_| is_linearizable);
+    let causal = (model.is_register() && emptiness.is_none())
+        .then(|| causal::check(recording, model.initial(), &mut budget));
+    let is_contradicted = is_linearizable
+        && reading.open_ties > 0
+        && causal
+            .as_ref()
+            .is_some_and(|causal| causal.cc.verdict == Verdict::False);
+    let withheld = emptiness.or_else(|| {
+        is_contradicted.then(|| "the times are too coarse to order the operations".to_owned())
+    });
     let metrics = match question.figures {
         Figures::Scores => Vec::new(),
         Figures::Metrics => {
-            let metrics = metrics(run, &recording, &model);
+            let metrics = metrics(run, recording, &model);
             metrics.with_context(|| format!("{}: --metrics", path.display()))?
         }
     };
     Ok(Checked {
-        path: path.clone(),
+        path,
         format,
         model,
-        recording,
+        reading,
         report,
+        withheld,
         causal,
         metrics,
         stopped_early: !timed_out && answer.is_some_and(|answer| answer.is_break()),
     })
-}
-
-struct Source {
-    recording: Recording,
-    format: &'static Format,
-    run: Option<(Folder, RunRecord)>,
-}
-
-/// Reads a file or a run's folder. A folder also shows which operations were in flight when the run ended.
-fn read(path: &Path, format: Option<&'static Format>) -> anyhow::Result<Source> {
-    if path.is_dir() {
-        let of_runs = named("ops-csv")?;
-        if let Some(format) = format.filter(|format| format.name != of_runs.name) {
-            bail!(
-                "--format is {}, but {} is the folder of a run; leave --format out, or choose {}",
-                format.name,
-                path.display(),
-                of_runs.name
-            );
-        }
-        let (folder, record) = Folder::open(path)?;
-        return Ok(Source {
-            recording: folder.recording(&record)?,
-            format: of_runs,
-            run: Some((folder, record)),
-        });
-    }
-    let file = File::open(path).with_context(|| path.display().to_string())?;
-    let read = format::read(BufReader::new(file), format);
-    let (recording, format) = read.map_err(|error| at(path, error.line, error.what))?;
-    Ok(Source {
-        recording,
-        format,
-        run: None,
-    })
-}
-
-fn named(name: &str) -> anyhow::Result<&'static Format> {
-    let Some(format) = FORMATS.iter().find(|format| format.name == name) else {
-        let names = format::names().collect::<Vec<_>>().join(", ");
-        bail!("there is no format {name:?}; choose one of: {names}");
-    };
-    Ok(format)
-}
-
-fn at(path: &Path, line: u64, what: impl Display) -> anyhow::Error {
-    anyhow::anyhow!("{}:{line}: {what}", path.display())
 }
 
 /// Every metric with observations. Unlike a run's folder, other histories only give metrics of operations.
@@ -192,9 +176,19 @@ fn metrics(
 }
 
 impl Checked {
-    /// Whether the history is valid.
+    /// Whether the history is valid. If it gives too little to judge, the verdict is unknown with [`Doubt::Time`], and
+    /// [`Checked::withheld`] has the true reason.
     #[must_use]
     pub fn valid(&self) -> Verdict {
-        self.report.valid
+        match self.withheld {
+            Some(_) => Verdict::Unknown(Doubt::Time),
+            None => self.report.valid,
+        }
+    }
+
+    /// Why the history is not called valid although no key is broken: `no operation succeeded`.
+    #[must_use]
+    pub fn withheld(&self) -> Option<&str> {
+        self.withheld.as_deref()
     }
 }

@@ -1,32 +1,41 @@
 //! `tidemark check`.
 
-use std::io::Write as _;
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use std::io::{IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 use tidemark_checker::checker::{Verdict, model};
-use tidemark_checker::recording::format;
+use tidemark_checker::recording::format::{self, Nil, Options, Pairs};
 use tidemark_results::check::{Figures, Question, carry_out_and_tell};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::terminal::{escaped, print};
 
 const AFTER: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
+The verdict is “unknown” if no operation succeeded.
 Keys whose reads returned siblings cannot be judged. The verdict is then “unknown”, or “invalid” if another key fails.
 The first broken key is named on standard error as soon as it is found.";
 
 #[derive(clap::Args)]
 #[command(after_help = AFTER)]
 pub(super) struct Arguments {
-    /// A history from Jepsen, Porcupine, Tidemark or your own program, or the folder of a run.
-    file: PathBuf,
-    #[arg(long, value_name = "MODEL", help = format!("Treat every key as this data type [one of: {}; by default, the usual one for the format]", model::names().join(", ")))]
+    /// A history from Jepsen, Maelstrom, Porcupine, Tidemark or your own program, or the folder of a test or a run. Without it, or
+    /// with -, standard input is read.
+    file: Option<PathBuf>,
+    #[arg(long, value_name = "MODEL", help = format!("Treat every key as this data type [one of: {}; by default, chosen from the operations]", model::names().join(", ")))]
     model: Option<String>,
     /// Initial value of every object, in EDN: 3, "text", nil.
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     initial: Option<String>,
     #[arg(long, value_name = "FORMAT", help = format!("The file's format [one of: {}; by default, recognized from the file]", format::names().collect::<Vec<_>>().join(", ")))]
     format: Option<String>,
+    /// What a successful read of nil means [one of: unknown, not-found; by default, what it means in the format].
+    #[arg(long, value_name = "MEANING", hide_possible_values = true, value_parser = PossibleValuesParser::new(["unknown", "not-found"]).map(nil))]
+    nil: Option<Nil>,
+    /// Whether a value of two parts is a key with its value, or one value [one of: keys, values; by default, recognized from the file].
+    #[arg(long, value_name = "MEANING", hide_possible_values = true, value_parser = PossibleValuesParser::new(["keys", "values"]).map(pairs))]
+    pairs: Option<Pairs>,
     /// Time limit in seconds; if the check takes longer, the verdict is unknown.
     #[arg(long, value_name = "S", default_value_t = 60.0)]
     timeout: f64,
@@ -51,8 +60,17 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
 fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let timeout = Duration::try_from_secs_f64(arguments.timeout)
         .map_err(|error| anyhow::anyhow!("--timeout is {}: {error}", arguments.timeout))?;
+    let path = match arguments.file {
+        Some(path) => path,
+        None if std::io::stdin().is_terminal() => anyhow::bail!("name a history file or a folder"),
+        None => "-".into(),
+    };
+    let options = Options {
+        nil: arguments.nil,
+        pairs: arguments.pairs,
+    };
     let question = Question {
-        path: arguments.file,
+        path,
         model: arguments.model,
         initial: arguments.initial,
         format: arguments.format,
@@ -63,7 +81,7 @@ fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
             false => Figures::Scores,
         },
     };
-    let checked = carry_out_and_tell(&question, &mut |broken| {
+    let checked = carry_out_and_tell(&question, options, &mut |broken| {
         if arguments.fail_fast {
             return ControlFlow::Break(());
         }
@@ -81,4 +99,18 @@ fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Verdict::False => 1,
         Verdict::Unknown(_) => 2,
     }))
+}
+
+fn nil(word: String) -> Nil {
+    match &*word {
+        "unknown" => Nil::Unknown,
+        _ => Nil::NotFound,
+    }
+}
+
+fn pairs(word: String) -> Pairs {
+    match &*word {
+        "keys" => Pairs::Keys,
+        _ => Pairs::Values,
+    }
 }

@@ -16,15 +16,25 @@ impl Checked {
         let keys: Map<String, Json> = keys
             .map(|(key, report)| (key.to_string(), self.key_json(report)))
             .collect();
-        json!({
-            "valid": verdict_json(self.report.valid),
+        let counts = self.reading.counts();
+        let mut json = json!({
+            "valid": verdict_json(self.valid()),
             "model": self.model.entry().name,
             "format": self.format.name,
-            "operations": self.recording.operations.len(),
+            "operations": self.reading.recording.operations.len(),
+            "outcomes": {
+                "ok": counts.ok, "failed": counts.failed, "unknown": counts.unknown, "not_judged": counts.not_judged,
+            },
+            "ignored_fields": self.reading.ignored.names().collect::<Vec<_>>(),
+            "notes": self.notes(),
             "keys": keys,
             "causal": self.causal.as_ref().map(|causal| self.causal_json(causal)),
             "metrics": self.metrics_json(),
-        })
+        });
+        if let Some(why) = self.withheld() {
+            json["unknown"] = why.into();
+        }
+        json
     }
 
     fn key_json(&self, report: &KeyReport) -> Json {
@@ -94,14 +104,14 @@ impl Checked {
             end,
             outcome,
             ..
-        } = &self.recording.operations[index];
+        } = &self.reading.recording.operations[index];
         let mut operation = json!({
             "line": line, "process": process, "f": call.function(), "op": call.to_string(), "outcome": outcome,
         });
         if let Some(name) = name {
             operation["operation"] = (**name).into();
         }
-        if self.recording.times == Times::Nanoseconds {
+        if self.reading.recording.times == Times::Nanoseconds {
             operation["start_ns"] = (*start).into();
             operation["end_ns"] = json!((*outcome != Outcome::Unknown).then_some(end));
         }

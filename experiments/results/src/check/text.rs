@@ -19,17 +19,24 @@ impl Checked {
             text.push_str(&line);
             text.push('\n');
         };
+        let counts = self.reading.counts();
         say(format!(
-            "{}: {} on {}, read as {}, checked as {}",
+            "{}: {} on {}, read as {}, checked as {}; {} ok, {} failed, {} unknown",
             self.path.display(),
-            counted(self.recording.operations.len() as u64, "operations"),
+            counted(self.reading.recording.operations.len() as u64, "operations"),
             counted(keys.len() as u64, "keys"),
             self.format.name,
             self.model.entry().name,
+            count(counts.ok),
+            count(counts.failed),
+            count(counts.unknown),
         ));
         say(self.verdict());
         if let Some(causal) = &self.causal {
             self.tell_causal(causal, &mut say);
+        }
+        for note in self.notes() {
+            say(format!("note     {note}"));
         }
         let mut worth: Vec<_> = keys.iter().collect();
         worth.retain(|(_, report)| match report.linearizable {
@@ -67,6 +74,9 @@ impl Checked {
     }
 
     fn verdict(&self) -> String {
+        if let Some(why) = self.withheld() {
+            return format!("unknown  {why}");
+        }
         let (mut bad, mut unjudged, mut unknown, mut skipped) = (0, 0, 0, 0);
         for key in self.report.keys.values() {
             match key.linearizable {
@@ -115,7 +125,7 @@ impl Checked {
         if let Some(violation) = violation {
             say(format!("         {}:", violation.pattern.name()));
             for index in violation.witness.iter().take(OPERATIONS_TOLD) {
-                let key = &self.recording.operations[*index].key;
+                let key = &self.reading.recording.operations[*index].key;
                 say(format!("           {key} {}", self.operation(*index)));
             }
         }
@@ -161,7 +171,10 @@ impl Checked {
     }
 
     fn operation(&self, index: usize) -> String {
-        told(&self.recording.operations[index], self.recording.times)
+        told(
+            &self.reading.recording.operations[index],
+            self.reading.recording.times,
+        )
     }
 
     pub(super) fn unscored(&self, unscored: Unscored) -> String {
@@ -171,7 +184,7 @@ impl Checked {
                 "no staleness scores (Γ, Δ, k): a value was written twice, or equals the initial value".to_owned()
             }
             Unscored::Impossible(read) => format!(
-                "no staleness scores (Γ, Δ, k): this read returned a value that was never written (if it is the initial value, pass it as --initial): {}",
+                "no staleness scores (Γ, Δ, k): this operation found a value that was never written (if it is the initial value, pass it as --initial): {}",
                 self.operation(read)
             ),
             Unscored::NoTimes => "no staleness scores in time (Γ, Δ): the file has no timestamps".to_owned(),

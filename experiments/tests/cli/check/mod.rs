@@ -2,7 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod files;
 mod first_broken;
+mod meanings;
 
 use serde_json::Value;
 use std::fs;
@@ -445,7 +447,7 @@ fn what_is_no_whole_history_is_refused_with_its_line_and_its_reason() {
         "h.jsonl",
         cut(LINES, 9),
         &[],
-        "h.jsonl:5: the line ends within its operation",
+        "h.jsonl:5: the file ends within the form that begins on line 5",
     );
     refuse(
         "h.txt",
@@ -488,13 +490,13 @@ fn what_is_no_whole_history_is_refused_with_its_line_and_its_reason() {
                 "1, :type :invoke, :f :write, :value 2",
             ),
         &[],
-        "h.edn:6: process 0 invokes read ?, but what it invoked on line 4 has not returned",
+        "h.edn:6: process 0 invokes read, but what it invoked on line 4 has not returned",
     );
     refuse(
         "h.edn",
-        STALE.replace(":f :read", ":f :txn"),
+        STALE.replace(":f :read", ":f :dequeue"),
         &[],
-        "h.edn:6: there is no function \"txn\"; choose one of: read (get)",
+        "h.edn:6: there is no function \"dequeue\"; choose one of: read (get)",
     );
     refuse(
         "h.edn",
@@ -577,7 +579,7 @@ fn what_is_no_whole_history_is_refused_with_its_line_and_its_reason() {
         "h.edn",
         [b"{:process \xff}".as_slice()].concat(),
         &["--format", "edn"],
-        "h.edn:1: it is not UTF-8 text",
+        "h.edn:1: :process \"ÿ\" must be an integer",
     );
     let missing = Command::new(env!("CARGO_BIN_EXE_tidemark"))
         .args(["check", "no-such-file"])

@@ -33,16 +33,20 @@ pub fn check(
     model: &Model,
     budget: &mut Budget<'_>,
 ) -> Result<Report, ModelError> {
-    check_and_tell(recording, model, budget, &mut |_, _| {
+    check_and_tell(recording, None, model, budget, &mut |_, _| {
         ControlFlow::Continue(())
     })
 }
 
 /// Does what [`check`] does, and tells `broken` of each key as soon as it is found not to be linearizable. If that breaks, the key
 /// gets its scores, and then the budget's time is up.
+///
+/// `ordered` has the same operations, with times that also order those whose times are equal. Verdicts then come from it, and scores
+/// from the true times.
 #[doc(hidden)]
 pub fn check_and_tell(
     recording: &Recording,
+    ordered: Option<&Recording>,
     model: &Model,
     budget: &mut Budget<'_>,
     broken: &mut dyn FnMut(&str, &Finding) -> ControlFlow<()>,
@@ -61,9 +65,23 @@ pub fn check_and_tell(
         unscored: VecDeque::new(),
         reports: Vec::new(),
     };
-    let mut turns = Turns::new(recording, model);
-    for (key, operations) in keys.operations {
-        match without_search(recording, &operations, model, budget) {
+    let judged = ordered.unwrap_or(recording);
+    let mut turns = Turns::new(judged, model);
+    for (key, mut operations) in keys.operations {
+        if let Some(ordered) = ordered {
+            operations.sort_by_key(|index| ordered.operations[*index].start);
+        }
+        match without_search(judged, &operations, model, budget) {
+            Some((finding, Ok(_))) if ordered.is_some() => {
+                let clusters = match Clusters::of(recording, &operations, model.initial(), budget) {
+                    Ok(Clustered::Clusters(clusters)) => Ok(clusters),
+                    Ok(Clustered::ValuesRepeat | Clustered::Siblings(_)) => {
+                        unreachable!("times do not change values")
+                    }
+                    Err(doubt) => Err(doubt.into()),
+                };
+                findings.add(key, finding, clusters, budget);
+            }
             Some((finding, clusters)) => findings.add(key, finding, clusters, budget),
             None => turns.add(key, operations),
         }
@@ -73,7 +91,12 @@ pub fn check_and_tell(
         false => Unscored::NoRegister,
     };
     // Verdicts come first, in case there is not enough time for the scores. Beside long searches, the scores get a turn too.
-    while let Some(steps) = turns.round(budget, |key, finding, budget| {
+    while let Some(steps) = turns.round(budget, |key, operations, finding, budget| {
+        let is_broken = finding.linearizable == Verdict::False;
+        let invented = is_broken
+            .then(|| model.invented(judged, operations))
+            .flatten();
+        let unscored = invented.map_or(unscored, Unscored::Impossible);
         findings.add(key, finding, Err(unscored), budget);
     }) {
         findings.score(steps, budget);

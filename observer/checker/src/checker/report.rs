@@ -35,7 +35,8 @@ pub struct KeyReport {
     /// Whether some order explains what the operations returned, with each operation taking effect between its start and its end.
     pub linearizable: Verdict,
     /// If not linearizable: the operation that cannot be placed, as its index in the recording. It is the first whose return
-    /// leaves no order that explains all operations returned so far.
+    /// leaves no order that explains all operations returned so far. If that takes a long search, it may be a later one
+    /// that found a value which was never written; `prefix` is then empty.
     pub failing: Option<usize>,
     /// Unless linearizable: the longest prefix known to be, as indices in the order of a linearization. It may include operations
     /// still running at its end, but never reads of unknown value.
@@ -139,6 +140,10 @@ impl KeyReport {
     ) {
         let scored = clusters.and_then(|clusters| self.score_clusters(&clusters, times, budget));
         self.unscored = scored.err();
+        // The times alone allow an order, but the order of the file's lines does not.
+        if self.linearizable == Verdict::False && self.k == Some(SmallestK::Is(1)) {
+            self.k = Some(SmallestK::AtLeast(2));
+        }
     }
 
     fn score_clusters(

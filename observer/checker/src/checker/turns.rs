@@ -54,22 +54,41 @@ impl<'a> Turns<'a> {
     pub(super) fn round(
         &mut self,
         budget: &mut Budget<'_>,
-        mut found: impl FnMut(Arc<str>, Finding, &mut Budget<'_>),
+        mut found: impl FnMut(Arc<str>, &[usize], Finding, &mut Budget<'_>),
     ) -> Option<u64> {
         for _ in 0..self.waiting.len() {
             let mut next = self.waiting.pop_front().expect("they were counted");
-            let Some(mut finding) = self.turn(&mut next, budget) else {
+            let mut finding = self.turn(&mut next, budget);
+            let is_open = finding
+                .as_ref()
+                .is_none_or(|it| matches!(it.linearizable, Verdict::Unknown(_)));
+            // A short search comes first, because it may find an earlier operation that cannot be placed.
+            if is_open && self.steps == FIRST_STEPS && budget.spend(0).is_ok() {
+                finding = self.invented(&mut next).or(finding);
+            }
+            let Some(mut finding) = finding else {
                 self.waiting.push_back(next);
                 continue;
             };
             if matches!(finding.linearizable, Verdict::Unknown(_)) {
                 keep_longer(&mut finding.prefix, next.prefix);
             }
-            found(next.key, finding, budget);
+            found(next.key, &next.operations, finding, budget);
         }
         let steps = self.steps;
         self.steps = steps.saturating_mul(2);
         (!self.waiting.is_empty()).then_some(steps)
+    }
+
+    /// Ends the search of a key that returned a value which it can never have held.
+    fn invented(&mut self, of: &mut Waiting) -> Option<Finding> {
+        let failing = self.model.invented(self.recording, &of.operations)?;
+        self.held -= of.search.take().map_or(0, |search| search.bytes());
+        Some(Finding {
+            linearizable: Verdict::False,
+            failing: Some(failing),
+            prefix: Vec::new(),
+        })
     }
 
     fn turn(&mut self, of: &mut Waiting, budget: &mut Budget<'_>) -> Option<Finding> {
@@ -168,10 +187,16 @@ mod tests {
         let mut is_over = || questions.next().is_none();
         let mut budget = Budget::new(usize::MAX, &mut is_over);
         let mut told = Vec::new();
-        let report = check_and_tell(&recording(keys), &register(), &mut budget, &mut |key, _| {
-            told.push(key.to_owned());
-            then
-        });
+        let report = check_and_tell(
+            &recording(keys),
+            None,
+            &register(),
+            &mut budget,
+            &mut |key, _| {
+                told.push(key.to_owned());
+                then
+            },
+        );
         (report.unwrap(), told)
     }
 
@@ -225,7 +250,7 @@ mod tests {
             turns.add(key.into(), operations);
         }
         let mut verdicts = Vec::new();
-        let mut found = |key: Arc<str>, finding: Finding, _: &mut Budget<'_>| {
+        let mut found = |key: Arc<str>, _: &[usize], finding: Finding, _: &mut Budget<'_>| {
             assert_eq!(finding, alone[&*key], "{key}");
             verdicts.push(finding.linearizable);
         };

@@ -3,7 +3,7 @@
 //! A delete writes nil, a read that found nothing returns nil, and a read of siblings returns a list. A client with several operations
 //! in flight becomes several processes. As in Jepsen, a client continues as a new process after an operation of unknown outcome.
 
-use super::format::RecordingError;
+use super::format::{RecordingError, ShortRows};
 use super::{Call, Recorded, Recording, Times, Value};
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -49,7 +49,7 @@ impl Run {
     /// Adds the operations that returned, from a run's `ops.csv`. Drops an incomplete last line, which a killed run may leave.
     /// Fails if an operation occurs twice or returns before it is invoked.
     pub fn returned(&mut self, table: impl Read) -> Result<(), RecordingError> {
-        self.add_all(&mut Operations::new(table)?)
+        self.add_all(&mut Operations::new(ShortRows::new(table))?)
     }
 
     pub(super) fn add_all(&mut self, rows: &mut Operations<'_>) -> Result<(), RecordingError> {
@@ -62,7 +62,7 @@ impl Run {
 
     /// Adds the writes that were in flight at the end, from a run's `events.csv`. To be called after [`Run::returned`].
     pub fn begun(&mut self, table: impl Read) -> Result<(), RecordingError> {
-        let mut rows = Invocations::new(table)?;
+        let mut rows = Invocations::new(ShortRows::new(table))?;
         while let Some((line, invocation)) = rows.next()? {
             self.begin(line, &invocation);
         }

@@ -1,6 +1,6 @@
 //! A register with compare-and-set (cas), which writes only if the register holds the expected value. A failed cas changed nothing.
 
-use super::{ANYTHING, Entry, Object, Pending};
+use super::{ANYTHING, Entry, Object, Pending, written};
 use crate::recording::{Call, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,7 @@ pub(super) const ENTRY: Entry = Entry {
     takes: ANYTHING,
     pending: Pending::Anywhere,
     object,
+    holdable: written,
 };
 
 struct CasRegister {

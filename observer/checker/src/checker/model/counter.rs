@@ -1,6 +1,6 @@
 //! A counter: a read returns the sum of all additions.
 
-use super::{Admitted, Entry, Object, Pending};
+use super::{Admitted, Entry, Holdable, Object, Pending};
 use crate::recording::{Call, Value};
 use std::collections::BTreeMap;
 
@@ -13,6 +13,7 @@ pub(super) const ENTRY: Entry = Entry {
     takes: INTEGER,
     pending: Pending::Anywhere,
     object,
+    holdable,
 };
 
 const INTEGER: Admitted = Admitted {
@@ -34,11 +35,30 @@ enum Access {
     Add(i128),
 }
 
-fn object(initial: &Value, calls: &[&Call]) -> Box<dyn Object> {
-    let integer = |value: &Value| match value {
+/// A counter stays between the sums of its negative and of its positive additions.
+fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> Holdable<'a> {
+    let mut least = integer(initial).unwrap_or(0);
+    let mut greatest = least;
+    for call in calls {
+        if let Call::Add(Value::Integer(number)) = call {
+            *(if *number < 0 {
+                &mut least
+            } else {
+                &mut greatest
+            }) += i128::from(*number);
+        }
+    }
+    Box::new(move |value| integer(value).is_some_and(|sum| (least..=greatest).contains(&sum)))
+}
+
+fn integer(value: &Value) -> Option<i128> {
+    match value {
         Value::Integer(number) => Some(i128::from(*number)),
         Value::Nil | Value::Text(_) | Value::List(_) => None,
-    };
+    }
+}
+
+fn object(initial: &Value, calls: &[&Call]) -> Box<dyn Object> {
     let expect = |value| integer(value).expect("the model admits integers only");
     let accesses = calls.iter().map(|access| match access {
         Call::Read(Some(value)) => Access::Read(integer(value)),

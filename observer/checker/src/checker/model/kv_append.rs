@@ -1,9 +1,9 @@
 //! A text in a key-value store, which can be overwritten or appended to.
 
-use super::{Admitted, Entry, Object, Pending};
+use super::{Admitted, Entry, Holdable, Object, Pending};
 use crate::recording::{Call, Value};
 use foldhash::fast::FixedState;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ pub(super) const ENTRY: Entry = Entry {
     takes: TEXT,
     pending: Pending::Anywhere,
     object,
+    holdable,
 };
 
 const TEXT: Admitted = Admitted {
@@ -46,6 +47,56 @@ struct State {
     /// The places in `returned` of the texts that begin with this one.
     begins: Range<usize>,
     length: usize,
+}
+
+/// A text begins with the initial one or a written one, and goes on with appended ones.
+fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> Holdable<'a> {
+    let (mut beginnings, mut pieces) = (Pieces::default(), Pieces::default());
+    beginnings.add(initial);
+    for call in calls {
+        match call {
+            Call::Write(value) => beginnings.add(value),
+            Call::Append(value) => pieces.add(value),
+            Call::Read(_) | Call::Cas(..) | Call::Add(_) => {}
+        }
+    }
+    Box::new(move |value| {
+        let Value::Text(text) = value else {
+            return false;
+        };
+        let mut ends: BTreeSet<_> = beginnings.ends(text, 0).collect();
+        while let Some(at) = ends.pop_first() {
+            if at == text.len() {
+                return true;
+            }
+            ends.extend(pieces.ends(text, at).filter(|end| *end > at));
+        }
+        false
+    })
+}
+
+#[derive(Default)]
+struct Pieces<'a> {
+    texts: HashSet<&'a str, FixedState>,
+    lengths: BTreeSet<usize>,
+}
+
+impl<'a> Pieces<'a> {
+    fn add(&mut self, value: &'a Value) {
+        if let Value::Text(text) = value {
+            self.texts.insert(text);
+            self.lengths.insert(text.len());
+        }
+    }
+
+    /// Where the pieces end that `text` has at this place.
+    fn ends(&self, text: &str, at: usize) -> impl Iterator<Item = usize> {
+        let ends = self.lengths.iter().map(move |length| at + length);
+        ends.filter(move |end| {
+            text.get(at..*end)
+                .is_some_and(|piece| self.texts.contains(piece))
+        })
+    }
 }
 
 fn object(initial: &Value, calls: &[&Call]) -> Box<dyn Object> {

@@ -6,7 +6,9 @@ mod kv_append;
 mod register;
 mod set;
 
-use crate::recording::{Call, Recorded, Value};
+use crate::recording::{Call, Recorded, Recording, Value};
+use std::collections::BTreeSet;
+use tidemark_proto::event::Outcome;
 
 /// A model, and the initial value of its objects.
 #[derive(Clone, Debug)]
@@ -33,7 +35,12 @@ pub struct Entry {
     pub(crate) pending: Pending,
     /// Builds the object of one key from its initial value and its distinct calls.
     pub(crate) object: fn(&Value, &[&Call]) -> Box<dyn Object>,
+    /// Tells which values an object can ever hold, from its initial value and the calls that may have taken effect.
+    pub(crate) holdable: for<'a> fn(&'a Value, &[&'a Call]) -> Holdable<'a>,
 }
+
+/// False only for a value that no order of the calls produces.
+type Holdable<'a> = Box<dyn Fn(&Value) -> bool + 'a>;
 
 /// A set of allowed values.
 #[derive(Clone, Copy, Debug)]
@@ -190,6 +197,26 @@ impl Model {
         self.entry.name == register::ENTRY.name
     }
 
+    /// Among one key's operations, the first to return that found a value which the key can never have held.
+    pub(crate) fn invented(&self, recording: &Recording, operations: &[usize]) -> Option<usize> {
+        let all = || {
+            operations
+                .iter()
+                .map(|index| (*index, &recording.operations[*index]))
+        };
+        let calls = all().filter(|(_, operation)| operation.outcome != Outcome::Failed);
+        let calls: Vec<_> = calls.map(|(_, operation)| &operation.call).collect();
+        let is_holdable = (self.entry.holdable)(&self.initial, &calls);
+        let invented = all().filter(|(_, operation)| match &operation.call {
+            Call::Read(Some(found)) | Call::Cas(found, _) => {
+                operation.outcome == Outcome::Ok && !is_holdable(found)
+            }
+            Call::Read(None) | Call::Write(_) | Call::Append(_) | Call::Add(_) => false,
+        });
+        let first = invented.min_by_key(|(_, operation)| operation.end);
+        first.map(|(index, _)| index)
+    }
+
     /// Checks that the model supports an operation's function and accepts its arguments.
     pub fn admit(&self, operation: &Recorded) -> Result<(), ModelError> {
         let Entry {
@@ -229,6 +256,16 @@ impl Model {
     }
 }
 
+/// A register holds its initial value, or one that was written.
+fn written<'a>(initial: &'a Value, calls: &[&'a Call]) -> Holdable<'a> {
+    let written = calls.iter().filter_map(|call| match call {
+        Call::Write(value) | Call::Cas(_, value) => Some(value),
+        Call::Read(_) | Call::Append(_) | Call::Add(_) => None,
+    });
+    let values: BTreeSet<_> = written.chain([initial]).collect();
+    Box::new(move |value| values.contains(value))
+}
+
 const ANYTHING: Admitted = Admitted {
     words: "any value",
     admits: |_| true,
@@ -248,3 +285,99 @@ pub const ENTRIES: &[Entry] = &[
     counter::ENTRY,
     set::ENTRY,
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checker::{Budget, Verdict, check, search};
+    use crate::recording::Times;
+    use proptest::prelude::*;
+
+    /// A call that changes an object of this model, and a read of a value that these numbers stand for.
+    fn calls(model: &str, [one, other]: [i64; 2]) -> [Call; 2] {
+        let (number, second) = (Value::Integer(one), Value::Integer(other));
+        let text = |numbers: &[i64]| {
+            let pieces = numbers.iter().filter(|it| **it != 0).map(i64::to_string);
+            Value::Text(pieces.collect::<String>().into())
+        };
+        let (change, read) = match model {
+            "cas-register" if other > 0 => (Call::Cas(second, number.clone()), number),
+            "register" | "cas-register" => (Call::Write(number.clone()), number),
+            "kv-append" if other > 0 => (Call::Append(text(&[one])), text(&[one, other])),
+            "kv-append" => (Call::Write(text(&[one])), text(&[one])),
+            "counter" => (Call::Add(number), Value::Integer(one + other)),
+            _ => (Call::Add(number.clone()), Value::List(vec![number])),
+        };
+        [change, Call::Read(Some(read))]
+    }
+
+    fn recording(calls: impl Iterator<Item = (Call, u64, Outcome)>) -> Recording {
+        let operations = (0..)
+            .zip(calls)
+            .map(|(line, (call, start, outcome))| Recorded {
+                line,
+                name: None,
+                process: line,
+                key: "".into(),
+                call,
+                start,
+                end: if outcome == Outcome::Unknown {
+                    u64::MAX
+                } else {
+                    start + 5
+                },
+                outcome,
+            });
+        Recording {
+            operations: operations.collect(),
+            times: Times::Order,
+        }
+    }
+
+    proptest! {
+        /// If this fails, a linearizable history can be called invalid.
+        #[test]
+        fn no_order_explains_an_invented_value(
+            drafts in prop::collection::vec((0..2_usize, [-1..3_i64, -1..3], 0..4_usize), 1..7)
+        ) {
+            for entry in ENTRIES {
+                let outcomes = [Outcome::Ok, Outcome::Ok, Outcome::Unknown, Outcome::Failed];
+                let recording = recording(drafts.iter().map(|(which, numbers, outcome)| {
+                    (calls(entry.name, *numbers)[*which].clone(), 0, outcomes[*outcome])
+                }));
+                let all: Vec<_> = (0..drafts.len()).collect();
+                let model = Model::new(entry.name, None).unwrap();
+                let mut never = || false;
+                let found = search(&recording, &all, &model, &mut Budget::new(usize::MAX, &mut never));
+                let is_invented = model.invented(&recording, &all).is_some();
+                prop_assert!(!is_invented || found.linearizable == Verdict::False, "{}", entry.name);
+            }
+        }
+    }
+
+    /// If this fails, a search tries every order of 60 concurrent changes before it sees what the last read returned.
+    #[test]
+    fn an_invented_value_needs_no_long_search() {
+        for entry in ENTRIES {
+            let change = |number: i64| calls(entry.name, [number / 2, 0])[0].clone();
+            let changes = (2..62).map(|number| (change(number), 0, Outcome::Ok));
+            let read = |number, start| {
+                (
+                    calls(entry.name, [number, 0])[1].clone(),
+                    start,
+                    Outcome::Ok,
+                )
+            };
+            let recording = recording(changes.chain([read(1, 10), read(2, 20), read(-9_999, 30)]));
+            let mut questions = 0..20;
+            let mut is_over = || questions.next().is_none();
+            let model = Model::new(entry.name, None).unwrap();
+            let report = check(
+                &recording,
+                &model,
+                &mut Budget::new(usize::MAX, &mut is_over),
+            );
+            assert_eq!(report.unwrap().valid, Verdict::False, "{}", entry.name);
+        }
+    }
+}

@@ -1,6 +1,6 @@
 //! A register: a read returns the last write.
 
-use super::{ANYTHING, Entry, Object, Pending};
+use super::{ANYTHING, Entry, Object, Pending, written};
 use crate::recording::{Call, Value};
 use std::collections::BTreeMap;
 
@@ -13,6 +13,7 @@ pub(super) const ENTRY: Entry = Entry {
     takes: ANYTHING,
     pending: Pending::WhenRead,
     object,
+    holdable: written,
 };
 
 struct Register {

@@ -1,9 +1,9 @@
 //! A set: a read returns the elements added so far, each once, in any order.
 
-use super::{ANYTHING, Admitted, Entry, Object, Pending};
+use super::{ANYTHING, Admitted, Entry, Holdable, Object, Pending};
 use crate::recording::{Call, Value};
 use foldhash::fast::FixedState;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 pub(super) const ENTRY: Entry = Entry {
     name: "set",
@@ -17,6 +17,7 @@ pub(super) const ENTRY: Entry = Entry {
     takes: ANYTHING,
     pending: Pending::WhenRead,
     object,
+    holdable,
 };
 
 struct Set {
@@ -40,6 +41,21 @@ struct Elements(Vec<u64>);
 
 #[derive(Default)]
 struct Numbers<'a>(BTreeMap<&'a Value, u32>);
+
+/// A set holds only elements that it began with, or that were added.
+fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> Holdable<'a> {
+    let added = calls.iter().filter_map(|call| match call {
+        Call::Add(element) => Some(element),
+        Call::Read(_) | Call::Write(_) | Call::Cas(..) | Call::Append(_) => None,
+    });
+    let mut elements: BTreeSet<_> = added.collect();
+    if let Value::List(initial) = initial {
+        elements.extend(initial);
+    }
+    Box::new(
+        move |value| matches!(value, Value::List(read) if read.iter().all(|element| elements.contains(element))),
+    )
+}
 
 fn object(initial: &Value, calls: &[&Call]) -> Box<dyn Object> {
     let mut numbers = Numbers::default();

@@ -8,18 +8,18 @@
 //! - `:key` names the object. Otherwise `:value` may be a pair that begins with it, as in Jepsen's independent keys: `[x 3]`, or
 //!   `[x [1 2]]` for a cas.
 //! - A `:value` of nil means that the result of a read is unknown. A read that found nothing has `:not-found`.
-//! - `:time` is in nanoseconds. Unless all operations have it, only their order counts.
+//! - `:time` is in nanoseconds. Unless all operations have it, only their order counts. It also decides between equal times.
+//! - A `:txn` of one step, `[[:w x 3]]`, is that step.
 //!
-//! Operations whose `:process` is a keyword (`:nemesis`) are ignored, and so are other fields.
+//! The nemesis is passed over. Other fields are named, but not parsed.
 //!
 //! Reference: Kingsbury, Jepsen, `jepsen.history`; Knossos, `knossos.op`.
 
-use super::entry::{Dialect, Entry, Pairs, Step, name};
-use super::form::{Forms, value_of};
-use super::lines::Lines;
-use super::{Format, RecordingError};
-use crate::recording::{Recording, Value};
-use clojure_reader::edn::Edn;
+use super::entry::{Entries, Entry};
+use super::fields::Fields;
+use super::json::is_json;
+use super::split::{Forms, parts};
+use super::{Format, Options, Reading, RecordingError, form};
 use std::io::BufRead;
 
 pub(super) const FORMAT: Format = Format {
@@ -28,75 +28,38 @@ pub(super) const FORMAT: Format = Format {
     model: "register",
     looks_like: |head| {
         let head = head.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
-        head.starts_with(['[', '(', '#', ';']) || head.starts_with('{') && head.contains(":process")
+        head.starts_with(['[', '(', '{', '#', ';']) && !is_json(head)
     },
     read,
 };
 
-pub(super) fn read(input: &mut dyn BufRead) -> Result<Recording, RecordingError> {
-    let text = Lines::new(input).rest()?;
-    let mut forms = Forms::new(&text);
-    let mut pairs = Pairs::new(Dialect::Edn);
+pub(super) fn read(input: &mut dyn BufRead, options: Options) -> Result<Reading, RecordingError> {
+    let mut forms = Forms::new(input)?;
+    let mut entries = Entries::new(options);
     while let Some((line, form)) = forms.next()? {
-        if let Some(entry) = entry(line, &form)? {
-            pairs.add(entry)?;
-        }
+        let entry = fields(form).and_then(|fields| Entry::of(line, fields, NAMES, form::parse));
+        let added = entry.and_then(|entry| entry.map_or(Ok(()), |entry| entries.add(entry)));
+        added.map_err(|what| RecordingError::new(line, what))?;
     }
-    pairs.recording()
+    entries.reading()
 }
 
-/// Parses an operation; `None` if its process is a keyword.
-fn entry(line: u64, form: &Edn<'_>) -> Result<Option<Entry>, RecordingError> {
-    let error = |what: String| Err(RecordingError::new(line, what));
-    let fields = match form {
-        Edn::Tagged(_, form) => return entry(line, form),
-        Edn::Map(map) => FIELDS.map(|name| map.get(&Edn::Key(name.into()))),
-        Edn::Vector(tuple) | Edn::List(tuple) if (3..=5).contains(&tuple.len()) => {
-            let at = |place| tuple.get(place);
-            [at(0), at(1), at(2), at(3), None, at(4)]
+fn fields(form: &str) -> Result<Fields<'_, &str>, String> {
+    match parts(form) {
+        Some(('{', parts)) => match parts.as_chunks() {
+            (fields, []) => Ok(Fields::new(
+                fields.iter().map(|[name, field]| ((*name).into(), *field)),
+            )),
+            _ => Err("a key of this map has no value".to_owned()),
+        },
+        Some((_, parts)) if (3..=TUPLE.len()).contains(&parts.len()) => {
+            Ok(Fields::new(TUPLE.map(Into::into).into_iter().zip(parts)))
         }
-        other => {
-            return error(format!(
-                "{other} is not an operation; write a map or a tuple"
-            ));
-        }
-    };
-    let [process, step, function, value, key, time] = fields;
-    let process = match process {
-        Some(Edn::Int(process)) if *process >= 0 => process.unsigned_abs(),
-        Some(Edn::Key(_)) => return Ok(None),
-        Some(other) => return error(format!(":process {other} must be an integer of at least 0")),
-        None => return error("it has no :process".to_owned()),
-    };
-    let word = |name: &str, form: Option<&Edn<'_>>| match form {
-        Some(Edn::Key(word) | Edn::Str(word) | Edn::Symbol(word)) => Ok(word.as_ref().to_owned()),
-        Some(other) => Err(RecordingError::new(
-            line,
-            format!("{name} {other} must be a keyword, a symbol or a string"),
+        _ => Err(format!(
+            "{form} is not an operation; write a map or a tuple"
         )),
-        None => Err(RecordingError::new(line, format!("it has no {name}"))),
-    };
-    let step = word(":type", step)?;
-    let Some(step) = Step::of(&step) else {
-        return error(format!(
-            ":type is {step:?}; choose one of :invoke, :ok, :fail, :info"
-        ));
-    };
-    let time = match time {
-        None | Some(Edn::Nil) => None,
-        Some(Edn::Int(time)) if *time >= 0 => Some(time.unsigned_abs()),
-        Some(other) => return error(format!(":time {other} is not a number of nanoseconds")),
-    };
-    Ok(Some(Entry {
-        line,
-        process,
-        step,
-        function: word(":f", function)?,
-        key: key.map(|key| name(&value_of(key))),
-        value: value.map_or(Value::Nil, value_of),
-        time,
-    }))
+    }
 }
 
-/// The fields of an operation's map. A tuple has them in the same order, without the key.
-const FIELDS: [&str; 6] = ["process", "type", "f", "value", "key", "time"];
+const NAMES: [&str; 6] = [":process", ":type", ":f", ":value", ":key", ":time"];
+const TUPLE: [&str; 5] = [":process", ":type", ":f", ":value", ":time"];

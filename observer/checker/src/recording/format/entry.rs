@@ -1,7 +1,11 @@
-//! Joins the two entries of each operation, its invocation and its return.
+//! Joins the two entries of each operation, its invocation and its return, as Jepsen records them in all its formats.
 
 use super::RecordingError;
-use crate::recording::{Call, Recorded, Recording, Times, Value};
+use super::call::{Function, TRANSACTION, is_transaction, name, only_step};
+use super::fields::Fields;
+use super::joined::{Joined, pairs};
+use super::reading::{Ignored, Nil, Options, Reading};
+use crate::recording::{Call, Recording, Times, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tidemark_proto::event::Outcome;
@@ -11,11 +15,14 @@ pub(super) struct Entry {
     pub(super) line: u64,
     pub(super) process: u64,
     pub(super) step: Step,
-    pub(super) function: String,
+    pub(super) function: Arc<str>,
     /// The object, if the file names it apart from the value.
     pub(super) key: Option<Arc<str>>,
-    pub(super) value: Value,
+    pub(super) value: Option<Value>,
     pub(super) time: Option<u64>,
+    /// What a read of nil usually means in such an entry.
+    pub(super) nil: Nil,
+    pub(super) ignored: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,247 +31,289 @@ pub(super) enum Step {
     Returned(Outcome),
 }
 
-/// How the meaning of an entry differs between formats.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Dialect {
-    /// A read of nil has an unknown result, and a pair may hold the object and the value.
-    Edn,
-    /// There is one object, and a read of nil found nothing.
-    Log,
+/// The entries of a file so far.
+#[derive(Default)]
+pub(super) struct Entries {
+    options: Options,
+    operations: Vec<Joined>,
+    /// The index of each process's open operation.
+    open: BTreeMap<u64, usize>,
+    /// Whether transactions append. Keys then hold lists.
+    has_lists: bool,
+    ignored: Ignored,
+    count: u64,
 }
 
-pub(super) struct Pairs {
-    dialect: Dialect,
-    operations: Vec<Recorded>,
-    /// The times of each operation's two entries.
-    times: Vec<[Option<u64>; 2]>,
-    /// The index of each process's open operation, and whether a pair named its object.
-    open: BTreeMap<u64, (usize, bool)>,
-    entries: u64,
+impl Entry {
+    /// Builds an entry from the fields with these names: process, type, function, value, key and time. `None` if it is not a
+    /// client's.
+    pub(super) fn of<T>(
+        line: u64,
+        mut fields: Fields<'_, T>,
+        names: [&str; 6],
+        parse: fn(T) -> Result<Value, String>,
+    ) -> Result<Option<Self>, String> {
+        let [process, step, function, value, key, time] = names;
+        let take = |fields: &mut Fields<'_, T>, name| fields.take(name)?.map(parse).transpose();
+        let word = |name: &str, value: Option<Value>| match value.unwrap_or(Value::Nil) {
+            Value::Text(word) => Ok(word.strip_prefix(':').map_or(word.clone(), Arc::from)),
+            other => Err(format!(
+                "{name} {other} must be a keyword, a symbol or a string"
+            )),
+        };
+        let number = match take(&mut fields, process)? {
+            Some(Value::Integer(number)) if number >= 0 => number.unsigned_abs(),
+            Some(other) => {
+                let called = word(function, take(&mut fields, function)?).unwrap_or_default();
+                return match &other {
+                    Value::Text(who) if is_no_client(who, &called) => Ok(None),
+                    _ => Err(format!(
+                        "{process} {other} must be an integer of at least 0"
+                    )),
+                };
+            }
+            None => return fields.need(&names[..3]).map(|()| None),
+        };
+        let given = take(&mut fields, value)?;
+        let called = match !fields.has(function) && given.as_ref().is_some_and(is_transaction) {
+            true => fields.need(&[step]).map(|()| TRANSACTION.into())?,
+            false => {
+                fields.need(&[step, function])?;
+                word(function, take(&mut fields, function)?)?
+            }
+        };
+        let found = word(step, take(&mut fields, step)?)?;
+        let found = Step::of(&found).ok_or_else(|| {
+            format!("{step} is {found:?}; choose one of :invoke, :ok, :fail, :info")
+        })?;
+        if found == Step::Invoked && Function::of(&called).is_ok_and(Function::needs_value) {
+            fields.need(&[value])?;
+        }
+        Ok(Some(Self {
+            line,
+            process: number,
+            step: found,
+            function: called,
+            key: take(&mut fields, key)?.as_ref().map(name),
+            value: given,
+            time: match take(&mut fields, time)? {
+                None | Some(Value::Nil) => None,
+                Some(Value::Integer(time)) if time >= 0 => Some(time.unsigned_abs()),
+                Some(other) => {
+                    return Err(format!("{time} {other} is not a number of nanoseconds"));
+                }
+            },
+            nil: Nil::Unknown,
+            ignored: fields.ignored(),
+        }))
+    }
+
+    /// Its function. A transaction becomes its only step.
+    fn resolve(&mut self) -> Result<Function, String> {
+        if *self.function != *TRANSACTION {
+            return Function::of(&self.function);
+        }
+        let (function, key, value) = only_step(self.value.take().unwrap_or(Value::Nil))?;
+        self.key = Some(match self.key.take() {
+            Some(outer) => format!("[{outer} {key}]").into(),
+            None => key,
+        });
+        // For Elle, nil is what a key holds before its first write.
+        (self.value, self.nil) = (Some(value), Nil::NotFound);
+        Ok(function)
+    }
+}
+
+/// Whether a process with a name is the nemesis or the like. One that calls a function of the store is a client, whose
+/// operations must not be passed over.
+pub(super) fn is_no_client(process: &str, function: &str) -> bool {
+    let is_of_store = function == TRANSACTION || Function::of(function).is_ok();
+    process.contains("nemesis") || process.starts_with(':') && !is_of_store
 }
 
 impl Step {
     pub(super) fn of(word: &str) -> Option<Self> {
-        match word {
-            "invoke" => Some(Self::Invoked),
-            "ok" => Some(Self::Returned(Outcome::Ok)),
-            "fail" => Some(Self::Returned(Outcome::Failed)),
-            "info" => Some(Self::Returned(Outcome::Unknown)),
-            _ => None,
-        }
+        let steps = [
+            ("invoke", Self::Invoked),
+            ("ok", Self::Returned(Outcome::Ok)),
+            ("fail", Self::Returned(Outcome::Failed)),
+            ("info", Self::Returned(Outcome::Unknown)),
+        ];
+        let step = steps.iter().find(|it| it.0.eq_ignore_ascii_case(word));
+        step.map(|(_, step)| *step)
     }
 }
 
-impl Pairs {
-    pub(super) fn new(dialect: Dialect) -> Self {
+impl Entries {
+    pub(super) fn new(options: Options) -> Self {
         Self {
-            dialect,
-            operations: Vec::new(),
-            times: Vec::new(),
-            open: BTreeMap::new(),
-            entries: 0,
+            options,
+            ..Self::default()
         }
     }
 
-    pub(super) fn add(&mut self, entry: Entry) -> Result<(), RecordingError> {
-        self.entries += 1;
+    pub(super) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    pub(super) fn add(&mut self, mut entry: Entry) -> Result<(), String> {
+        self.count += 1;
+        let ignored = std::mem::take(&mut entry.ignored);
+        let is_read = || Function::of(&entry.function) == Ok(Function::Read);
+        match entry.step == Step::Returned(Outcome::Ok) && entry.value.is_none() && is_read() {
+            true => self.ignored.add_read_without_value(ignored),
+            false => self.ignored.add(ignored),
+        }
         match entry.step {
             Step::Invoked => self.begin(entry),
             Step::Returned(outcome) => self.end(entry, outcome),
         }
     }
 
-    fn begin(&mut self, entry: Entry) -> Result<(), RecordingError> {
-        let (line, process) = (entry.line, entry.process);
-        let (pair, value) = match entry.key {
-            None if self.dialect == Dialect::Edn => pair(&entry.function, entry.value),
-            _ => (None, entry.value),
-        };
-        let was_paired = pair.is_some();
-        let key = entry.key.or(pair.as_ref().map(name)).unwrap_or_default();
-        let call = self.call(line, &entry.function, value)?;
-        let place = self.operations.len();
-        if let Some((open, _)) = self.open.insert(process, (place, was_paired)) {
-            let what = format!(
-                "process {process} invokes {call}, but what it invoked on line {} has not returned",
+    fn begin(&mut self, mut entry: Entry) -> Result<(), String> {
+        let (function, process) = (entry.resolve()?, entry.process);
+        if let Some(open) = self.open.insert(process, self.operations.len()) {
+            return Err(format!(
+                "process {process} invokes {}, but what it invoked on line {} has not returned",
+                function.name(),
                 self.operations[open].line
-            );
-            return Err(RecordingError::new(line, what));
+            ));
         }
-        self.times.push([entry.time, None]);
-        self.operations.push(Recorded {
-            line,
-            name: None,
+        self.has_lists |= function == Function::Append && *entry.function == *TRANSACTION;
+        self.operations.push(Joined {
+            line: entry.line,
             process,
-            key,
-            // The result is known only when the read returns.
-            call: match call {
-                Call::Read(_) => Call::Read(None),
-                call => call,
-            },
-            start: self.entries,
-            end: u64::MAX,
+            function,
+            key: entry.key,
+            asked: entry.value.unwrap_or(Value::Nil),
+            answered: None,
             outcome: Outcome::Unknown,
+            nil: self.options.nil.unwrap_or(entry.nil),
+            places: [self.count, u64::MAX],
+            times: [entry.time, None],
         });
         Ok(())
     }
 
-    fn end(&mut self, entry: Entry, outcome: Outcome) -> Result<(), RecordingError> {
-        let Entry { line, process, .. } = entry;
-        let error = |what: String| Err(RecordingError::new(line, what));
-        let Some((place, was_paired)) = self.open.remove(&process) else {
+    fn end(&mut self, mut entry: Entry, outcome: Outcome) -> Result<(), String> {
+        let process = entry.process;
+        let Some(place) = self.open.remove(&process) else {
             let function = entry.function;
-            return error(format!(
+            return Err(format!(
                 "process {process} returns from {function}, but has invoked nothing"
             ));
         };
-        let (pair, value) = match was_paired {
-            true => pair(&entry.function, entry.value),
-            false => (None, entry.value),
+        let operation = &mut self.operations[place];
+        // After a failure, the value may be the reason.
+        let function = match outcome != Outcome::Ok && *entry.function == *TRANSACTION {
+            true => operation.function,
+            false => entry.resolve()?,
         };
-        let key = entry.key.or(pair.as_ref().map(name));
-        let function = function(line, &entry.function)?;
-        let operation = &self.operations[place];
-        let asked = (operation.call.function(), &operation.key);
-        if function != asked.0 || key.as_ref().is_some_and(|key| key != asked.1) {
-            let of = |key: &str| match key {
-                "" => String::new(),
-                key => format!(" of {key}"),
-            };
-            return error(format!(
-                "process {process} returns from {function}{}, but on line {} it invoked {}{}",
-                of(&key.unwrap_or_default()),
+        let is_other_key =
+            entry.key.is_some() && operation.key.is_some() && entry.key != operation.key;
+        if function.name() != operation.function.name() || is_other_key {
+            let of = |key: &Option<Arc<str>>| key.as_ref().map(|key| format!(" of {key}"));
+            return Err(format!(
+                "process {process} returns from {}{}, but on line {} it invoked {}{}",
+                function.name(),
+                of(&entry.key).unwrap_or_default(),
                 operation.line,
-                asked.0,
-                of(asked.1),
+                operation.function.name(),
+                of(&operation.key).unwrap_or_default(),
             ));
         }
-        // Only a read returns something new. After a failure, the value may be the reason.
-        let read = match (outcome, &operation.call) {
-            (Outcome::Ok, Call::Read(_)) => Some(self.call(line, &entry.function, value)?),
-            _ => None,
-        };
-        let operation = &mut self.operations[place];
+        if operation.key.is_none() && entry.key.is_some() {
+            return Err(format!(
+                "it has a key, but its invocation on line {} has none",
+                operation.line
+            ));
+        }
         operation.outcome = outcome;
         if outcome != Outcome::Unknown {
-            operation.end = self.entries;
-            self.times[place][1] = entry.time;
+            (operation.places[1], operation.times[1]) = (self.count, entry.time);
         }
-        if let Some(read) = read {
-            operation.call = read;
+        if outcome == Outcome::Ok {
+            operation.answered = entry.value;
         }
         Ok(())
     }
 
-    fn call(&self, line: u64, function: &str, value: Value) -> Result<Call, RecordingError> {
-        let is_known = self.dialect == Dialect::Log || value != Value::Nil;
-        call(line, function, is_known.then(|| settle(value)))
-    }
-
-    /// Builds the recording. It has the times of the file if every entry has one.
-    pub(super) fn recording(mut self) -> Result<Recording, RecordingError> {
-        let is_timed = |(times, operation): (&[Option<u64>; 2], &Recorded)| {
-            times[0].is_some() && (times[1].is_some() || operation.end == u64::MAX)
-        };
-        if !self.times.iter().zip(&self.operations).all(is_timed) {
-            return Ok(Recording {
-                operations: self.operations,
-                times: Times::Order,
-            });
+    /// Builds the recording. It has the times of the file if every entry has one, and no process goes back in time.
+    pub(super) fn reading(mut self) -> Result<Reading, RecordingError> {
+        let pairs = self
+            .options
+            .pairs
+            .map_or_else(|| pairs(&self.operations), Ok)?;
+        let has_times = self.operations.iter().any(|it| it.times != [None; 2]);
+        let is_timed = is_timed(&self.operations)?;
+        if is_timed {
+            self.operations.sort_by_key(|operation| operation.times[0]);
         }
-        for (times, operation) in self.times.into_iter().zip(&mut self.operations) {
-            operation.start = times[0].unwrap_or(operation.start);
-            operation.end = times[1].unwrap_or(operation.end);
-            if operation.end < operation.start {
-                return Err(too_early(operation));
+        let places: Vec<_> = self.operations.iter().map(|it| it.places).collect();
+        let operations = self.operations.into_iter().map(|joined| {
+            let (line, [start, end]) = (joined.line, joined.times);
+            let recorded = joined.recorded(pairs);
+            let mut recorded = recorded.map_err(|what| RecordingError::new(line, what))?;
+            if is_timed {
+                (recorded.start, recorded.end) = (start.unwrap_or(0), end.unwrap_or(u64::MAX));
             }
-        }
-        self.operations.sort_by_key(|operation| operation.start);
-        Ok(Recording {
-            operations: self.operations,
-            times: Times::Nanoseconds,
+            if self.has_lists {
+                list_as_text(&mut recorded.call);
+            }
+            Ok(recorded)
+        });
+        let operations = operations.collect::<Result<_, RecordingError>>()?;
+        let times = if is_timed {
+            Times::Nanoseconds
+        } else {
+            Times::Order
+        };
+        let recording = Recording { operations, times };
+        Ok(Reading {
+            has_unused_times: has_times && !is_timed,
+            ignored: self.ignored,
+            ..match times {
+                Times::Nanoseconds => Reading::in_order(recording, &places),
+                Times::Order => Reading::of(recording),
+            }
         })
     }
 }
 
-pub(super) fn too_early(operation: &Recorded) -> RecordingError {
-    let Recorded { start, end, .. } = operation;
-    let what = format!("it returns at {end} ns, before it is invoked at {start} ns");
-    RecordingError::new(operation.line, what)
+fn is_timed(operations: &[Joined]) -> Result<bool, RecordingError> {
+    let has_times =
+        |it: &Joined| it.times[0].is_some() && (it.times[1].is_some() || it.places[1] == u64::MAX);
+    if !operations.iter().all(has_times) {
+        return Ok(false);
+    }
+    let mut last = BTreeMap::new();
+    for operation in operations {
+        let start = operation.times[0].unwrap_or(0);
+        let end = operation.times[1].unwrap_or(start);
+        if end < start {
+            return Err(RecordingError::new(operation.line, too_early(start, end)));
+        }
+        if last.insert(operation.process, end) > Some(start) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
-/// Parses a call. Without a value, it has no argument, or the result of the read is unknown.
-pub(super) fn call(line: u64, name: &str, value: Option<Value>) -> Result<Call, RecordingError> {
-    let function = function(line, name)?;
-    if function == "read" {
-        return Ok(Call::Read(value));
-    }
-    let value = match value {
-        Some(value) => value,
-        None if name.starts_with("inc") => Value::Integer(1),
-        None => Value::Nil,
+/// Elle's lists are checked as texts, with a semicolon after each element.
+fn list_as_text(call: &mut Call) {
+    let text = |elements: &[Value]| {
+        let elements = elements.iter().map(|element| format!("{element};"));
+        Value::Text(elements.collect::<String>().into())
     };
-    match function {
-        "write" => Ok(Call::Write(value)),
-        "append" => Ok(Call::Append(value)),
-        "add" => Ok(Call::Add(value)),
-        _ => match value {
-            Value::List(values) if values.len() == 2 => {
-                let [from, to] = <[Value; 2]>::try_from(values).expect("there are two");
-                Ok(Call::Cas(from, to))
-            }
-            value => {
-                let what = format!("a cas takes two values, [from to], not {value}");
-                Err(RecordingError::new(line, what))
-            }
-        },
+    match call {
+        Call::Append(element) => *element = text(std::slice::from_ref(element)),
+        Call::Read(Some(read @ Value::Nil)) => *read = text(&[]),
+        Call::Read(Some(Value::List(elements))) => *call = Call::Read(Some(text(elements))),
+        Call::Read(_) | Call::Write(_) | Call::Cas(..) | Call::Add(_) => {}
     }
 }
 
-/// Returns the one of [`Call::FUNCTIONS`] that `name` stands for.
-fn function(line: u64, name: &str) -> Result<&'static str, RecordingError> {
-    match name {
-        "read" | "get" | "r" => Ok("read"),
-        "write" | "put" | "w" => Ok("write"),
-        "cas" => Ok("cas"),
-        "append" => Ok("append"),
-        "add" | "inc" | "increment" => Ok("add"),
-        _ => {
-            let what = format!(
-                "there is no function {name:?}; choose one of: read (get), write (put), cas, append, \
-                 add (inc)"
-            );
-            Err(RecordingError::new(line, what))
-        }
-    }
+pub(super) fn too_early(start: u64, end: u64) -> String {
+    format!("it returns at {end} ns, before it is invoked at {start} ns")
 }
-
-/// Splits a pair into object and value, as in Jepsen's independent keys. For a cas, the second part of such a pair is a list.
-fn pair(function: &str, value: Value) -> (Option<Value>, Value) {
-    match value {
-        Value::List(values)
-            if values.len() == 2 && (function != "cas" || matches!(values[1], Value::List(_))) =>
-        {
-            let [key, value] = <[Value; 2]>::try_from(values).expect("there are two");
-            (Some(key), value)
-        }
-        value => (None, value),
-    }
-}
-
-pub(super) fn name(key: &Value) -> Arc<str> {
-    match key {
-        Value::Text(text) => text.clone(),
-        other => other.to_string().into(),
-    }
-}
-
-fn settle(value: Value) -> Value {
-    match value {
-        Value::Text(text) if *text == *NOT_FOUND => Value::Nil,
-        value => value,
-    }
-}
-
-/// Says that a read found nothing, where nil means that its result is unknown.
-pub(in crate::recording) const NOT_FOUND: &str = ":not-found";

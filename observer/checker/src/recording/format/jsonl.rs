@@ -2,13 +2,17 @@
 //!
 //! `outcome` is ok, failed or unknown; if unknown, `end_ns` may be missing. A read without `value` has an unknown result,
 //! and one with null found nothing. The value of a cas is `[from, to]`. `operation` is an optional, unique name. Other
-//! fields are ignored.
+//! fields are named and ignored. The operations may also be in a list, and may take several lines each.
 
-use super::entry::{call, name, too_early};
-use super::lines::Lines;
-use super::{Format, RecordingError};
-use crate::recording::{Recorded, Recording, Times, Value};
-use serde::Deserialize;
+use super::call::{Function, TRANSACTION, name, only_step};
+use super::entry::too_early;
+use super::fields::Fields;
+use super::json::{fields, has_steps, is_json, value_of};
+use super::order::by_process;
+use super::split::Forms;
+use super::{Format, Ignored, Nil, Options, Reading, RecordingError};
+use crate::recording::{Call, Recorded, Recording, Times, Value};
+use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::io::BufRead;
@@ -19,106 +23,99 @@ pub(super) const FORMAT: Format = Format {
     about: "one operation per line: \
         {\"process\":0,\"key\":\"x\",\"f\":\"write\",\"value\":3,\"start_ns\":0,\"end_ns\":10,\"outcome\":\"ok\"}",
     model: "register",
-    // A JSON list of operations is refused with a better reason than by the other formats.
-    looks_like: |head| {
-        let head = head.trim_start();
-        let item = head.strip_prefix('[').unwrap_or(head);
-        item.trim_start().starts_with("{\"")
-    },
+    looks_like: |head| is_json(head) && !has_steps(head),
     read,
 };
 
-#[derive(Deserialize)]
-struct Row {
-    #[serde(default)]
-    operation: Option<String>,
-    process: u64,
-    #[serde(default)]
-    key: Option<Json>,
-    f: String,
-    /// `None` if the field is missing, which is not the same as null.
-    #[serde(default, deserialize_with = "there")]
-    value: Option<Json>,
-    start_ns: u64,
-    #[serde(default)]
-    end_ns: Option<u64>,
-    outcome: Outcome,
-}
-
-fn there<'de, D: serde::Deserializer<'de>>(json: D) -> Result<Option<Json>, D::Error> {
-    Json::deserialize(json).map(Some)
-}
-
-fn read(input: &mut dyn BufRead) -> Result<Recording, RecordingError> {
-    let mut lines = Lines::new(input);
+fn read(input: &mut dyn BufRead, options: Options) -> Result<Reading, RecordingError> {
+    options
+        .fit_named_keys()
+        .map_err(|what| RecordingError::new(1, what))?;
+    let mut forms = Forms::new(input)?;
     let mut operations = Vec::new();
-    let mut names: BTreeMap<String, u64> = BTreeMap::new();
-    while let Some(line) = lines.next()? {
-        if line.text.trim().is_empty() {
-            continue;
-        }
-        let number = line.number;
-        if line.text.trim_start().starts_with('[') {
-            let what =
-                "this is a JSON list; write one operation per line, without brackets and commas";
-            return Err(RecordingError::new(number, what));
-        }
-        let row: Row = serde_json::from_str(line.text).map_err(|error| {
-            let what = match error.is_eof() {
-                true => format!("the line ends within its operation: {error}"),
-                false => format!("it is not an operation: {error}"),
-            };
-            RecordingError::new(number, what)
-        })?;
-        if let Some(name) = &row.operation
-            && let Some(before) = names.insert(name.clone(), number)
+    let mut names = BTreeMap::new();
+    let mut ignored = Ignored::default();
+    while let Some((line, form)) = forms.next()? {
+        let operation = recorded(line, form, &mut ignored);
+        let mut operation = operation.map_err(|what| RecordingError::new(line, what))?;
+        if let Some(name) = &operation.name
+            && let Some(before) = names.insert(name.clone(), line)
         {
             let what = format!("operation {name:?} is already on line {before}");
-            return Err(RecordingError::new(number, what));
+            return Err(RecordingError::new(line, what));
         }
-        operations.push(recorded(number, row)?);
+        if options.nil == Some(Nil::Unknown) && operation.call == Call::Read(Some(Value::Nil)) {
+            operation.call = Call::Read(None);
+        }
+        operations.push(operation);
     }
-    operations.sort_by_key(|operation: &Recorded| operation.start);
-    Ok(Recording {
-        operations,
-        times: Times::Nanoseconds,
+    operations.sort_by_key(|operation| operation.start);
+    let (places, open_ties) = by_process(&operations);
+    let times = Times::Nanoseconds;
+    Ok(Reading {
+        open_ties,
+        ignored,
+        ..Reading::in_order(Recording { operations, times }, &places)
     })
 }
 
-fn recorded(line: u64, row: Row) -> Result<Recorded, RecordingError> {
-    let value = row.value.map(value_of);
+fn recorded(line: u64, form: &str, ignored: &mut Ignored) -> Result<Recorded, String> {
+    let mut fields = fields(form)?;
+    fields.need(&["process", "f", "start_ns", "outcome"])?;
+    let called: String = typed(&mut fields, "f")?;
+    let mut key = fields
+        .take("key")?
+        .filter(|key| !key.is_null())
+        .map(|key| name(&value_of(key)));
+    let mut value = fields.take("value")?.map(value_of);
+    let function = match called == TRANSACTION {
+        true => {
+            let (function, its_key, its_value) = only_step(value.unwrap_or(Value::Nil))?;
+            (key, value) = (Some(its_key), Some(its_value));
+            function
+        }
+        false => Function::of(&called)?,
+    };
+    if function.needs_value() {
+        fields.need(&["value"])?;
+    }
+    let (start, outcome) = (
+        typed(&mut fields, "start_ns")?,
+        typed(&mut fields, "outcome")?,
+    );
+    let process = typed(&mut fields, "process")?;
+    let name: Option<String> = typed(&mut fields, "operation")?;
+    let end = match (outcome, typed(&mut fields, "end_ns")?) {
+        (Outcome::Unknown, _) => u64::MAX,
+        (_, Some(end)) if end < start => return Err(too_early(start, end)),
+        (_, Some(end)) => end,
+        (_, None) => {
+            let found = fields.ignored();
+            return Err(match found[..] {
+                [] => "it has no end_ns; set its outcome to unknown".to_owned(),
+                _ => format!("it has no end_ns, but {}", found.join(", ")),
+            });
+        }
+    };
     let operation = Recorded {
         line,
-        name: row.operation.map(Into::into),
-        process: row.process,
-        key: row.key.map(value_of).as_ref().map(name).unwrap_or_default(),
-        call: call(line, &row.f, value)?,
-        start: row.start_ns,
-        end: match (row.outcome, row.end_ns) {
-            (Outcome::Unknown, _) => u64::MAX,
-            (_, Some(end)) => end,
-            (_, None) => {
-                let what = "it has no end_ns; set its outcome to unknown";
-                return Err(RecordingError::new(line, what));
-            }
-        },
-        outcome: row.outcome,
+        name: name.map(Into::into),
+        process,
+        key: key.unwrap_or_default(),
+        call: function.call(value)?,
+        start,
+        end,
+        outcome,
     };
-    match operation.end < operation.start {
-        true => Err(too_early(&operation)),
-        false => Ok(operation),
+    match (&operation.call, outcome) {
+        (Call::Read(None), Outcome::Ok) => ignored.add_read_without_value(fields.ignored()),
+        _ => ignored.add(fields.ignored()),
     }
+    Ok(operation)
 }
 
-fn value_of(json: Json) -> Value {
-    match json {
-        Json::Null => Value::Nil,
-        Json::String(text) => Value::Text(text.into()),
-        Json::Number(number) => match number.as_i64() {
-            Some(number) => Value::Integer(number),
-            None => Value::Text(number.to_string().into()),
-        },
-        Json::Array(values) => Value::List(values.into_iter().map(value_of).collect()),
-        other @ (Json::Bool(_) | Json::Object(_)) => Value::Text(other.to_string().into()),
-    }
+/// Takes a field out. A missing one is null.
+fn typed<T: DeserializeOwned>(fields: &mut Fields<'_, Json>, name: &str) -> Result<T, String> {
+    let field = serde_json::from_value(fields.take(name)?.unwrap_or_default());
+    field.map_err(|error| format!("it is not an operation: {error}, in the field {name}"))
 }

@@ -1,12 +1,14 @@
-//! Reads the lines of a file, none of them longer than a limit.
+//! Reads the lines of a file, none of them longer than a limit. Bytes that are not UTF-8 are read as Latin-1.
 
 use super::RecordingError;
+use super::input::MARK;
 use std::io::{BufRead, Read as _};
 
 pub(super) struct Lines<'a> {
     input: &'a mut dyn BufRead,
     number: u64,
     line: Vec<u8>,
+    decoded: String,
 }
 
 pub(super) struct Line<'a> {
@@ -22,6 +24,7 @@ impl<'a> Lines<'a> {
             input,
             number: 0,
             line: Vec::new(),
+            decoded: String::new(),
         }
     }
 
@@ -39,9 +42,20 @@ impl<'a> Lines<'a> {
         if read == 0 {
             return Ok(None);
         }
-        let text = std::str::from_utf8(&self.line).map_err(|error| {
-            RecordingError::new(number, format_args!("it is not UTF-8 text: {error}"))
-        })?;
+        let text = match std::str::from_utf8(&self.line) {
+            Ok(text) => text,
+            Err(_) => {
+                self.decoded.clear();
+                for chunk in self.line.utf8_chunks() {
+                    self.decoded.push_str(chunk.valid());
+                    let bytes = chunk.invalid().iter().copied();
+                    self.decoded.extend(bytes.map(char::from));
+                }
+                &self.decoded
+            }
+        };
+        // Files that were joined have a mark each.
+        let text = text.trim_start_matches(MARK);
         let whole = text.strip_suffix('\n');
         let text = whole.unwrap_or(text);
         Ok(Some(Line {
@@ -49,15 +63,6 @@ impl<'a> Lines<'a> {
             text: text.strip_suffix('\r').unwrap_or(text),
             is_whole: whole.is_some(),
         }))
-    }
-
-    pub(super) fn rest(mut self) -> Result<String, RecordingError> {
-        let mut rest = String::new();
-        while let Some(line) = self.next()? {
-            rest.push_str(line.text);
-            rest.push('\n');
-        }
-        Ok(rest)
     }
 }
 

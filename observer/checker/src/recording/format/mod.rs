@@ -1,20 +1,34 @@
 //! The seam of recording formats. Each has a file and an entry in the list, which is all that the command line needs.
 
+mod call;
 mod edn;
 mod entry;
+mod fields;
 mod form;
+mod input;
+mod jepsen_json;
 mod jepsen_log;
+mod jepsen_txt;
+mod joined;
+mod json;
 mod jsonl;
 mod lines;
 mod ops_csv;
+mod order;
 mod porcupine_kv;
+mod printed;
+mod reading;
+mod split;
 
-pub(super) use entry::NOT_FOUND;
 pub use form::value;
+pub(super) use joined::NOT_FOUND;
+pub(super) use ops_csv::ShortRows;
+#[doc(hidden)]
+pub use reading::{Counts, Ignored, Nil, Options, Pairs, Reading};
 
 use super::Recording;
 use std::fmt::Display;
-use std::io::{BufRead, Cursor, Read as _};
+use std::io::BufRead;
 use tidemark_history::history::HistoryError;
 
 /// An entry in the list of formats, named after its file.
@@ -24,11 +38,11 @@ pub struct Format {
     pub name: &'static str,
     /// A one-sentence description for tables.
     pub about: &'static str,
-    /// The model to check such files against, unless the user names one.
+    /// The usual model of such files.
     pub model: &'static str,
     /// Whether a file that begins like this is probably in this format.
     pub looks_like: fn(&str) -> bool,
-    read: fn(&mut dyn BufRead) -> Result<Recording, RecordingError>,
+    read: fn(&mut dyn BufRead, Options) -> Result<Reading, RecordingError>,
 }
 
 /// A file that is not a valid recording, and the line that shows it.
@@ -42,6 +56,17 @@ pub struct RecordingError {
 }
 
 /// Every format, in the order in which they are tried.
+pub const ENTRIES: &[Format] = &[
+    ops_csv::FORMAT,
+    jepsen_log::FORMAT,
+    porcupine_kv::FORMAT,
+    edn::FORMAT,
+    jsonl::FORMAT,
+    jepsen_json::FORMAT,
+    jepsen_txt::FORMAT,
+];
+
+/// The first five of [`ENTRIES`].
 pub const FORMATS: [Format; 5] = [
     ops_csv::FORMAT,
     jepsen_log::FORMAT,
@@ -52,35 +77,41 @@ pub const FORMATS: [Format; 5] = [
 
 /// The names of all formats.
 pub fn names() -> impl Iterator<Item = &'static str> {
-    FORMATS.iter().map(|format| format.name)
+    ENTRIES.iter().map(|format| format.name)
 }
 
-/// Reads a recording in this format, or in the one that its beginning looks like. Returns the format as well. Fails if the
-/// file looks like no format or has no operations.
+/// Reads a recording in this format, or in the one that its beginning looks like. Returns the format as well. The file may be
+/// packed with gzip. Fails if it looks like no format or has no operations.
 pub fn read(
     mut input: impl BufRead,
     format: Option<&'static Format>,
 ) -> Result<(Recording, &'static Format), RecordingError> {
-    let mut head = Vec::new();
-    let read = input.by_ref().take(HEAD).read_to_end(&mut head);
-    read.map_err(|error| RecordingError::new(1, error))?;
-    let format = match format {
-        Some(format) => format,
-        None => guess(&String::from_utf8_lossy(&head))?,
-    };
-    let recording = (format.read)(&mut Cursor::new(head).chain(input))?;
-    if recording.operations.is_empty() {
+    let (reading, format) = read_with(&mut input, format, Options::default())?;
+    Ok((reading.recording, format))
+}
+
+/// Does what [`read`] does, and also returns what a recording has no place for.
+#[doc(hidden)]
+pub fn read_with(
+    input: &mut dyn BufRead,
+    format: Option<&'static Format>,
+    options: Options,
+) -> Result<(Reading, &'static Format), RecordingError> {
+    let (head, mut input) = input::open(input).map_err(|error| RecordingError::new(1, error))?;
+    let format = format.map_or_else(|| guess(&head), Ok)?;
+    let reading = (format.read)(&mut input, options)?;
+    if reading.recording.operations.is_empty() {
         let what = format!("it contains no operations when read as {}", format.name);
         return Err(RecordingError::new(1, what));
     }
-    Ok((recording, format))
+    Ok((reading, format))
 }
 
 fn guess(head: &str) -> Result<&'static Format, RecordingError> {
     if head.trim().is_empty() {
         return Err(RecordingError::new(1, "the file is empty"));
     }
-    let format = FORMATS.iter().find(|format| (format.looks_like)(head));
+    let format = ENTRIES.iter().find(|format| (format.looks_like)(head));
     format.ok_or_else(|| {
         let names = names().collect::<Vec<_>>().join(", ");
         let what = format!("its format cannot be recognized; name it with --format: {names}");
@@ -96,11 +127,16 @@ impl From<HistoryError> for RecordingError {
 }
 
 impl RecordingError {
+    /// Leaves out the middle of a long message, which quotes the file.
     pub(super) fn new(line: u64, what: impl Display) -> Self {
-        let what = what.to_string();
+        let mut what = what.to_string();
+        if what.len() > 3 * KEPT {
+            let middle = what.floor_char_boundary(KEPT)..what.ceil_char_boundary(what.len() - KEPT);
+            what.replace_range(middle, " … ");
+        }
         Self { line, what }
     }
 }
 
-/// How much of a file is examined to guess its format, in bytes.
-const HEAD: u64 = 1 << 16;
+/// The bytes that are kept at each end of a long message.
+const KEPT: usize = 200;

@@ -13,7 +13,8 @@ pub(super) const FORMAT: Format = Format {
     model: "kv-append",
     looks_like: |head| {
         let functions = [":f :get", ":f :put", ":f :append"];
-        head.contains(":process")
+        (edn::FORMAT.looks_like)(head)
+            && head.contains(":process")
             && head.contains(":key")
             && functions.iter().any(|function| head.contains(function))
     },

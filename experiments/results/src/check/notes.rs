@@ -1,0 +1,65 @@
+//! What a verdict leaves out, or rests on.
+
+use super::Checked;
+use tidemark_checker::checker::Verdict;
+use tidemark_stats::words::{count, counted};
+
+impl Checked {
+    pub(super) fn notes(&self) -> Vec<String> {
+        let reading = &self.reading;
+        let (counts, valueless) = (reading.counts(), reading.ignored.reads_without_value());
+        let of_reads = |some| {
+            format!(
+                "{} of {}",
+                count(some),
+                counted(counts.reads, "successful reads")
+            )
+        };
+        let mut notes = Vec::new();
+        if counts.not_judged > valueless {
+            notes.push(format!(
+                "not judged: {}, which returned nil; if nil means “not found”, use --nil not-found",
+                of_reads(counts.not_judged - valueless)
+            ));
+        }
+        if valueless > 0 {
+            let reads = of_reads(valueless);
+            notes.push(format!("not judged: {reads}, which had no field “value”"));
+        }
+        let never = reading.never_succeeded();
+        if counts.ok > 0 && !never.is_empty() {
+            notes.push(format!(
+                "no {} succeeded; Jepsen's check of statistics fails such a test",
+                never.join(" and no ")
+            ));
+        }
+        let has_cas = self.model.entry().functions.contains(&"cas") && !never.contains(&"cas");
+        if counts.ok > 0 && counts.reads == 0 && !has_cas && !never.contains(&"read") {
+            notes.push("there are no reads, so nothing can contradict the writes".to_owned());
+        }
+        let fields: Vec<_> = reading.ignored.names().collect();
+        if !fields.is_empty() {
+            notes.push(format!(
+                "unknown fields were ignored: {}",
+                fields.join(", ")
+            ));
+        }
+        if reading.has_unused_times {
+            let note =
+                "some times are missing or go backwards, so only the order of the lines counts";
+            notes.push(note.to_owned());
+        }
+        if reading.open_ties > 0 {
+            notes.push(format!(
+                "taken as concurrent because of equal times: {} of the same process",
+                counted(reading.open_ties, "operation pairs")
+            ));
+        }
+        if self.report.valid == Verdict::False && self.model.entry().functions.contains(&"add") {
+            let note =
+                "Jepsen and Maelstrom usually ask less than linearizability of counters and sets";
+            notes.push(note.to_owned());
+        }
+        notes
+    }
+}

@@ -1,0 +1,189 @@
+//! What the operations of a history mean: their model, keys, fields, transactions and equal times.
+
+use super::{LINES, STALE, check, refuse};
+use serde_json::json;
+
+/// Operations one after the other, each as its function, the value of its invocation and that of its return.
+fn history(operations: &[[&str; 3]]) -> String {
+    let both = |[function, asked, answered]: &[&str; 3]| {
+        format!("[0 :invoke :{function} {asked}] [0 :ok :{function} {answered}]\n")
+    };
+    operations.iter().map(both).collect()
+}
+
+const NIL: [&str; 3] = ["read", "nil", "nil"];
+
+#[test]
+fn the_model_is_chosen_from_the_operations() {
+    for (function, value, read, model) in [
+        ("write", "2", "2", "register"),
+        ("cas", "[nil 2]", "2", "cas-register"),
+        ("append", "\"a\"", "\"a\"", "kv-append"),
+        ("add", "2", "2", "counter"),
+        ("add", "2", "#{2}", "set"),
+    ] {
+        let text = history(&[[function, value, value], ["read", "nil", read]]);
+        let (code, json) = check("h", &text, &[]);
+        assert_eq!((code, &json["model"]), (0, &model.into()), "{text}");
+    }
+    let add = ["add", "2", "2"];
+    for (operations, code) in [([NIL, add], 0), ([add, NIL], 1)] {
+        assert_eq!(
+            check("h", &history(&operations), &["--nil", "not-found"]).0,
+            code
+        );
+    }
+    let numbers = STALE
+        .replace(":f :write", ":f :put")
+        .replace(":f ", ":key 1, :f ");
+    assert_eq!(check("h", &numbers, &[]).1["model"], "register");
+}
+
+/// If this fails, pairs are taken for keys in some operations of a file and for values in others.
+#[test]
+fn a_whole_file_decides_what_its_pairs_are() {
+    let (one, other) = (["write", "[1 5]", "[1 5]"], ["write", "[2 6]", "[2 6]"]);
+    let unclear = history(&[one, other, ["read", "nil", "[1 5]"]]);
+    refuse(
+        "h",
+        &unclear,
+        &[],
+        "h:3: the write on line 1 looks like [key value], but this read does not",
+    );
+    assert_eq!(check("h", &unclear, &["--pairs", "keys"]).0, 0);
+    assert_eq!(check("h", &unclear, &["--pairs", "values"]).0, 1);
+    let absent = history(&[one, ["read", "nil", "[1 nil]"]]);
+    refuse("h", absent, &[], "use --pairs keys");
+    let keyless = history(&[one, ["read", "nil", "5"]]);
+    refuse(
+        "h",
+        keyless,
+        &["--pairs", "keys"],
+        "h:2: this read has no pair",
+    );
+    let lists = history(&[["write", "[1]", "[1]"], other, ["read", "nil", "[2 6]"]]);
+    assert_eq!(check("h", &lists, &[]).0, 0);
+    let crossed = history(&[one, ["read", "[1 nil]", "[2 5]"]]);
+    refuse(
+        "h",
+        crossed,
+        &[],
+        "invokes read of 1, but returns from read of 2",
+    );
+    refuse("h", LINES, &["--pairs", "keys"], "leave --pairs out");
+}
+
+#[test]
+fn a_transaction_of_one_step_is_that_step_and_others_are_for_elle() {
+    let step = |step| ["txn", step, step];
+    for (steps, code) in [
+        (["[[:r x nil]]", "[[:w x 1]]", "[[:r x 1]]"], 0),
+        (["[[:w x 1]]", "[[:r y nil]]", "[[:r x nil]]"], 1),
+        (["[[:append x 1]]", "[[:append x 2]]", "[[:r x [1 2]]]"], 0),
+        (["[[:append x 1]]", "[[:append x 2]]", "[[:r x [12]]]"], 1),
+        (["[[:append x 1]]", "[[:append x 2]]", "[[:r x [2 1]]]"], 1),
+    ] {
+        assert_eq!(
+            check("h", &history(&steps.map(step)), &[]).0,
+            code,
+            "{steps:?}"
+        );
+    }
+    let long = history(&[step("[[:w x 1] [:r y nil]]")]);
+    refuse(
+        "h",
+        long,
+        &[],
+        "has 2 steps; only transactions of one step are checked, so use Elle",
+    );
+}
+
+#[test]
+fn fields_that_are_unknown_or_missing_are_named() {
+    let (code, json) = check("h", &STALE.replace(":f ", ":node 1, :index 2, :f "), &[]);
+    assert_eq!((code, &json["ignored_fields"]), (1, &json!([":node"])));
+    refuse(
+        "h",
+        STALE.replace(":value", ":val"),
+        &[],
+        "missing field :value; it has :process, :type, :f, :val",
+    );
+    refuse(
+        "h",
+        LINES.replace("value", "val"),
+        &[],
+        "missing field value; it has",
+    );
+    refuse(
+        "h",
+        LINES.replace("end_ns", "end"),
+        &[],
+        "it has no end_ns, but end",
+    );
+    refuse(
+        "h",
+        STALE.replace(":f ", ":value 9, :f "),
+        &[],
+        "it has the field :value twice",
+    );
+    refuse(
+        "h",
+        STALE.replace(":process 1", ":process :b"),
+        &[],
+        "must be an integer",
+    );
+}
+
+/// If this fails, a history is called valid although its reads were not looked at.
+#[test]
+fn nothing_is_valid_whose_results_may_be_elsewhere() {
+    for text in [
+        STALE.replace(":read, :value 1", ":read, :value nil, :result 1"),
+        STALE.replace(":read, :value 1", ":read"),
+        LINES.replace("\"read\",\"value\":3", "\"read\",\"result\":3"),
+        history(&[["read", "nil", "nil"]]),
+    ] {
+        let (code, json) = check("h", &text, &[]);
+        assert_eq!((code, &json["valid"]), (2, &"unknown".into()), "{text}");
+        assert_eq!(json["outcomes"]["not_judged"], 1, "{text}");
+    }
+}
+
+#[test]
+fn a_function_that_never_succeeded_is_named() {
+    let text = history(&[["write", "1", "1"]]) + "[0 :invoke :cas [1 2]] [0 :fail :cas [1 2]]";
+    let (code, json) = check("h", &text, &[]);
+    assert_eq!(
+        json["outcomes"],
+        json!({"ok": 1, "failed": 1, "unknown": 0, "not_judged": 0})
+    );
+    assert!(
+        code == 0 && json["notes"].to_string().contains("no cas succeeded"),
+        "{json}"
+    );
+}
+
+#[test]
+fn at_equal_times_the_lines_decide_or_else_the_process() {
+    let tied = STALE.replace(":f ", ":time 5, :f ");
+    assert_eq!(check("h", &tied, &[]).0, 1);
+    assert_eq!(check("h", &tied, &["--model", "cas-register"]).0, 1);
+    let mut lines: Vec<_> = tied.lines().collect();
+    lines.swap(4, 5);
+    assert_eq!(
+        check("h", &lines.join("\n"), &[]).0,
+        0,
+        "the read began first"
+    );
+    let touching = LINES.replace(
+        "\"start_ns\":45,\"end_ns\":50",
+        "\"start_ns\":30,\"end_ns\":50",
+    );
+    assert_eq!(
+        check("h", &touching, &[]).0,
+        0,
+        "another process is concurrent"
+    );
+    let same = touching.replace("\"process\":1", "\"process\":0");
+    assert_eq!(check("h", &same, &[]).0, 1);
+}

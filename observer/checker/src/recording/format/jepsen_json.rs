@@ -1,0 +1,33 @@
+//! Jepsen's histories in JSON, as elle-cli reads them: `{"process":0,"type":"invoke","f":"write","value":3}`.
+//!
+//! The file is a list of such objects, or a sequence of them. Their fields mean what they mean in EDN, and null is nil.
+//!
+//! Reference: Bronnikov, elle-cli, `histories/`.
+
+use super::entry::{Entries, Entry};
+use super::json::{fields, has_steps, is_json, value_of};
+use super::split::Forms;
+use super::{Format, Options, Reading, RecordingError};
+use std::io::BufRead;
+
+pub(super) const FORMAT: Format = Format {
+    name: "jepsen-json",
+    about: "Jepsen's maps in JSON, as for elle-cli: {\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":3}",
+    model: "register",
+    looks_like: |head| is_json(head) && has_steps(head),
+    read,
+};
+
+fn read(input: &mut dyn BufRead, options: Options) -> Result<Reading, RecordingError> {
+    let mut forms = Forms::new(input)?;
+    let mut entries = Entries::new(options);
+    while let Some((line, form)) = forms.next()? {
+        let parse = |json| Ok(value_of(json));
+        let entry = fields(form).and_then(|fields| Entry::of(line, fields, NAMES, parse));
+        let added = entry.and_then(|entry| entry.map_or(Ok(()), |entry| entries.add(entry)));
+        added.map_err(|what| RecordingError::new(line, what))?;
+    }
+    entries.reading()
+}
+
+const NAMES: [&str; 6] = ["process", "type", "f", "value", "key", "time"];

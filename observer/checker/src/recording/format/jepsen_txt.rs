@@ -1,0 +1,40 @@
+//! `history.txt` of Jepsen and Maelstrom: `0 :invoke :cas [1 2]`. It means what the `history.edn` beside it means, without times.
+//!
+//! An error after the value may take several lines. Any other line that is not an entry is refused.
+//!
+//! Reference: Kingsbury, Jepsen, `jepsen.store/write-history!`.
+
+use super::entry::Entries;
+use super::lines::Lines;
+use super::printed::{Printed, is_entry, parse};
+use super::{Format, Nil, Options, Reading, RecordingError};
+use std::io::BufRead;
+
+pub(super) const FORMAT: Format = Format {
+    name: "jepsen-txt",
+    about: "history.txt of Jepsen and Maelstrom: 0\t:invoke\t:cas\t[1 2]",
+    model: "register",
+    looks_like: |head| head.lines().any(is_entry),
+    read,
+};
+
+fn read(input: &mut dyn BufRead, options: Options) -> Result<Reading, RecordingError> {
+    let mut lines = Lines::new(input);
+    let mut entries = Entries::new(options);
+    let mut is_in_error = false;
+    while let Some(line) = lines.next()? {
+        if line.text.trim().is_empty() || is_in_error && !is_entry(line.text) {
+            continue;
+        }
+        let added = parse(&line, line.text, Nil::Unknown).and_then(|printed| match printed {
+            Printed::Entry(entry, has_error) => entries.add(entry).map(|()| has_error),
+            Printed::Nemesis => Ok(true),
+            Printed::Other => Err(format!(
+                "{:?} is not an operation; write it like 0 :invoke :write 3",
+                line.text
+            )),
+        });
+        is_in_error = added.map_err(|what| RecordingError::new(line.number, what))?;
+    }
+    entries.reading()
+}
