@@ -1,6 +1,7 @@
 //! Tests of the command line, of plans as text, of the manual and of the source tree.
 
 mod addresses;
+mod as_typed;
 mod check;
 mod docs;
 mod exit_codes;

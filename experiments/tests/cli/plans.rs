@@ -185,7 +185,7 @@ fn the_schema_takes_every_plan_and_refuses_what_is_wrong() {
         "extends = 'quickstart'\n[replication]\nq = 3",
         "extends = 'quickstart'\n[client]\nrate = 0",
         "extends = 'quickstart'\n[[fault]]\nat = '1s'",
-        "extends = 'quickstart'\n[[fault]]\nat = '1s'\nfor = '2 s'\nloss = 0.5",
+        "extends = 'quickstart'\n[[fault]]\nat = '1s'\nfor = '2 days'\nloss = 0.5",
         "extends = 'quickstart'\n[[fault]]\nat = '1s'\ncrash = 'n1'\nfor = '2s'",
         "extends = 'quickstart'\n[[network]]\nat = '1s'\nfor = '2s'\nloss = 0.5",
         "extends = 'quickstart'\n[[network]]\nlatency = { normal = '2s' }",

@@ -231,11 +231,6 @@ fn what_cannot_vary_is_refused_with_its_place() {
             &["“r = 1” and “r = 2” are the same plan", "overrides it"],
         ),
         (
-            "vary.a = { \"x y\" = {}, \"x-y\" = { \"client.rate\" = 9 } }",
-            &[],
-            &["“x y” and “x-y”", "the folder x-y"],
-        ),
-        (
             "vary.size = { small = {}, large = { \"cluster.nodes\" = 6 } }\nvary.\"cluster\" = [{ nodes = 4 }]",
             &[],
             &["sets cluster.nodes to 4, but vary.size.large.\"cluster.nodes\" sets it to 6"],

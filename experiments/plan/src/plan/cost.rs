@@ -51,7 +51,12 @@ pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f6
         _ => simulated(plan, runs == 1),
     };
     let all: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
-    A_REPORT + all / jobs.clamp(1, runs.max(1)) as f64
+    let report = if runs == 1 {
+        A_RUNS_REPORT
+    } else {
+        A_SWEEPS_REPORT
+    };
+    report + all / jobs.clamp(1, runs.max(1)) as f64
 }
 
 /// How many seconds a simulated run takes, with its figures.
@@ -221,11 +226,12 @@ const A_HAPPENING: f64 = 1.6e-6;
 /// What is added if its events are written, if they are also read back, and if promises are checked.
 const WRITTEN: f64 = 0.7e-6;
 const READ_BACK: f64 = 4e-6;
-const CHECKED: f64 = 5e-6;
+const CHECKED: f64 = 10e-6;
 /// The seconds that each key, each run, and the plots of a report take.
 const A_KEY: f64 = 20e-6;
 const A_RUN: f64 = 0.01;
-const A_REPORT: f64 = 0.07;
+const A_RUNS_REPORT: f64 = 0.15;
+const A_SWEEPS_REPORT: f64 = 0.05;
 const REPORT_BYTES: f64 = 0.7e6;
 /// What is left of a run without its history.
 const FIGURES_BYTES: f64 = 0.25e6;

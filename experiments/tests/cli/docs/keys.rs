@@ -221,7 +221,7 @@ fn type_of(key: &Value) -> String {
 
 fn is_duration(key: &Value) -> bool {
     let pattern = key["pattern"].as_str();
-    pattern.is_some_and(|pattern| pattern.contains("(ns|us|ms|s|m|h)"))
+    pattern.is_some_and(|pattern| pattern.contains("|ms|s|m|h)"))
 }
 
 /// The bounds of a number, except for those of its type in Rust.

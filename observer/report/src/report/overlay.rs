@@ -210,8 +210,8 @@ mod tests {
             for (part, times) in [("R = 1", 2 * tables), ("R = 2", tables), ("points (", 3)] {
                 assert_eq!(told.matches(part).count(), times, "{part}: {told}");
             }
-            assert!(told.contains("two <b>"));
         }
+        assert!(text.contains("two <b>") && markdown.contains(r"two \<b>"));
         assert!(
             text.contains("nothing fails, but fault: n3 is <cut> off"),
             "{text}"

@@ -331,7 +331,7 @@ mod tests {
         let figures = made::stale([0.001, 0.01, 0.015, 0.02]);
         let text = sweep_markdown(&figures, &sample::manifest()).replace('\u{a0}', " ");
         let headline =
-            "Stale reads ranged from 0.1% (spread · no fault) to 2% (clustered · <crashes>).\n";
+            "Stale reads ranged from 0.1% (spread · no fault) to 2% (clustered · \\<crashes>).\n";
         assert!(
             text.contains(&format!("What differs?\n\n{headline}\n")),
             "{text}"

@@ -34,7 +34,9 @@ impl Column {
             .unit
             .map_or_else(|| Unit::of(name), |unit| Ok(Some(unit)))
         {
-            Err(reason) if given.is_none() => return Err(refuse(format!("{reason}; {NAME_IT}"))),
+            Err(reason) if given.is_none() => {
+                return Err(refuse(format!("{reason}; {}", name_it("us"))));
+            }
             own => own.unwrap_or_default(),
         };
         let shown = if name.is_empty() { "the latency" } else { name };
@@ -47,7 +49,7 @@ impl Column {
             return Err(refuse(format!("{shown} is missing: no row has one")));
         }
         if is_assumed && found.needs_unit {
-            return Err(refuse(format!("{shown} has no unit; {NAME_IT}")));
+            return Err(refuse(format!("{shown} has no unit; {}", name_it("s"))));
         }
         let values = match found.percents {
             None => Values::Samples(times),
@@ -101,8 +103,8 @@ impl Column {
         let p50 = self.percentile(50);
         let other = match p50 {
             _ if !self.is_assumed || p50 == 0.0 => None,
-            ..SHORTEST_LIKELY_MS => Some("seconds"),
-            LONGEST_LIKELY_MS.. => Some("microseconds or nanoseconds"),
+            ..SHORTEST_LIKELY_MS => Some(("seconds", "s")),
+            LONGEST_LIKELY_MS.. => Some(("microseconds or nanoseconds", "us")),
             _ => None,
         };
         let is_summary =
@@ -115,9 +117,10 @@ impl Column {
         });
         let p50 = milliseconds(p50);
         other
-            .map(|other| {
+            .map(|(other, unit)| {
                 format!(
-                    "a median of {p50} is unusual: the numbers are probably in {other}; {NAME_IT}"
+                    "a median of {p50} is unusual: the numbers are probably in {other}; {}",
+                    name_it(unit)
                 )
             })
             .or(summary)
@@ -156,6 +159,11 @@ fn percentiles(
             "{high}, but {low}; a higher percentile cannot be shorter"
         ));
     }
+    if let Some((highest, _)) = points.last().filter(|(percent, _)| *percent < 50.0) {
+        return Err(format!(
+            "the highest percentile is p{highest}; give p50 or a higher one"
+        ));
+    }
     let half = count
         .filter(|count| *count > 1)
         .map_or(0.0, |count| 50.0 / count as f64);
@@ -172,7 +180,10 @@ fn percentiles(
         .map_err(|error| error.to_string())
 }
 
-const NAME_IT: &str = "name the unit, like file:trips.csv:us, or unit = \"us\" in a plan";
+fn name_it(unit: &str) -> String {
+    format!("name the unit, like file:trips.csv:{unit}, or unit = {unit:?} in a plan")
+}
+
 /// No network answers within 10 µs, and few take more than half a second.
 const SHORTEST_LIKELY_MS: f64 = 0.01;
 const LONGEST_LIKELY_MS: f64 = 500.0;

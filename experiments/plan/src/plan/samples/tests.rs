@@ -61,6 +61,10 @@ fn what_is_wrong_or_ambiguous_is_refused_with_its_line() {
         ("rtt\r\n1.2\r\nslow\r\n", "3: rtt is \"slow\""),
         ("w\n\n\n-3\n", "4: w is \"-3\""),
         ("w\nNaN\n", "2: w is \"NaN\""),
+        ("NaN\n1\n", "1: the latency is \"NaN\""),
+        ("about 1.5\n1\n", "1: the latency is"),
+        ("rtt\n1\n#DIV/0!\n", "3: rtt is"),
+        ("rtt\nslow\n1\n", "2: rtt is"),
         ("1\ninf\n", "2: the latency is \"inf\""),
         ("w,a\n\n1,2\n1\n", "4: there are 1 fields, but 2 columns"),
         (
@@ -126,6 +130,21 @@ fn numbers_in_an_unlikely_unit_are_doubted_until_it_is_named() {
 }
 
 const FILES: &[(&str, Option<&str>, &str)] = &[
+    (
+        "Report,,\n,,\nat,host,rtt\n,,us\n1,n1,900\n2,n2,1100\nTotal,,2000\n",
+        None,
+        "2 values of rtt (us), p50 0.9 ms, p99 1.1 ms (read in microseconds)",
+    ),
+    (
+        "Times in seconds\n\"\"\nrtt\n0.001\n",
+        None,
+        "1 value of rtt, p50 1 ms, p99 1 ms (read in seconds)",
+    ),
+    (
+        "```csv\n1.5,\n\u{1b}[1m2\u{1b}[0m,\n```\n",
+        None,
+        "2 values, p50 1.5 ms, p99 2 ms (taken to be in milliseconds)",
+    ),
     (
         "latencyUs\n1200\n1400\n900\n",
         None,
@@ -244,6 +263,6 @@ const FILES: &[(&str, Option<&str>, &str)] = &[
         "proxy histograms\nPercentile       Read Latency      Write Latency      Range Latency\n\
          (micros)           (micros)           (micros)\n50%     454.83   379.02   1955.67\n99%    4055.27  2816.16  10090.81\n",
         Some("write"),
-        "percentiles of Write Latency, p50 0.379 ms, p99 2.82 ms (read in microseconds)",
+        "percentiles of Write Latency, p50 0.38 ms, p99 2.82 ms (read in microseconds)",
     ),
 ];

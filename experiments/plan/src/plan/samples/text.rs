@@ -28,6 +28,25 @@ pub(super) fn read(file: impl Read) -> Result<String, TableError> {
     if text.contains('\r') {
         text = text.replace("\r\n", "\n").replace('\r', "\n");
     }
+    // What a terminal, a web page or a chat adds to copied text.
+    if text.contains(['\u{a0}', '\u{1b}', '`']) {
+        let mut pieces = text.split("\u{1b}[");
+        let first = pieces.next();
+        let rest = pieces.map(|piece| {
+            piece
+                .split_once(|letter: char| letter.is_ascii_alphabetic())
+                .map_or("", |it| it.1)
+        });
+        let plain = first
+            .into_iter()
+            .chain(rest)
+            .collect::<String>()
+            .replace('\u{a0}', " ");
+        let lines = plain
+            .lines()
+            .map(|line| if line.starts_with("```") { "" } else { line });
+        text = lines.collect::<Vec<_>>().join("\n");
+    }
     text.push('\n');
     Ok(text)
 }

@@ -1,8 +1,8 @@
 //! What `k6 run --out csv` and `--out json` write: a row for each value of each metric.
 
 use super::super::text::lines;
-use super::super::unit::Unit;
-use super::delimited::Sheet;
+use super::super::unit::{Unit, words};
+use super::sheet::Sheet;
 use super::{Format, Found, Layout, TableError};
 use serde::Deserialize;
 
@@ -10,15 +10,17 @@ pub(super) const FORMAT: Format = Format { layout, column };
 
 fn layout(text: &str) -> Result<Option<Layout>, TableError> {
     let is_k6 = |(_, line): (u64, &str)| {
+        let plain = words(line).concat();
         line.starts_with(['{', '[']) && line.contains(['"', '{'])
-            || line.contains(NAME) && line.contains(VALUE)
+            || plain.contains("metricname") && plain.contains("metricvalue")
     };
-    if !lines(text).take(2).any(is_k6) {
+    if !lines(text).take(10).any(is_k6) {
         return Ok(None);
     }
     let mut layout = Layout::of([""; 0]);
     each(text, &mut |_, metric, _| {
-        if !COUNTS.contains(&metric)
+        if !metric.is_empty()
+            && !COUNTS.contains(&metric)
             && !layout.names.iter().any(|name| name == metric)
             && layout.names.len() < MOST_METRICS
         {

@@ -7,6 +7,7 @@ mod listed;
 mod nodetool;
 mod ping;
 mod prometheus;
+mod sheet;
 
 use super::TableError;
 use super::numbers::Cells;
