@@ -1,5 +1,7 @@
 //! Files, values and names as people have them.
 
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
 use std::fs;
 use std::process::Command;
 use tempfile::TempDir;
@@ -35,7 +37,7 @@ fn a_unit_and_the_parts_of_a_round_trip_can_be_named() {
     let predict = "predict --trials 10 --latency file:trips.csv";
     folder.says(predict, 0, "1 value of Write (us), p50 4 ms");
     folder.says(
-        &format!("{predict}:read:s"),
+        &format!("{predict}:Read~Latency:s"),
         0,
         "1 value of Read Latency, p50 2 ms",
     );

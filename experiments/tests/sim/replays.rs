@@ -1,5 +1,7 @@
 //! A simulated run computes the same with its history and without it, and `why` can do without it too.
 
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

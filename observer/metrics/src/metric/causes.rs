@@ -17,11 +17,14 @@ pub(crate) struct Causes {
     evidence: Evidence,
     reads: u64,
     rows: BTreeMap<Blame, Row>,
-    /// For each replica and key, by the judge's number: the missing writes, and how many reads of each row missed them.
-    lacking: Lookup<(NodeId, Option<usize>), BTreeMap<OperationId, BTreeMap<Blame, u64>>>,
+    /// For each replica and key, by the judge's number.
+    lacking: Lookup<(NodeId, Option<usize>), Missing>,
     /// The last stale read, and why it was stale.
     last: Option<(OperationId, Blame)>,
 }
+
+/// The missing writes, and how many reads of each row missed them.
+type Missing = BTreeMap<OperationId, BTreeMap<Blame, u64>>;
 
 #[derive(Default)]
 struct Row {
