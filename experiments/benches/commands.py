@@ -348,7 +348,7 @@ def main() -> None:
         type=positive,
         metavar="SECONDS",
         help="measure only the program, on simulated runs of these durations; by default "
-        "200 2000 20000, or 150,000 to 15 million operations and up to 24 GB of files",
+        "200 2000 20000, or 150,000 to 15 million operations and up to 26 GB of files",
     )
     add(
         "--scratch",
