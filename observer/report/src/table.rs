@@ -132,14 +132,20 @@ impl Table {
         (0..self.heads.len()).map(widest).collect()
     }
 
-    /// Formats the table as GitHub Markdown.
+    /// Formats the table as GitHub Markdown. Its cells may have markup, such as links.
     #[must_use]
     pub fn markdown(&self) -> String {
+        self.markdown_with(|cell| cell.replace('|', "\\|"))
+    }
+
+    /// Formats the table as GitHub Markdown in which its cells stay plain text.
+    pub(crate) fn literal_markdown(&self) -> String {
+        self.markdown_with(tidemark_stats::literal::markdown)
+    }
+
+    fn markdown_with(&self, escaped: fn(&str) -> String) -> String {
         let line = |cells: &Vec<String>| {
-            let cells: Vec<_> = cells
-                .iter()
-                .map(|cell| tidemark_stats::literal::markdown(cell))
-                .collect();
+            let cells: Vec<_> = cells.iter().map(|cell| escaped(cell)).collect();
             format!("| {} |\n", cells.join(" | "))
         };
         let numbers = "---:|".repeat(self.heads.len().saturating_sub(1));

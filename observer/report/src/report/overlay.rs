@@ -60,7 +60,7 @@ pub(super) fn markdown(figures: &SweepFigures) -> String {
             "\n## {name}, predicted and measured\n\n![{words}](plots/{}.svg)\n\n",
             plot.name
         );
-        text += &rows(cells).markdown();
+        text += &rows(cells).literal_markdown();
     }
     text + &format!("\n{MEANINGS}\n")
 }

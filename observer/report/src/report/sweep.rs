@@ -163,9 +163,15 @@ pub fn sweep_markdown(figures: &SweepFigures, manifest: &Manifest) -> String {
         );
     }
     text += "\n## Results\n";
-    text += &format!("\n```sh\n{replay}\n```\n\n{}", cells(figures).markdown());
+    text += &format!(
+        "\n```sh\n{replay}\n```\n\n{}",
+        cells(figures).literal_markdown()
+    );
     if !figures.differences.is_empty() {
-        text += &format!("\n{}\n{DIFFERENCES}\n", differences(figures).markdown());
+        text += &format!(
+            "\n{}\n{DIFFERENCES}\n",
+            differences(figures).literal_markdown()
+        );
     }
     text += &overlay::markdown(figures);
     text + &format!("\nMeasured by tidemark {version} ({commit}), starting at {started_utc}.\n")
