@@ -459,7 +459,7 @@ fn what_is_in_the_way_of_a_cluster_is_named() {
     let (_, port) = up.record.nodes[&NodeId::node(1)]
         .rsplit_once(':')
         .expect("host:port");
-    let below = (port.parse::<u16>().expect("a port") - 1).to_string();
+    let below = port.parse::<u16>().expect("a port") - 1;
     let taken = complaint(&[
         "cluster",
         "up",
@@ -467,12 +467,11 @@ fn what_is_in_the_way_of_a_cluster_is_named() {
         "--out",
         &other,
         "--port",
-        &below,
+        &below.to_string(),
     ]);
-    assert!(
-        taken.contains(&format!("cannot listen on 127.0.0.1:{port}")),
-        "{taken}"
-    );
+    // The control service takes the port below that of n1, which any other test may hold.
+    let names = |port: u16| taken.contains(&format!("cannot listen on 127.0.0.1:{port}"));
+    assert!(names(below + 1) || names(below), "{taken}");
     assert!(taken.contains("choose another --port"), "{taken}");
     assert!(!Path::new(&other).join("cluster.json").exists());
     up.down();
