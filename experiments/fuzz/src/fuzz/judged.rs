@@ -2,6 +2,7 @@
 
 use super::findings::{Record, Records};
 use super::history::Ancestry;
+use super::promised::loses_writes;
 use super::replicas::Replicas;
 use super::trial::Trial;
 use std::collections::BTreeSet;
@@ -60,6 +61,8 @@ impl Seen {
 
 fn never(trial: &Trial<'_>, ancestry: &Ancestry, judge: &Judge) -> Records {
     let [mut invented, mut early, mut failed] = [(); 3].map(|()| Record::default());
+    // A log refuses all copies of a write only as long as it remembers the first one.
+    let may_forget = trial.plan.log().is_some() && loses_writes(trial);
     for event in &trial.events {
         let Event::Returned(read) = event else {
             continue;
@@ -81,7 +84,9 @@ fn never(trial: &Trial<'_>, ancestry: &Ancestry, judge: &Judge) -> Records {
             judge.known(&read.key, version) == Known::Failed
                 && !reaches_two_lives(&trial.events, version)
         };
-        failed.add(|| returned(&has_failed));
+        if !may_forget {
+            failed.add(|| returned(&has_failed));
+        }
         early.add(|| returned(&is_early));
     }
     [(INVENTED, invented), (EARLY, early), (FAILED, failed)].into()
@@ -111,4 +116,4 @@ fn reaches_two_lives(events: &[Event], write: OperationId) -> bool {
 
 const INVENTED: &str = "reads return only what was written";
 const EARLY: &str = "no read returns a value from a future write";
-const FAILED: &str = "no read returns a write that failed, unless a copy of it reaches a coordinator that has restarted";
+const FAILED: &str = "no read returns a write that failed, unless a copy of it reaches a coordinator that has restarted, or a host of a log loses its storage";
