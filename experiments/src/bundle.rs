@@ -1,12 +1,12 @@
 //! Hands down to the other crates what only this one knows: the commit, the built-in plans, and the adapters of other stores.
 
-use tidemark_adapters::{ENTRIES, SYSTEMS};
-use tidemark_store::store::scheme::Schemes;
+use tidemark_adapters::{DIALECTS, ENTRIES};
+use tidemark_store::store::scheme::Dialects;
 use tidemark_store::system::Entries;
 use tidemark_support::bundle::Bundle;
 
 inventory::submit!(Entries(ENTRIES));
-inventory::submit!(Schemes(SYSTEMS));
+inventory::submit!(Dialects(DIALECTS));
 inventory::submit!(Bundle {
     commit: env!("TIDEMARK_COMMIT"),
     plans: PLANS,

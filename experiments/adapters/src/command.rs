@@ -10,7 +10,7 @@ use std::time::Duration;
 use tidemark_node::request::{Call, ReadNeeds, Reply, Request};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::registry::{Entry, parse, resolve, schema};
-use tidemark_store::store::scheme::schemes;
+use tidemark_store::store::scheme::dialects;
 use tidemark_store::store::{Soon, Store};
 use tidemark_store::system::{Build, ForeignStore, ForeignSystem, Nodes, Seat, SharedPort};
 use tokio::time::sleep;
@@ -132,7 +132,7 @@ impl ForeignSystem for CommandOptions {
             Protocol::Mysql => "mysql",
             Protocol::Grpc => "grpc",
         };
-        let mut systems = schemes().iter();
+        let mut systems = dialects().iter().map(|dialect| dialect.system);
         let system = systems.find(|system| system.scheme == scheme);
         (system.context("the protocol is not known")?.connect)(links)
     }

@@ -9,9 +9,10 @@ mod etcd;
 mod mysql;
 mod postgres;
 mod redis;
+mod sql;
 
 use tidemark_proto::registry::Entry;
-use tidemark_store::store::scheme::System;
+use tidemark_store::store::scheme::{Dialect, System};
 use tidemark_store::system::{Build, maelstrom, tidemark};
 
 /// Every system that a run can start.
@@ -32,4 +33,14 @@ pub const SYSTEMS: &[System] = &[
     postgres::SYSTEM,
     mysql::SYSTEM,
     tidemark::SYSTEM,
+];
+
+/// How the addresses of the same stores are read, and how their servers are checked.
+#[doc(hidden)]
+pub const DIALECTS: &[Dialect] = &[
+    redis::DIALECT,
+    etcd::DIALECT,
+    postgres::DIALECT,
+    mysql::DIALECT,
+    tidemark::DIALECT,
 ];

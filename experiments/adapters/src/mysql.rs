@@ -1,32 +1,30 @@
 //! `MariaDB` and `MySQL` with replication: n1 is the primary, all other nodes are its replicas.
 //!
-//! Reference: <https://mariadb.com/kb/en/standard-replication/>.
+//! Reference: <https://mariadb.com/kb/en/standard-replication/>; <https://dev.mysql.com/doc/refman/8.4/en/replication-gtids-howto.html>.
 
+mod address;
+mod client;
+mod inspected;
 mod wire;
 
-use anyhow::{anyhow, ensure};
-use bytes::Bytes;
+use client::MySql;
 use rustix::process::geteuid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_node::request::{Code, Refusal};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, parse, resolve, schema};
-use tidemark_store::store::scheme::System;
-use tidemark_store::store::{
-    Address, Idle, NoLogin, Registers, Server, Soon, Store, attach, own_table,
-};
+use tidemark_store::store::scheme::{Dialect, System};
+use tidemark_store::store::{Registers, Soon, Store, attach};
 use tidemark_store::system::{
     Build, ForeignStore, ForeignSystem, Nodes, Seat, SharedPort, run, settings_of,
 };
 use tokio::time::sleep;
-use wire::{Connection, PASSWORD, Trouble};
 
 pub(crate) const SYSTEM: System = System {
     scheme: "mysql",
@@ -36,17 +34,14 @@ pub(crate) const SYSTEM: System = System {
     one_value: true,
     client: "mysql -h 127.0.0.1 -P {port} -u root",
     connect: |links| Registers::over(links, MySql::at),
-    attach: |addresses, _| {
-        let table = own_table();
-        let dial = move |address: Address| {
-            ensure!(
-                address.database().is_some(),
-                "{address} names no database; write one after the port, like {address}/shop"
-            );
-            Ok(MySql::new(address, table.clone()))
-        };
-        Box::pin(attach(addresses, dial))
-    },
+    attach,
+};
+
+pub(crate) const DIALECT: Dialect = Dialect {
+    system: &SYSTEM,
+    schemes: &["mysql", "mysqls", "mysql2", "mariadb"],
+    read: address::read,
+    inspect: |addresses, setup| Box::pin(inspected::inspect(addresses, setup)),
 };
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -55,19 +50,32 @@ struct MySqlOptions {
     /// Settings as in `my.cnf`, like `{ rpl_semi_sync_master_enabled = "ON" }`.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
+    /// Which server to run. By default it is MariaDB, or MySQL if only that is installed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    server: Option<Flavour>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum Flavour {
+    /// The program `mariadbd`.
+    Mariadb,
+    /// The program `mysqld` of MySQL 8.0.23 or later.
+    Mysql,
 }
 
 pub(crate) const ENTRY: Entry<Build> = Entry {
     name: "mysql",
-    about: "MariaDB: n1 is the primary, and all other nodes are its replicas",
+    about: "MariaDB or MySQL: n1 is the primary, and all other nodes are its replicas",
     promises: &[],
     resolve: resolve::<MySqlOptions>,
     schema: schema::<MySqlOptions>,
     build: |options| {
         let options = parse::<MySqlOptions>(options)?;
+        let waits = |name: &String| name.contains("semi_sync") && name.ends_with("_enabled");
         Ok(Some(ForeignStore {
             has_primary: true,
-            acknowledges_at_once: !options.config.contains_key("rpl_semi_sync_master_enabled"),
+            acknowledges_at_once: !options.config.keys().any(waits),
             can_pause: true,
             gateways: None,
             nodes: Nodes::Servers(Box::new(options)),
@@ -77,7 +85,11 @@ pub(crate) const ENTRY: Entry<Build> = Entry {
 
 impl ForeignSystem for MySqlOptions {
     fn program(&self) -> (Vec<&str>, &str) {
-        (vec!["mariadbd"], "mariadb-server")
+        match self.server {
+            None => (vec!["mariadbd", "mysqld"], "mariadb-server"),
+            Some(Flavour::Mariadb) => (vec!["mariadbd"], "mariadb-server"),
+            Some(Flavour::Mysql) => (vec!["mysqld"], "mysql-server"),
+        }
     }
 
     fn shared_port(&self, _: bool) -> Option<SharedPort> {
@@ -85,44 +97,64 @@ impl ForeignSystem for MySqlOptions {
     }
 
     fn command(&self, program: &Path, seat: &Seat) -> anyhow::Result<Vec<String>> {
-        let data = format!("--datadir={}", seat.data.display());
-        let mut common = vec!["--no-defaults".to_owned(), data, LOG_SIZE.to_owned()];
-        if geteuid().is_root() {
-            common.push("--user=root".to_owned());
-        }
-        if !seat.data.join("mysql").exists() {
-            let mut install = vec!["mariadb-install-db".to_owned()];
-            install.extend(common.clone());
-            install.push("--auth-root-authentication-method=normal".to_owned());
-            run(&install)?;
-        }
-        // The server executes it whenever it starts.
-        let orders = match seat.primary().and_then(|link| link.rsplit_once(':')) {
-            None => format!(
-                "CREATE DATABASE IF NOT EXISTS {OWN};\nCREATE TABLE IF NOT EXISTS {OWN}.{OWN} {COLUMNS};\n"
+        // MariaDB installs a `mysqld` too.
+        let version = Command::new(program).arg("--version").output()?.stdout;
+        let flavour = match String::from_utf8_lossy(&version).contains("MariaDB") {
+            true => Flavour::Mariadb,
+            false => Flavour::Mysql,
+        };
+        let program = program.display().to_string();
+        anyhow::ensure!(
+            self.server.is_none_or(|wanted| wanted == flavour),
+            "{program} is MariaDB; put the folder of MySQL's mysqld first on the PATH"
+        );
+        let (install, initialize, log_size, more) = match flavour {
+            Flavour::Mariadb => (
+                "mariadb-install-db",
+                "--auth-root-authentication-method=normal",
+                "--innodb-log-file-size=16M",
+                &[][..],
             ),
-            Some((host, port)) => format!(
-                "STOP SLAVE;\nCHANGE MASTER TO MASTER_HOST='{host}', MASTER_PORT={port}, MASTER_USER='root', MASTER_CONNECT_RETRY=1, MASTER_USE_GTID=slave_pos;\nSTART SLAVE;\n"
+            Flavour::Mysql => (
+                &*program,
+                "--initialize-insecure",
+                "--innodb-redo-log-capacity=16M",
+                &[
+                    "--mysqlx=OFF",
+                    "--gtid-mode=ON",
+                    "--enforce-gtid-consistency",
+                    "--relay-log=relay",
+                ][..],
             ),
         };
+        let data = format!("--datadir={}", seat.data.display());
+        // By default, the log of every server takes 100 MB.
+        let mut common = vec!["--no-defaults", &data, log_size];
+        common.extend(geteuid().is_root().then_some("--user=root"));
+        let owned = |words: &[&[&str]]| {
+            words
+                .concat()
+                .into_iter()
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
+        };
+        if !seat.data.join("mysql").exists() {
+            run(&owned(&[&[install], &common, &[initialize]]))?;
+        }
         let file = seat.data.join("orders.sql");
-        fs::write(&file, orders)?;
-        let mut command = vec![program.display().to_string()];
-        command.extend(common);
+        fs::write(&file, orders(flavour, seat))?;
+        let shared = [
+            "--bind-address=127.0.0.1",
+            "--socket=socket",
+            "--log-bin=log",
+        ];
+        let mut command = owned(&[&[&program], &common, &shared, more]);
         command.extend([
             format!("--port={}", seat.port),
             format!("--server-id={}", seat.id.number()),
             format!("--init-file={}", file.display()),
+            format!("--max-connections={MOST_CONNECTIONS}"),
         ]);
-        command.extend(
-            [
-                "--bind-address=127.0.0.1",
-                "--socket=socket",
-                "--log-bin=log",
-            ]
-            .map(str::to_owned),
-        );
-        command.push(format!("--max-connections={MOST_CONNECTIONS}"));
         command.extend(settings_of(&self.config).map(|(name, value)| format!("--{name}={value}")));
         Ok(command)
     }
@@ -130,9 +162,9 @@ impl ForeignSystem for MySqlOptions {
     fn ready(&self, seat: &Seat) -> Soon<anyhow::Result<()>> {
         let server = MySql::at(&format!("127.0.0.1:{}", seat.port));
         Box::pin(async move {
-            let server = server?;
+            let (server, select) = (server?, format!("SELECT k FROM {OWN} LIMIT 0"));
             // The table arrives once the server replicates.
-            while !server.is_prepared().await.unwrap_or(false) {
+            while server.rows(&select).await.is_err() {
                 sleep(LOOK_EVERY).await;
             }
             Ok(())
@@ -147,141 +179,26 @@ impl ForeignSystem for MySqlOptions {
     }
 }
 
-struct MySql {
-    address: Address,
-    table: String,
-    idle: Idle<Connection>,
-}
-
-impl Server for MySql {
-    async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
-        let (table, key) = (&self.table, Hex(key));
-        self.ask(&format!("SELECT v FROM {table} WHERE k = {key}"))
-            .await
-    }
-
-    async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
-        let (table, key, value) = (&self.table, Hex(key), Hex(&value));
-        let write = format!("REPLACE INTO {table} VALUES ({key}, {value})");
-        self.ask(&write).await.map(drop)
-    }
-
-    async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
-        let (table, key) = (&self.table, Hex(key));
-        let delete = format!("DELETE FROM {table} WHERE k = {key}");
-        self.ask(&delete).await.map(drop)
-    }
-
-    async fn clean(&self, _: Vec<Bytes>) -> Result<(), Refusal> {
-        let drop_table = format!("DROP TABLE IF EXISTS {}", self.table);
-        self.ask(&drop_table).await.map(drop)
-    }
-
-    async fn check(&self, is_first: bool, _: &[u8]) -> Result<(), Refusal> {
-        self.ask("SELECT 1").await?;
-        // A user without the right to ask may still measure.
-        if is_first && let Ok(Some(_)) = self.ask("SHOW REPLICA STATUS").await {
-            let reason = "it is a replica; list its primary first";
-            return Err(Refusal::new(Code::FailedPrecondition, reason));
-        }
-        Ok(())
-    }
-
-    async fn prepare(&self) -> Result<(), Refusal> {
-        let create = format!("CREATE TABLE {} {COLUMNS}", self.table);
-        self.ask(&create).await.map(drop)
-    }
-
-    async fn is_prepared(&self) -> Result<bool, Refusal> {
-        let select = format!("SELECT k FROM {} LIMIT 0", self.table);
-        match self.execute(&select).await? {
-            Ok(_) => Ok(true),
-            Err(Trouble::Refused {
-                code: NO_SUCH_TABLE,
-                ..
-            }) => Ok(false),
-            Err(trouble) => Err(refusal(&trouble)),
-        }
-    }
-}
-
-impl MySql {
-    /// A server of a run.
-    fn at(address: &str) -> anyhow::Result<Self> {
-        let address = format!("{}://{address}/{OWN}", SYSTEM.scheme).parse();
-        let address = address.map_err(|error: String| anyhow!(error))?;
-        Ok(Self::new(address, OWN.to_owned()))
-    }
-
-    fn new(address: Address, table: String) -> Self {
-        Self {
-            address,
-            table,
-            idle: Idle::default(),
-        }
-    }
-
-    /// Executes a statement, and returns the first value that it finds. If it is given up, its connection is closed.
-    async fn ask(&self, statement: &str) -> Result<Option<Bytes>, Refusal> {
-        self.execute(statement)
-            .await?
-            .map_err(|trouble| refusal(&trouble))
-    }
-
-    /// The outer error says that there is no connection.
-    async fn execute(&self, statement: &str) -> Result<Result<Option<Bytes>, Trouble>, Refusal> {
-        let dial = self.address.log_in(PASSWORD, self.dial());
-        let mut connection = self.idle.get(Connection::is_open, dial).await?;
-        let answer = connection.ask(statement).await;
-        if !matches!(answer, Err(Trouble::Broken(_))) {
-            self.idle.put(connection);
-        }
-        Ok(answer)
-    }
-
-    async fn dial(&self) -> Result<Connection, NoLogin> {
-        let dialled = async {
-            let mut connection = Connection::dial(&self.address).await?;
-            // An open transaction would read one snapshot for ever, and its lock would hold up the replica's applier.
-            connection.ask("SET autocommit = 1").await?;
-            Ok(connection)
-        };
-        dialled.await.map_err(|trouble| match trouble {
-            Trouble::Refused { code, .. } if DENIALS.contains(&code) => {
-                NoLogin::Denied(trouble.to_string())
-            }
-            trouble => NoLogin::Failed(trouble.to_string()),
-        })
-    }
-}
-
-fn refusal(trouble: &Trouble) -> Refusal {
-    let code = match trouble {
-        Trouble::Refused { .. } | Trouble::Unsupported(_) => Code::FailedPrecondition,
-        Trouble::Broken(_) => Code::Unavailable,
-    };
-    Refusal::new(code, trouble.to_string())
-}
-
-/// Bytes as a literal, whatever they are.
-struct Hex<'a>(&'a [u8]);
-
-impl std::fmt::Display for Hex<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("X'")?;
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))?;
-        f.write_char('\'')
+/// What a server executes whenever it starts.
+fn orders(flavour: Flavour, seat: &Seat) -> String {
+    match (
+        seat.primary().and_then(|link| link.rsplit_once(':')),
+        flavour,
+    ) {
+        (None, _) => format!(
+            "CREATE DATABASE IF NOT EXISTS {OWN};\nCREATE TABLE IF NOT EXISTS {OWN}.{OWN} {COLUMNS};\n"
+        ),
+        (Some((host, port)), Flavour::Mariadb) => format!(
+            "STOP SLAVE;\nCHANGE MASTER TO MASTER_HOST='{host}', MASTER_PORT={port}, MASTER_USER='root', MASTER_CONNECT_RETRY=1, MASTER_USE_GTID=slave_pos;\nSTART SLAVE;\n"
+        ),
+        (Some((host, port)), Flavour::Mysql) => format!(
+            "STOP REPLICA;\nCHANGE REPLICATION SOURCE TO SOURCE_HOST='{host}', SOURCE_PORT={port}, SOURCE_USER='root', SOURCE_CONNECT_RETRY=1, SOURCE_RETRY_COUNT=86400, SOURCE_AUTO_POSITION=1;\nSTART REPLICA;\n"
+        ),
     }
 }
 
 /// The database and the table of a server that a plan starts.
 const OWN: &str = "tidemark";
 const COLUMNS: &str = "(k VARBINARY(255) PRIMARY KEY, v LONGBLOB NOT NULL)";
-/// Error codes of MySQL and MariaDB.
-const NO_SUCH_TABLE: u16 = 1146;
-/// Access denied (twice), host blocked, password expired, and account locked or blocked (twice in each of the two).
-const DENIALS: [u16; 8] = [1045, 1698, 1129, 1862, 3118, 3955, 4150, 4151];
-/// Enough for a run. By default, every server takes 100 MB.
-const LOG_SIZE: &str = "--innodb-log-file-size=16M";
 const MOST_CONNECTIONS: u32 = 500;
 const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -1,12 +1,14 @@
 //! Redis, and what speaks its protocol (RESP2): Valkey, `KeyDB`, Dragonfly.
-//!
-//! Reference: <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
 
+mod address;
+mod connection;
+mod inspected;
 mod monitor;
 mod sentinel;
+mod topology;
 
-use anyhow::anyhow;
 use bytes::Bytes;
+use connection::{Answer, Connection};
 use schemars::JsonSchema;
 use sentinel::Guided;
 use serde::{Deserialize, Serialize};
@@ -20,14 +22,11 @@ use tidemark_node::request::{Code, Refusal};
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_proto::registry::{Entry, parse, resolve, schema};
 use tidemark_proto::span::Span;
-use tidemark_store::store::scheme::System;
-use tidemark_store::store::{
-    Address, Idle, NoLogin, Registers, Server, Socket, Soon, Store, attach, is_silent,
-};
+use tidemark_store::store::scheme::{Dialect, System};
+use tidemark_store::store::{Address, Idle, Login, Over, Registers, Server, Soon, Store, attach};
 use tidemark_store::system::{
     Build, ForeignStore, ForeignSystem, Listen, Nodes, Seat, SharedPort, settings_of,
 };
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::time::sleep;
 
 pub(crate) const SYSTEM: System = System {
@@ -38,16 +37,14 @@ pub(crate) const SYSTEM: System = System {
     one_value: true,
     client: "redis-cli -p {port}",
     connect: |links| Registers::over(links, |address| Redis::at(address, 0)),
-    attach: |addresses, expiry| {
-        Box::pin(attach(addresses, move |address| {
-            Ok(Redis {
-                address,
-                expiry: Some(expiry),
-                wait: 0,
-                idle: Idle::default(),
-            })
-        }))
-    },
+    attach,
+};
+
+pub(crate) const DIALECT: Dialect = Dialect {
+    system: &SYSTEM,
+    schemes: address::SCHEMES,
+    read: address::read,
+    inspect: |addresses, setup| Box::pin(topology::inspect(addresses, setup)),
 };
 
 /// A primary, n1, and its replicas.
@@ -179,189 +176,91 @@ struct Redis {
     idle: Idle<Connection>,
 }
 
-struct Connection(BufReader<Socket>);
-
-#[derive(Debug, PartialEq)]
-enum Answer {
-    Simple,
-    Number(i64),
-    Error(String),
-    Value(Option<Bytes>),
-}
-
 impl Server for Redis {
     async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
-        match self.ask(&[b"GET", key]).await? {
-            Answer::Value(value) => Ok(value),
-            Answer::Simple | Answer::Number(_) | Answer::Error(_) => Ok(None),
-        }
+        Ok(self.ask(&[b"GET", key]).await?.value())
     }
 
     async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
         let expiry = self.expiry.map(|expiry| expiry.as_millis().to_string());
         let mut words = vec![b"SET", key, &value];
         words.extend(expiry.iter().flat_map(|expiry| [b"PX", expiry.as_bytes()]));
-        let mut connection = self.connection().await?;
-        self.told(connection.ask(&words).await)?;
-        if self.wait > 0 {
-            // The client's timeout ends it. The primary has the write, whatever comes of this.
-            let wait = self.wait.to_string();
-            let waited = connection.ask(&[b"WAIT", wait.as_bytes(), b"0"]).await;
-            let unsure = |refusal: Refusal| Refusal::new(Code::Unavailable, refusal.message);
-            self.told(waited).map_err(unsure)?;
+        let mut connection = self.connection(Over::Any).await?;
+        let set = connection.ask(&words).await;
+        if self.wait == 0 || !matches!(set, Ok(Answer::Simple)) {
+            return self.keep(connection, set).map(drop);
         }
-        self.idle.put(connection);
-        Ok(())
+        // The client's timeout ends it. The primary has the write, whatever comes of this.
+        let wait = self.wait.to_string();
+        let waited = connection.ask(&[b"WAIT", wait.as_bytes(), b"0"]).await;
+        let unsure = |refusal: Refusal| Refusal::new(Code::Unavailable, refusal.message);
+        self.keep(connection, waited).map(drop).map_err(unsure)
     }
 
     async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
         self.ask(&[b"DEL", key]).await.map(drop)
     }
-
-    async fn check(&self, is_first: bool, key: &[u8]) -> Result<(), Refusal> {
-        // A user without the right to ask may still measure.
-        let Ok(Answer::Value(Some(about))) = self.ask(&[b"INFO", b"replication"]).await else {
-            return self.read(key).await.map(drop);
-        };
-        let about = String::from_utf8_lossy(&about);
-        let has = |line: &str| about.lines().any(|other| other == line);
-        let reason = if is_first && has("role:slave") {
-            "it is a replica; list its primary first"
-        } else if !is_first && has("role:master") {
-            "it is a primary; list only replicas after the first server"
-        } else if !is_first && has("master_link_status:down") {
-            "it is not connected to its primary, or is still copying its data; wait until it has caught up"
-        } else {
-            return self.read(key).await.map(drop);
-        };
-        Err(Refusal::new(Code::FailedPrecondition, reason.to_owned()))
-    }
-
-    async fn clean(&self, keys: Vec<Bytes>) -> Result<(), Refusal> {
-        for keys in keys.chunks(KEYS_AT_ONCE) {
-            let mut words = vec![b"DEL".as_slice()];
-            words.extend(keys.iter().map(|key| &key[..]));
-            self.ask(&words).await?;
-        }
-        Ok(())
-    }
 }
 
 impl Redis {
     /// A server of a run.
-    fn at(address: &str, wait: u16) -> anyhow::Result<Self> {
-        let address = format!("{}://{address}", SYSTEM.scheme).parse();
+    fn at(place: &str, wait: u16) -> anyhow::Result<Self> {
         Ok(Self {
-            address: address.map_err(|error: String| anyhow!(error))?,
+            address: Address::of_run(&SYSTEM, place, Login::default())?,
             expiry: None,
             wait,
             idle: Idle::default(),
         })
     }
 
-    /// Sends a command. If it is given up, its connection is closed.
-    async fn ask(&self, words: &[&[u8]]) -> Result<Answer, Refusal> {
-        let mut connection = self.connection().await?;
-        let answer = self.told(connection.ask(words).await)?;
-        self.idle.put(connection);
-        Ok(answer)
+    /// A server that was running before.
+    fn measured(address: Address, expiry: Duration) -> Self {
+        Self {
+            address,
+            expiry: Some(expiry),
+            wait: 0,
+            idle: Idle::default(),
+        }
     }
 
-    async fn connection(&self) -> Result<Connection, Refusal> {
-        let dial = self.address.log_in(PASSWORD, self.dial());
-        self.idle.get(Connection::is_open, dial).await
+    /// Sends a command. If it is given up, its connection is closed.
+    async fn ask(&self, words: &[&[u8]]) -> Result<Answer, Refusal> {
+        let mut connection = self.connection(Over::Any).await?;
+        let answer = connection.ask(words).await;
+        self.keep(connection, answer)
+    }
+
+    async fn connection(&self, over: Over) -> Result<Connection, Refusal> {
+        let dial = self.address.log_in(|password| async {
+            let mut connection = Connection::dial(&self.address, password).await?;
+            if self.expiry.is_some() {
+                connection.introduce().await?;
+            }
+            Ok(connection)
+        });
+        match over {
+            Over::New => dial.await,
+            Over::Any => self.idle.get(Connection::is_open, dial).await,
+        }
+    }
+
+    /// Keeps a connection unless it is broken, or leads to a primary that has become a replica.
+    fn keep(&self, connection: Connection, answer: io::Result<Answer>) -> Result<Answer, Refusal> {
+        let answer = answer.map_err(|error| self.broken(&error))?;
+        if !matches!(&answer, Answer::Error(why) if why.starts_with("READONLY")) {
+            self.idle.put(connection);
+        }
+        match answer {
+            Answer::Error(message) => Err(Refusal::new(Code::FailedPrecondition, message)),
+            answer => Ok(answer),
+        }
     }
 
     /// After a broken connection, it is unknown whether the command was carried out.
-    fn told(&self, answer: io::Result<Answer>) -> Result<Answer, Refusal> {
-        match answer {
-            Ok(Answer::Error(message)) => Err(Refusal::new(Code::FailedPrecondition, message)),
-            Ok(answer) => Ok(answer),
-            Err(error) => {
-                let place = self.address.place();
-                Err(Refusal::new(Code::Unavailable, format!("{place}: {error}")))
-            }
-        }
-    }
-
-    async fn dial(&self) -> Result<Connection, NoLogin> {
-        let refuse = |error: &dyn std::fmt::Display| NoLogin::Failed(error.to_string());
-        let socket = self.address.dial().await;
-        let socket = socket.map_err(|error| refuse(&error))?;
-        let mut connection = Connection(BufReader::new(socket));
-        if let Some(password) = self.address.password(PASSWORD) {
-            let mut words = vec![b"AUTH".as_slice()];
-            words.extend(self.address.user().map(str::as_bytes));
-            words.push(password.as_bytes());
-            let answer = connection.ask(&words).await;
-            if let Answer::Error(message) = answer.map_err(|error| refuse(&error))? {
-                // A server that does not know the command repeats its arguments.
-                if message.contains("unknown command") {
-                    return Err(refuse(&"the server does not know the command AUTH"));
-                }
-                // The second is how Redis said it before version 6.
-                let is_denied =
-                    message.starts_with("WRONGPASS") || message.contains("invalid password");
-                return Err(if is_denied {
-                    NoLogin::Denied(message)
-                } else {
-                    NoLogin::Failed(message)
-                });
-            }
-        }
-        Ok(connection)
+    fn broken(&self, error: &io::Error) -> Refusal {
+        let place = self.address.place();
+        Refusal::new(Code::Unavailable, format!("{place}: {error}"))
     }
 }
 
-impl Connection {
-    /// Whether an idle connection can still be used.
-    fn is_open(&self) -> bool {
-        is_silent(self.0.get_ref())
-    }
-
-    async fn ask(&mut self, words: &[&[u8]]) -> io::Result<Answer> {
-        let mut command = format!("*{}\r\n", words.len()).into_bytes();
-        for word in words {
-            command.extend(format!("${}\r\n", word.len()).into_bytes());
-            command.extend_from_slice(word);
-            command.extend(b"\r\n");
-        }
-        self.0.get_mut().write_all(&command).await?;
-        self.0.get_mut().flush().await?;
-        self.answer().await
-    }
-
-    async fn answer(&mut self) -> io::Result<Answer> {
-        let mut line = String::new();
-        (&mut self.0)
-            .take(LONGEST_LINE)
-            .read_line(&mut line)
-            .await?;
-        let odd = || io::Error::new(io::ErrorKind::InvalidData, "this is not the Redis protocol");
-        let text = line.strip_suffix("\r\n").ok_or_else(odd)?;
-        let (kind, rest) = text.split_at_checked(1).ok_or_else(odd)?;
-        match kind {
-            "+" => Ok(Answer::Simple),
-            ":" => rest.parse().map(Answer::Number).map_err(|_| odd()),
-            "-" => Ok(Answer::Error(rest.to_owned())),
-            "$" if rest == "-1" => Ok(Answer::Value(None)),
-            "$" => {
-                let length: usize = rest.parse().map_err(|_| odd())?;
-                if length > LONGEST_VALUE {
-                    return Err(odd());
-                }
-                let mut value = vec![0; length + 2];
-                self.0.read_exact(&mut value).await?;
-                value.truncate(length);
-                Ok(Answer::Value(Some(value.into())))
-            }
-            _ => Err(odd()),
-        }
-    }
-}
-
-const PASSWORD: &str = "REDISCLI_AUTH";
-const KEYS_AT_ONCE: usize = 1_000;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-const LONGEST_LINE: u64 = 1 << 16;
-const LONGEST_VALUE: usize = 512 << 20;

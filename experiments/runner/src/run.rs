@@ -1,6 +1,7 @@
 //! `tidemark run`: loads a plan, has a back-end carry out its runs, and prints the figures.
 
 mod progress;
+mod say;
 mod shards;
 mod verdict;
 
@@ -11,12 +12,10 @@ pub use shards::{merge, sharded};
 
 use crate::backends::{ENTRIES, Executed};
 use tidemark_harness::backend::{Run, jobs};
-use tidemark_metrics::oracle::{Check, Oracle, RUNNING, with_verdict};
+use tidemark_metrics::oracle::{Oracle, with_verdict};
 use tidemark_plan::plan::backends::PLANNED_FOR;
-use tidemark_results::record::analysis::Analysis;
 use tidemark_results::record::simulated::{Computed, Needs};
 use tidemark_support::exit::{Class, Classed as _};
-use tidemark_support::name::shortened;
 use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::{escaped, print};
 
@@ -24,6 +23,7 @@ use crate::sweep::{Jobs, carry_out};
 use anyhow::{Context as _, anyhow, bail};
 use indicatif::MultiProgress;
 use progress::Shown;
+use say::say;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -33,7 +33,6 @@ use tidemark_plan::plan::{Carrier, Cell, Draft, Plan, Sweep};
 use tidemark_plan::workload::unhonoured;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Options, find};
-use tidemark_report::report::promises;
 use tidemark_report::style::Style;
 use tidemark_report::summary;
 use tidemark_results::fit::warn_of;
@@ -426,31 +425,11 @@ pub fn conclude(
     folder
         .render(record, &analysis, &promises)
         .class(Class::File)?;
-    say(record, &analysis, &promises.checks, how)?;
+    say((folder, record), &analysis, &promises.checks, how)?;
     let of = |verdict| with_verdict(&promises.checks, verdict);
     passed(of, promises.checks.len(), "promises", "broken")?;
     judged(&analysis.figures.oracles)?;
     complete(&analysis.figures)
-}
-
-fn say(record: &RunRecord, analysis: &Analysis, checks: &[Check], how: Say) -> anyhow::Result<()> {
-    let (figures, prediction) = (&analysis.figures, analysis.prediction.as_ref());
-    print(&match how {
-        Say::Json => serde_json::to_string_pretty(&figures)? + "\n",
-        Say::Text => {
-            let prediction = prediction
-                .map(|prediction| prediction.text())
-                .unwrap_or_default();
-            let style = style();
-            let oracles = summary::oracles(&figures.oracles, style);
-            let text = if record.backend == RUNNING {
-                summary::measured(figures, &record.plan.question, &record.manifest, style)
-            } else {
-                summary::text(figures, &record.plan.question, &record.manifest, style)
-            };
-            shortened(&(text + &oracles + &prediction + &promises::text(checks)))
-        }
-    })
 }
 
 #[doc(hidden)]

@@ -10,7 +10,7 @@ use tidemark_harness::backend::Progress;
 use tidemark_plan::plan::Goal;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::span::Span;
-use tidemark_runner::measure::Measuring;
+use tidemark_runner::measure::{Measuring, Terms};
 use tidemark_runner::run::{Say, ctrlc};
 use tidemark_store::store::{Address, CONNECTIONS, Encryption};
 use tidemark_support::exit::{Class, Classed as _};
@@ -18,21 +18,34 @@ use tidemark_support::exit::{Class, Classed as _};
 #[derive(clap::Args)]
 #[command(after_help = HELP)]
 pub(super) struct Arguments {
-    /// The servers: first the one that takes writes, then those to read from, like redis://127.0.0.1:6379.
+    /// The servers: first the one that takes writes, then those to read from, like redis://127.0.0.1:6379. A sentinel, or one node of a
+    /// Redis Cluster, stands for all servers that it knows.
     #[arg(required = true, value_name = "URL")]
     servers: Vec<String>,
+    /// Check the servers and say what the measurement would do, but write nothing.
+    #[arg(long)]
+    dry_run: bool,
     /// How long to measure.
     #[arg(long = "for", value_name = "TIME", default_value = "20s")]
     length: Span,
     /// Probes per second. A probe writes a key, waits, and reads it from another server.
     #[arg(long, default_value_t = 100.0)]
     rate: f64,
-    /// The longest wait between a write and its read.
+    /// The longest wait between a probe's write and its read. The lag of each replica is found whatever it is.
     #[arg(long, value_name = "TIME", default_value = "100ms")]
     ages: Span,
-    /// The most connections to hold to each server of Redis, Postgres or MySQL.
+    /// The most connections to hold to each server.
     #[arg(long, value_name = "N", default_value_t = CONNECTIONS)]
     connections: NonZeroU16,
+    /// How long to wait at the end for a replica to show the last writes; by default 10m, or 1m for one that stands still.
+    #[arg(long, value_name = "TIME")]
+    wait: Option<Span>,
+    /// Create the measurement's table in this schema (in MySQL, this database).
+    #[arg(long, value_name = "NAME")]
+    schema: Option<String>,
+    /// Use this table, which its owner has made, and create none.
+    #[arg(long, value_name = "NAME")]
+    table: Option<String>,
     /// What you require of a figure, like `--goal 'fresh at 50ms >= 99%'`; may be repeated.
     #[arg(long = "goal", value_name = "GOAL")]
     goals: Vec<Goal>,
@@ -54,32 +67,31 @@ pub(super) struct Arguments {
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     // Parsed here, because errors of the command line would repeat the password.
-    let servers = (1..).zip(&arguments.servers).map(|(number, server)| {
-        let address = server.parse::<Address>();
-        let address = address.map_err(|error| anyhow!("server {number}: {error}"))?;
-        Ok(address.limited(arguments.connections))
-    });
-    let servers = servers
-        .collect::<anyhow::Result<Vec<_>>>()
-        .class(Class::Usage)?;
+    let mut servers = Vec::new();
+    for (number, server) in (1..).zip(&arguments.servers) {
+        let all = Address::all(server).map_err(|error| anyhow!("server {number}: {error}"));
+        let all = all.class(Class::Usage)?.into_iter();
+        servers.extend(all.map(|address| address.limited(arguments.connections)));
+    }
+    // A pooler may have one address for the primary and its replicas, with a name for each.
     let mut places = BTreeSet::new();
-    if let Some(twice) = servers.iter().find(|server| !places.insert(server.place())) {
+    let place = |it: &Address| {
+        (
+            it.to_string(),
+            it.login.user.clone(),
+            it.login.options.clone(),
+        )
+    };
+    if let Some(twice) = servers.iter().find(|server| !places.insert(place(server))) {
         let twice = anyhow!("{twice} is listed twice; list the primary first, then its replicas");
         return Err(twice).class(Class::Usage);
     }
-    let mut encryption = arguments.encryption;
-    encryption.tls |= servers.iter().any(Address::wants_tls);
-    let servers = match encryption.is_on() {
-        true => {
-            let tls = encryption.load()?;
-            let servers = servers.into_iter();
-            servers.map(|it| it.encrypted(tls.clone())).collect()
-        }
-        false => servers,
-    };
+    Address::secure(&mut servers, &arguments.encryption)?;
+    let mut terms = Terms::default();
+    (terms.schema, terms.table, terms.wait) = (arguments.schema, arguments.table, arguments.wait);
     let measuring = Measuring {
         servers,
-        encryption,
+        encryption: arguments.encryption,
         length: arguments.length,
         rate: arguments.rate,
         ages: arguments.ages,
@@ -88,12 +100,15 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     };
     let (out, how) = (&arguments.out, Say::json(arguments.json));
     let ended = match arguments.every {
-        None => measuring.run(out, how)?,
+        _ if arguments.dry_run => {
+            return measuring.dry_run(&terms, how).map(|()| ExitCode::SUCCESS);
+        }
+        None => measuring.run_on(&terms, out, how)?,
         Some(every) => {
             let progress = Arc::new(Progress::default());
             let stop = Arc::clone(&progress);
             ctrlc(move || stop.stop())?;
-            measuring.repeat(every, &progress, out, how)?
+            measuring.repeat_on(&terms, every, &progress, out, how)?
         }
     };
     Ok(match ended {
@@ -104,5 +119,5 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
 
 const HELP: &str =
     "It checks every server first. Then it writes keys that begin with tidemark- (in SQL databases, to a table of its own), and removes them at the end.
-If more than 1% of reads or writes fail, it ends with exit code 10.
-A password is taken from the URL, like redis://:password@host, or from REDISCLI_AUTH, ETCDCTL_PASSWORD, PGPASSWORD or MYSQL_PWD.";
+If a replica does not show the writes, or more than 1% of reads or writes fail, it ends with exit code 10.
+Addresses, passwords and TLS modes are read as by psql, mysql, redis-cli and etcdctl, also from their environment variables and files.";

@@ -12,6 +12,24 @@ fn an_address_has_defaults_and_hides_its_password() {
         ("etcd://[::1]", "etcd://[::1]:2379"),
         ("grpc://me:pa@ss@host:1", "grpc://host:1"),
         ("postgres://me:pass@host/shop", "postgres://host:5432/shop"),
+        (
+            "postgres://me:p/a?s=s#@host/shop",
+            "postgres://host:5432/shop",
+        ),
+        (
+            "postgresql+psycopg2://host:1/shop?user=me@there&password=a@b",
+            "postgres://host:1/shop",
+        ),
+        (
+            "host=host port = 1 dbname='my shop' password='a \\' b'",
+            "postgres://host:1/my shop",
+        ),
+        (
+            "jdbc:mariadb://host/shop?password=s3cr3t",
+            "mysql://host:3306/shop",
+        ),
+        ("redis://host/3", "redis://host:6379/3"),
+        ("https://host", "etcd://host:2379"),
     ] {
         let address: Address = text.parse().unwrap();
         assert_eq!(format!("{address} {address:?}"), format!("{shown} {shown}"));
@@ -27,8 +45,8 @@ fn an_address_has_defaults_and_hides_its_password() {
         assert_eq!(address.wants_tls(), wants_tls, "{text}");
     }
     let address: Address = "redis://me:a%40b%3A@host".parse().unwrap();
-    assert_eq!(address.user(), Some("me"));
-    assert_eq!(address.password("NOT_SET").as_deref(), Some("a@b:"));
+    assert_eq!(address.login.user.as_deref(), Some("me"));
+    assert_eq!(address.login.password.current().as_deref(), Some("a@b:"));
 }
 
 /// If this fails, a password may end up in a log.
@@ -37,30 +55,25 @@ fn a_wrong_address_is_refused_without_its_password() {
     for (text, part) in [
         ("127.0.0.1:6379", "redis, etcd, postgres, mysql, grpc"),
         ("mongodb://me:s3cr3t@host", "does not begin"),
-        ("host=db port=5432 password=s3cr3t", "does not begin"),
-        ("jdbc:mysql://host/shop?password=s3cr3t", "does not begin"),
+        ("host=db password='s3cr3t", "without a value"),
         ("me:s3cr3t@tcp(host)/shop", "does not begin"),
         ("s3cr3t", "does not begin"),
         ("redis://me:s3cr3t@host:x", "has no valid port"),
         ("redis://me:s3cr3t", "has no valid port"),
         ("redis://me:s3cr3t:6379", "is not a host"),
-        ("redis://host?password=s3cr3t", "before the host"),
-        ("redis://host,password=s3cr3t", "before the host"),
-        ("redis://host?auth=s3cr3t", "unsupported option"),
-        (
-            "postgres://host/shop?user=me&password=a@s3cr3t",
-            "before the host",
-        ),
-        ("postgres://host/shop password=s3cr3t", "before the host"),
-        (
-            "postgres://host/shop?sslpassword=s3cr3t",
-            "unsupported option",
-        ),
-        ("mysql://host/shop;Pwd=s3cr3t", "before the host"),
+        ("redis://host,password=s3cr3t", "without a `?`"),
+        ("redis://host?auth=s3cr3t", "unsupported option auth"),
+        ("redis://host?password=a&s3cr3t=b", "unsupported option"),
+        ("postgres://host/shop password=s3cr3t", "without a `?`"),
+        ("postgres://host/shop?sslpassword=s3cr3t", "passphrase"),
+        ("postgres://host/shop?gssencmode=require", "GSSAPI"),
+        ("postgres://host/shop?sslmode=s3cr3t", "unknown TLS mode"),
+        ("postgres://one,two/shop", "several servers"),
+        ("mysql://host/shop;Pwd=s3cr3t", "without a `?`"),
+        ("mysql://host/shop?login-path=s3cr3t", "login-path"),
         ("redis://host:0", "has no valid port"),
         ("redis://", "is not a host"),
-        ("redis://host/3", "is not a host"),
-        ("mysql://host/shop?ssl=1", "has an unsupported option"),
+        ("redis://host/s3cr3t", "not the number of a database"),
     ] {
         let error = text.parse::<Address>().unwrap_err();
         assert!(error.contains(part) && !error.contains("s3cr3t"), "{error}");

@@ -5,6 +5,8 @@
 //! Begin with [`report::page`] and [`summary::text`].
 
 pub mod plot;
+#[doc(hidden)]
+pub mod replicas;
 pub mod report;
 pub mod showdown;
 pub mod story;

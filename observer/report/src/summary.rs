@@ -9,6 +9,8 @@ mod showdown;
 pub use comparison::{comparison, plans};
 pub use matrix::matrix;
 pub use measured::measured;
+#[doc(hidden)]
+pub use measured::measured_with;
 pub use oracles::oracles;
 pub use showdown::showdown;
 

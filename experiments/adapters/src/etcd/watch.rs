@@ -2,7 +2,8 @@
 //!
 //! Reference: <https://etcd.io/docs/latest/learning/api/#watch-api>.
 
-use super::Etcd;
+use super::client::Etcd;
+use super::messages::Pair;
 use prost::Message;
 use tidemark_store::store::Soon;
 use tidemark_store::system::Heard;
@@ -22,7 +23,7 @@ pub(super) fn listen(address: String, heard: Heard) -> Soon<()> {
 }
 
 async fn follow(server: &Etcd, heard: &Heard) -> Result<(), Status> {
-    let mut client = Grpc::new(server.channel.clone());
+    let mut client = Grpc::new(server.channel());
     let ready = client.ready().await;
     ready.map_err(|error| Status::unavailable(error.to_string()))?;
     let create = Create {
@@ -76,13 +77,4 @@ struct News {
 struct Change {
     #[prost(message, tag = "2")]
     pair: Option<Pair>,
-}
-
-/// The fields of etcd's `KeyValue` that are used here.
-#[derive(Clone, PartialEq, Message)]
-struct Pair {
-    #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
-    #[prost(bytes = "vec", tag = "5")]
-    value: Vec<u8>,
 }

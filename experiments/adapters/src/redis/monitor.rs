@@ -4,7 +4,7 @@
 
 use super::{Connection, Redis};
 use std::io;
-use tidemark_store::store::Soon;
+use tidemark_store::store::{Over, Soon};
 use tidemark_store::system::Heard;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _};
 
@@ -13,7 +13,7 @@ pub(super) fn listen(address: String, heard: Heard) -> Soon<()> {
         let Ok(server) = Redis::at(&address, 0) else {
             return;
         };
-        if let Ok(mut connection) = server.dial().await {
+        if let Ok(mut connection) = server.connection(Over::New).await {
             // It ends when the server does.
             let _ = follow(&mut connection, &heard).await;
         }
@@ -23,7 +23,7 @@ pub(super) fn listen(address: String, heard: Heard) -> Soon<()> {
 async fn follow(connection: &mut Connection, heard: &Heard) -> io::Result<()> {
     connection.ask(&[b"MONITOR"]).await?;
     let mut line = Vec::new();
-    while (&mut connection.0)
+    while (&mut connection.socket)
         .take(LONGEST_LINE)
         .read_until(b'\n', &mut line)
         .await?

@@ -75,6 +75,9 @@ pub struct Clients {
     /// Attempts in flight. All have the same timeout, so the oldest expires first.
     flights: BTreeMap<u64, Box<Flight>>,
     attempts: u64,
+    /// Whether new probes are left out, and how many were.
+    is_held: bool,
+    left_out: u64,
 }
 
 #[derive(Default)]
@@ -129,6 +132,8 @@ impl Clients {
             begun: BTreeSet::new(),
             flights: BTreeMap::new(),
             attempts: 0,
+            is_held: false,
+            left_out: 0,
             workload,
         };
         let keys = clients.workload.preload();
@@ -156,6 +161,17 @@ impl Clients {
             .into_iter()
             .flatten()
             .min()
+    }
+
+    /// While clients are held, they leave out the probes that would write.
+    #[doc(hidden)]
+    pub fn hold(&mut self, is_held: bool) {
+        self.is_held = is_held;
+    }
+
+    #[doc(hidden)]
+    pub fn left_out(&self) -> u64 {
+        self.left_out
     }
 
     /// Does everything that is due by now.
@@ -252,6 +268,7 @@ impl Clients {
                 let reads = keys.into_iter().map(read).collect();
                 self.scan(reads, wants);
             }
+            Intent::Probe { .. } if self.is_held => self.left_out += 1,
             Intent::Probe { key, wait } => {
                 self.preload(now, intended, client, key.clone(), wants);
                 let task = Task::ProbeWrite { client, key, wait };
@@ -290,6 +307,7 @@ impl Clients {
                 let client = 1 + (self.preloads % u64::from(self.options.count)) as u16;
                 self.preload(now, intended, NodeId::client(client), key, wants);
             }
+            Task::ProbeWrite { .. } if self.is_held => self.left_out += 1,
             Task::ProbeWrite { client, key, wait } => {
                 let seen = self.session(client).seen.remove(&key);
                 let write = self.beginning(now, intended, client, key);

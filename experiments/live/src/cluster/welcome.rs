@@ -9,7 +9,7 @@ use tidemark_node::server::Protocol;
 use tidemark_plan::plan::Plan;
 use tidemark_proto::id::NodeId;
 use tidemark_results::record::ClusterRecord;
-use tidemark_store::store::scheme::schemes;
+use tidemark_store::store::scheme::dialects;
 use tidemark_store::system::OWN;
 use tidemark_support::program::program;
 
@@ -165,7 +165,7 @@ fn fronts(up: &ClusterRecord) -> String {
 
 fn foreign(plan: &Plan, up: &ClusterRecord, out: &str) -> Story {
     let last = NodeId::node(plan.cluster.nodes);
-    let mut systems = schemes().iter();
+    let mut systems = dialects().iter().map(|dialect| dialect.system);
     let system = systems.find(|system| system.scheme == plan.system.kind);
     let first = up.nodes.get(&NodeId::node(1));
     let port = first.and_then(|address| address.rsplit_once(':'));

@@ -23,7 +23,7 @@ use tokio::task::yield_now;
 #[doc(hidden)]
 pub struct Load {
     tell: UnboundedSender<Told>,
-    thread: JoinHandle<()>,
+    thread: JoinHandle<u64>,
 }
 
 enum Told {
@@ -77,16 +77,16 @@ impl Load {
         let work = own.spawn(desk.work(told));
         let thread = std::thread::Builder::new().name("clients".to_owned());
         let thread = thread
-            .spawn(move || drop(own.block_on(work)))
+            .spawn(move || own.block_on(work).unwrap_or(0))
             .context("the clients' thread")?;
         Ok(Self { tell, thread })
     }
 
-    /// Ends the clients; the outcome of operations under way is unknown.
-    pub fn end(self) {
+    /// Ends the clients; the outcome of operations under way is unknown. Returns how many probes they left out for a slow store.
+    pub fn end(self) -> u64 {
         // A thread that has ended needs no message; one that panicked has printed why.
         let _ = self.tell.send(Told::End);
-        let _ = self.thread.join();
+        self.thread.join().unwrap_or(0)
     }
 }
 
@@ -99,7 +99,7 @@ struct Desk {
 }
 
 impl Desk {
-    async fn work(mut self, mut told: UnboundedReceiver<Told>) {
+    async fn work(mut self, mut told: UnboundedReceiver<Told>) -> u64 {
         let mut wants = Vec::new();
         let mut set = None;
         loop {
@@ -117,12 +117,14 @@ impl Desk {
                     }
                     Some(Told::End) | None => {
                         self.clients.abandon(self.clock.elapsed(), &mut wants);
-                        return self.satisfy(&mut wants);
+                        self.satisfy(&mut wants);
+                        return self.clients.left_out();
                     }
                 },
                 () = self.alarm.rung() => {}
                 () = yield_now(), if is_due => {}
             }
+            self.clients.hold(self.caller.store.is_slow());
             self.clients.act(self.clock.elapsed(), &mut wants);
             self.satisfy(&mut wants);
         }

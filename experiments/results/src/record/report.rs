@@ -7,6 +7,7 @@ use std::fs;
 use tidemark_harness::run_dir::RunRecord;
 use tidemark_metrics::figures::Figures;
 use tidemark_report::plot::{CLOCK_DISTANCE_FILE, Plot, render, render_clock_distance};
+use tidemark_report::replicas::Servers;
 use tidemark_report::report::page_with_plots;
 use tidemark_report::report::promises::Promises;
 use tidemark_support::name::shortened;
@@ -36,10 +37,22 @@ impl Folder {
             figures,
             &record.plan.question,
             (&analysis.scenes, &analysis.timeline, &self.plots(figures)),
-            promises,
+            (promises, self.servers()?.as_ref()),
             &record.manifest,
         );
         self.write("report.html", shortened(&page))
+    }
+
+    /// What a measurement found out about its servers; `None` for any other run.
+    #[doc(hidden)]
+    pub fn servers(&self) -> anyhow::Result<Option<Servers>> {
+        let is_there = self.path().join(SERVERS).exists();
+        is_there.then(|| self.read_json(SERVERS)).transpose()
+    }
+
+    #[doc(hidden)]
+    pub fn write_servers(&self, servers: &Servers) -> anyhow::Result<()> {
+        self.write_json(SERVERS, servers)
     }
 
     /// Draws the plots of a run. A run without vector clocks has no table of clock distances, and so no plot of them.
@@ -61,3 +74,5 @@ impl Folder {
         Ok(())
     }
 }
+
+const SERVERS: &str = "servers.json";

@@ -5,6 +5,7 @@
 use std::fmt::Write as _;
 use tidemark_metrics::figures::{Figures, WHOLE};
 use tidemark_proto::event::Outcome;
+use tidemark_report::replicas::{Replica, Servers};
 
 /// What to publish if the store could not be measured.
 pub(super) fn down() -> String {
@@ -12,12 +13,16 @@ pub(super) fn down() -> String {
 }
 
 /// Returns the figures as metrics. The store was up if any operation succeeded.
-pub(super) fn text(figures: &Figures) -> String {
+pub(super) fn text(figures: &Figures, servers: &Servers) -> String {
     let mut latency = figures.latency.iter();
     let mut text = up(latency.any(|row| row.outcome == Outcome::Ok).into());
     let mut gauge = |name: &str, about: &str, values: Vec<(String, f64)>| {
         // Only a summary may have the label `quantile`.
-        let kind = if name == LATENCY { "summary" } else { "gauge" };
+        let kind = if [LATENCY, LAG].contains(&name) {
+            "summary"
+        } else {
+            "gauge"
+        };
         writeln!(text, "# TYPE tidemark_{name} {kind}").expect("memory takes every write");
         writeln!(text, "# HELP tidemark_{name} {about}").expect("memory takes every write");
         for (labels, value) in values {
@@ -28,7 +33,7 @@ pub(super) fn text(figures: &Figures) -> String {
     let stale = whole.stale.share.map(|share| (String::new(), share));
     gauge(
         "stale_ratio",
-        "Share of reads that missed a write.",
+        "Share of the probes' reads that missed a write. It depends on their ages.",
         stale.into_iter().collect(),
     );
     let failed = [
@@ -78,7 +83,80 @@ pub(super) fn text(figures: &Figures) -> String {
         "Latency of successful operations.",
         latency.collect(),
     );
+    let each = |value: &dyn Fn(&Replica) -> Option<f64>, more: &str| -> Vec<_> {
+        let replicas = servers.replicas.iter();
+        let labels =
+            |replica: &Replica| format!("{{replica=\"{}\"{more}}}", label(&replica.server.name));
+        replicas
+            .filter_map(|replica| Some((labels(replica), value(replica)?)))
+            .collect()
+    };
+    let medians = each(
+        &|it| Some(seconds(it.lag.as_ref()?.p50.ms)),
+        ",quantile=\"0.5\"",
+    );
+    let tails = each(
+        &|it| Some(seconds(it.lag.as_ref()?.p99.ms)),
+        ",quantile=\"0.99\"",
+    );
+    gauge(
+        LAG,
+        "Time from a write's acknowledgement until a replica shows it; a lower bound unless the replica is following.",
+        medians
+            .into_iter()
+            .zip(tails)
+            .flat_map(<[_; 2]>::from)
+            .collect(),
+    );
+    gauge(
+        "replica_max_lag_seconds",
+        "The greatest lag of a replica.",
+        each(&|it| Some(seconds(it.lag.as_ref()?.max.ms)), ""),
+    );
+    gauge(
+        "replica_following",
+        "Whether a replica showed every write.",
+        each(
+            &|it| Some(u8::from(it.trouble.is_none() && it.lag.is_some()).into()),
+            "",
+        ),
+    );
+    gauge(
+        "replica_failed_ratio",
+        "Share of the reads from a replica that failed.",
+        each(
+            &|it| Some(it.server.failed as f64 / it.server.operations.max(1) as f64),
+            "",
+        ),
+    );
+    if let Some(own) = servers
+        .replicas
+        .iter()
+        .find_map(|replica| replica.own.as_ref())
+    {
+        gauge(
+            &format!("replica_own_lag_{}", own.unit),
+            "The store's own figure for the lag of a replica.",
+            each(&|it| Some(it.own.as_ref()?.value), ""),
+        );
+    }
+    gauge(
+        "wait_seconds",
+        "How long to wait after a write until every replica shows it in 99% of cases.",
+        vec![(String::new(), servers.wait_ms().map_or(f64::NAN, seconds))],
+    );
     text + END
+}
+
+/// In whole microseconds.
+fn seconds(ms: f64) -> f64 {
+    (ms * 1e3).round() / 1e6
+}
+
+fn label(text: &str) -> String {
+    text.replace('\\', "\\\\")
+        .replace('"', "\\\"")
+        .replace('\n', "\\n")
 }
 
 fn up(value: u8) -> String {
@@ -88,4 +166,5 @@ fn up(value: u8) -> String {
 }
 
 const LATENCY: &str = "latency_seconds";
+const LAG: &str = "replica_lag_seconds";
 const END: &str = "# EOF\n";

@@ -1,35 +1,38 @@
 //! `tidemark measure`: how stale reads are from the replicas of a store that is already running.
 //!
-//! A client writes to the first server, waits, and reads the key from another. The rest is an ordinary run: its history and its
-//! report have the same form, and goals apply to the same figures.
+//! Heartbeats find the lag of each replica. Beside them, probes write to the first server, wait, and read the key from another. The
+//! probes are an ordinary run: its history and its report have the same form, and goals apply to the same figures.
 
 #![expect(clippy::disallowed_methods, reason = "a shell: it waits")]
 
-mod failures;
+mod dry_run;
+mod follow;
 mod metrics;
+mod running;
+mod trail;
 
-use crate::backends::Backend;
-use crate::run::{Say, run_one};
-use anyhow::{Context as _, anyhow, ensure};
-use failures::Failures;
+use crate::run::{Say, run_one, stopped_by_ctrlc};
+use anyhow::{Context as _, anyhow};
+use running::{LOOK_EVERY, Running};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
-use tidemark_harness::backend::{Progress, Run};
-use tidemark_harness::run_dir::recorder::Recorder;
+use tidemark_harness::backend::Progress;
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_plan::plan::{Draft, Goal};
 use tidemark_proto::clock::Clock;
-use tidemark_proto::event::{Event, Milestone};
+use tidemark_proto::event::Milestone;
 use tidemark_proto::span::Span;
-use tidemark_real::real::{Load, Note, runtime};
+use tidemark_real::real::runtime;
+use tidemark_report::replicas::{Servers, TroubleKind};
 use tidemark_results::record::Folder;
-use tidemark_store::store::{Address, CONNECTIONS, Encryption, Store};
+use tidemark_store::store::{Address, CONNECTIONS, Encryption, Followed, Setup};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::program::{program, quoted};
-use tidemark_support::terminal::escaped;
+use tidemark_support::terminal::{escaped, print};
 use tokio::runtime::Runtime;
+use trail::Patience;
 
 /// What to measure, and how.
 #[derive(Debug)]
@@ -50,6 +53,19 @@ pub struct Measuring {
     pub metrics: Option<PathBuf>,
 }
 
+/// Where a measurement may write, and how long it waits for replicas.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Terms {
+    /// The schema for the measurement's table; in MySQL, the database.
+    pub schema: Option<String>,
+    /// A table that the owner has made. With it, the measurement creates and drops none.
+    pub table: Option<String>,
+    /// How long to wait at the end for a replica to show the last writes. By default it is 10 minutes, and less for a replica that
+    /// stands still.
+    pub wait: Option<Span>,
+}
+
 impl Measuring {
     /// Measures again and again, with this time between two beginnings, until `progress` is stopped. Once it has measured, it goes
     /// on whatever happens to the store, unless a server refuses the password.
@@ -60,10 +76,22 @@ impl Measuring {
         out: &Path,
         how: Say,
     ) -> anyhow::Result<Milestone> {
+        self.repeat_on(&Terms::default(), every, progress, out, how)
+    }
+
+    /// Like [`Measuring::repeat`], on these terms.
+    pub fn repeat_on(
+        &self,
+        terms: &Terms,
+        every: Span,
+        progress: &Progress,
+        out: &Path,
+        how: Say,
+    ) -> anyhow::Result<Milestone> {
         let mut has_measured = false;
         while !progress.is_stopped() {
             let begun = Clock::start();
-            if let Err(error) = self.run(out, how) {
+            if let Err(error) = self.run_on(terms, out, how) {
                 let is_judged = matches!(Class::of(&error), Class::Missed | Class::Untold);
                 if !is_judged && !has_measured || self.denied().is_some() {
                     return Err(error);
@@ -80,60 +108,114 @@ impl Measuring {
 
     /// Measures, and prints the figures.
     pub fn run(&self, out: &Path, how: Say) -> anyhow::Result<Milestone> {
-        let system = self.servers[0].system();
-        for server in &self.servers {
-            ensure!(
-                server.system().scheme == system.scheme,
-                "{} and {server} are different kinds of stores; measure one at a time",
-                self.servers[0]
-            );
-        }
-        let draft = Draft::inner("measure", PLAN, &self.sets())?;
-        let sweep = draft.sweep("real")?;
-        let expiry = sweep.plan.duration.0 + sweep.plan.settle.0 + SPARE;
+        self.run_on(&Terms::default(), out, how)
+    }
+
+    /// Like [`Measuring::run`], on these terms.
+    pub fn run_on(&self, terms: &Terms, out: &Path, how: Say) -> anyhow::Result<Milestone> {
+        let down = |error| self.publish(&metrics::down()).and(Err(error));
         let runtime = runtime()?;
-        let store = (system.attach)(self.servers.clone(), expiry);
-        let store = match runtime.block_on(store) {
-            Ok(store) => Arc::new(Failures::of(store)),
-            Err(error) => {
-                self.publish(&metrics::down())?;
-                return Err(error).class(Class::Cluster);
-            }
+        let shards = match self.inspect(terms, &runtime) {
+            Ok(shards) => shards,
+            Err(error) => return down(error),
         };
+        let survey = shards[0].survey();
+        let places: Vec<_> = (0..survey.servers.len())
+            .map(|it| survey.name(it))
+            .collect();
+        let sweep = Draft::inner("measure", PLAN, &self.sets(&places))?.sweep("real")?;
+        let notes = shards.iter().flat_map(|shard| shard.survey().notes.clone());
+        let sharded = (shards.len() > 1).then(|| {
+            format!("The lag covers all {} shards. Stale reads, latency and goals cover only that of {}.", shards.len(), places[0])
+        });
+        let mut servers = Servers {
+            own_figure: survey.own_figure.map(|figure| figure.name.to_owned()),
+            ages_ms: self.ages.0.as_secs_f64() * 1e3,
+            notes: notes.chain(sharded).collect(),
+            ..Servers::default()
+        };
+        // What can go wrong on this machine does so before the first write.
+        fs::create_dir_all(out)
+            .with_context(|| out.display().to_string())
+            .class(Class::File)?;
+        let progress = stopped_by_ctrlc()?;
+        let running = Running {
+            runtime,
+            shards,
+            progress,
+        };
+        if let Err(error) = running.prepare().class(Class::Cluster) {
+            return down(error);
+        }
         let (plan, goals) = (&sweep.plan, sweep.oracles);
-        let begun = Folder::create(out, &sweep.name, RUNNING, plan, goals, self.replay());
-        let begun = begun.inspect_err(|_| drop(runtime.block_on(store.store.clean())));
-        let (servers, begun) = (Running { runtime, store }, begun.class(Class::File)?);
+        let begun = Folder::create(out, &sweep.name, RUNNING, plan, goals, self.replay(terms));
+        let begun = begun.class(Class::File)?;
         let folder = begun.0.clone();
         let ended = run_one(
-            &mut |run, folder, _| servers.run(run, folder).map(Into::into),
+            &mut |run, folder, _| {
+                running
+                    .run(run, folder, terms.patience(), &mut servers)
+                    .class(Class::Cluster)
+                    .map(Into::into)
+            },
             begun,
             out,
             how,
         );
-        for line in servers.store.lines(&self.servers) {
-            eprintln!("tidemark: {}", escaped(&line));
+        for line in servers.failures().iter().filter(|_| how == Say::Json) {
+            eprintln!("tidemark: {}", escaped(line));
         }
         let figures = folder.figures();
-        self.publish(&figures.map_or_else(|_| metrics::down(), |figures| metrics::text(&figures)))?;
-        match self.denied() {
-            Some(denied) => Err(match &ended {
-                Err(error) => anyhow!("{error:#}; {denied}"),
-                Ok(_) => anyhow!(denied),
-            })
-            .class(Class::Cluster),
-            None => ended,
+        self.publish(&figures.map_or_else(
+            |_| metrics::down(),
+            |figures| metrics::text(&figures, &servers),
+        ))?;
+        match (self.denied(), ended) {
+            (Some(denied), Err(error)) => Err(anyhow!("{error:#}; {denied}")).class(Class::Cluster),
+            (Some(denied), Ok(_)) => Err(anyhow!(denied)).class(Class::Cluster),
+            (None, Ok(Milestone::Ended)) => followed(&servers).map(|()| Milestone::Ended),
+            (None, ended) => ended,
         }
+    }
+
+    /// Checks the servers, writes nothing, and prints what a measurement on these terms would do.
+    pub fn dry_run(&self, terms: &Terms, how: Say) -> anyhow::Result<()> {
+        let runtime = runtime()?;
+        let shards = self.inspect(terms, &runtime)?;
+        print(&match how {
+            Say::Text => dry_run::text(self, &shards),
+            Say::Json => dry_run::json(self, &shards),
+        })
+    }
+
+    /// Checks the options, and then the servers.
+    fn inspect(&self, terms: &Terms, runtime: &Runtime) -> anyhow::Result<Vec<Arc<dyn Followed>>> {
+        let first = self.servers.first().context("there is no server")?;
+        let is_other = |server: &&Address| server.system().scheme != first.system().scheme;
+        if let Some(other) = self.servers.iter().find(is_other) {
+            let mixed =
+                anyhow!("{first} and {other} are different kinds of stores; measure one at a time");
+            return Err(mixed).class(Class::Usage);
+        }
+        let plan = Draft::inner("measure", PLAN, &self.sets(&[first.place()]))?
+            .sweep("real")?
+            .plan;
+        let setup = Setup {
+            expiry: plan.duration.0 + plan.settle.0 + terms.patience().at_most + SPARE,
+            schema: terms.schema.clone(),
+            table: terms.table.clone(),
+            ..Setup::default()
+        };
+        let shards = (first.dialect().inspect)(self.servers.clone(), setup);
+        runtime.block_on(shards).class(Class::Cluster)
     }
 
     /// Says which server has refused the password, if one has.
     fn denied(&self) -> Option<String> {
-        self.servers.iter().find_map(|server| {
-            let (place, why) = (server.place(), server.logins().denial()?);
-            Some(format!(
-                "{place} refused the password, which was not tried again: {why}"
-            ))
-        })
+        let (place, why) = self.servers.iter().find_map(Address::denial)?;
+        Some(format!(
+            "{place} refused the password, which was not tried again: {why}"
+        ))
     }
 
     /// Replaces the file of metrics, if there is to be one.
@@ -150,24 +232,29 @@ impl Measuring {
     }
 
     /// The measurement as changes to its plan.
-    fn sets(&self) -> Vec<String> {
-        let places: Vec<_> = self.servers.iter().map(Address::place).collect();
+    fn sets(&self, places: &[String]) -> Vec<String> {
         let (first, others) = places.split_first().expect("there is a server");
         let others = match others {
             [] => "it".to_owned(),
-            others => others.join(" and "),
+            [_] | [_, _] => others.join(" and "),
+            _ => format!("its {} replicas", others.len()),
         };
         let question = format!("How long until a write to {first} can be read from {others}?");
         let versioning = match self.servers[0].system().one_value {
             true => "last-write",
             false => "vector",
         };
+        // Only reads in the measured time count, so that must be longer than the longest wait.
+        let length = match self.ages.0 < self.length.0 + LEAD {
+            true => self.length.0,
+            false => self.length.0 + self.ages.0,
+        };
         let mut sets = vec![
             format!("question={question:?}"),
-            format!("cluster.nodes={}", self.servers.len()),
-            format!("replication.n={}", self.servers.len()),
+            format!("cluster.nodes={}", places.len()),
+            format!("replication.n={}", places.len()),
             format!("versioning.kind={versioning}"),
-            format!("duration={:?}", Span(self.length.0 + LEAD).to_string()),
+            format!("duration={:?}", Span(length + LEAD).to_string()),
             format!("client.rate={}", self.rate),
             format!("workload.range={:?}", self.ages.to_string()),
             format!("settle={:?}", Span(self.ages.0 + LEAD).to_string()),
@@ -179,100 +266,69 @@ impl Measuring {
     }
 
     /// The command that measures again, without passwords.
-    fn replay(&self) -> String {
-        let servers = self
+    fn replay(&self, terms: &Terms) -> String {
+        let mut words: Vec<_> = self
             .servers
             .iter()
-            .map(|server| quoted(&server.to_string()));
-        let servers: Vec<_> = servers.collect();
-        let goals = self.goals.iter();
-        let goals = goals.map(|goal| format!(" --goal {}", quoted(goal.given())));
-        let connections = match self.servers[0].connections() {
-            CONNECTIONS => String::new(),
-            most => format!(" --connections {most}"),
-        };
+            .map(|it| quoted(&it.repeated()))
+            .collect();
+        words.dedup();
+        let connections = Some(self.servers[0].connections()).filter(|most| *most != CONNECTIONS);
+        let options = [
+            ("connections", connections.map(|most| most.to_string())),
+            ("schema", terms.schema.clone()),
+            ("table", terms.table.clone()),
+            ("for", Some(self.length.to_string())),
+            ("rate", Some(self.rate.to_string())),
+            ("ages", Some(self.ages.to_string())),
+            ("wait", terms.wait.map(|wait| wait.to_string())),
+        ];
+        let goals = self
+            .goals
+            .iter()
+            .map(|goal| ("goal", Some(goal.given().to_owned())));
+        let options = options.into_iter().chain(goals);
+        let options =
+            options.filter_map(|(name, value)| Some(format!(" --{name} {}", quoted(&value?))));
         format!(
-            "{} measure {}{}{connections} --for {} --rate {} --ages {}{}",
+            "{} measure {}{}{}",
             program(),
-            servers.join(" "),
+            words.join(" "),
             self.encryption.words(),
-            self.length,
-            self.rate,
-            self.ages,
-            goals.collect::<String>()
+            options.collect::<String>()
         )
     }
 }
 
-/// Servers that were running before.
-struct Running {
-    runtime: Runtime,
-    store: Arc<Failures>,
-}
-
-impl Backend for Running {
-    fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
-        let mut recorder = Recorder::create(folder)?;
-        recorder.flush_often();
-        let recorder = Arc::new(Mutex::new(Some(recorder)));
-        let (history, detail) = (Arc::clone(&recorder), run.plan.events);
-        let note: Note = Arc::new(move |event: Event| {
-            let mut history = history.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(recorder) = history.as_mut().filter(|_| event.detail() <= detail) {
-                recorder.write(&event);
-            }
-        });
-        let clock = Clock::start();
-        let store: Arc<dyn Store> = Arc::clone(&self.store) as _;
-        let load = Load::start(run, store, clock, Arc::clone(&note), self.runtime.handle())?;
-        let reach = |milestone| {
-            let at = clock.elapsed();
-            note(Event::Milestone { at, milestone });
-        };
-        let ended = wait(run, clock, reach);
-        load.end();
-        reach(ended);
-        let cleaned = self.runtime.block_on(self.store.store.clean());
-        let recorder = recorder
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
-        recorder.map_or(Ok(()), Recorder::close)?;
-        cleaned.context(
-            "some keys of the measurement could not be removed; their names, or that of their table, begin with tidemark",
-        )?;
-        Ok(ended)
+impl Terms {
+    fn patience(&self) -> Patience {
+        Patience {
+            at_most: self.wait.map_or(WAIT, |wait| wait.0),
+            is_asked_for: self.wait.is_some(),
+        }
     }
 }
 
-/// Waits for the end of the load, or until the run is to stop.
-fn wait(run: &Run, clock: Clock, reach: impl Fn(Milestone)) -> Milestone {
-    let plan = &run.plan;
-    for (at, milestone) in [
-        (plan.warmup.0, Milestone::Started),
-        (plan.duration.0, Milestone::Healed),
-        (plan.duration.0 + plan.settle.0, Milestone::Ended),
-    ] {
-        while let Some(left) = at
-            .checked_sub(clock.elapsed())
-            .filter(|left| !left.is_zero())
-        {
-            run.progress.reach(clock.elapsed());
-            if run.progress.is_stopped() {
-                return Milestone::Interrupted;
-            }
-            std::thread::sleep(left.min(LOOK_EVERY));
-        }
-        if milestone != Milestone::Ended {
-            reach(milestone);
+/// Fails unless every replica has shown the writes.
+fn followed(servers: &Servers) -> anyhow::Result<()> {
+    for replica in &servers.replicas {
+        let name = &replica.server.name;
+        if let Some(trouble) = &replica.trouble {
+            let class = match trouble.kind {
+                TroubleKind::Foreign => Class::Cluster,
+                TroubleKind::StandsStill | TroubleKind::Unreachable | TroubleKind::Behind => {
+                    Class::Untold
+                }
+            };
+            return Err(anyhow!("{name} {}", trouble.words)).class(class);
         }
     }
-    Milestone::Ended
+    Ok(())
 }
 
 const PLAN: &str = include_str!("plan.toml");
 /// The time before the measured time, as in the plan.
 const LEAD: Duration = Duration::from_secs(1);
+const WAIT: Duration = Duration::from_secs(600);
 /// How long keys outlive the measurement if they cannot be removed.
 const SPARE: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -6,35 +6,65 @@
 )]
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tidemark_harness::backend::Progress;
 use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::backends::PLANNED_FOR;
+use tokio::signal::unix::{SignalKind, signal};
 
 #[doc(hidden)]
 pub fn stopped_by_ctrlc() -> anyhow::Result<Arc<Progress>> {
     let progress = Arc::new(Progress::default());
-    let stop = Arc::clone(&progress);
-    ctrlc(move || stop.stop())?;
+    let mut listeners = listeners()?;
+    listeners.runs.retain(|run| run.strong_count() > 0);
+    listeners.runs.push(Arc::downgrade(&progress));
     Ok(progress)
 }
 
-/// Calls `stop` at the first Ctrl-C. Another one, at least a second later, ends the process at once: `timeout` signals both a
-/// process and its group, which is a single request to stop.
+/// Calls `stop` at the first Ctrl-C, or when the terminal closes. Another one, at least a second later, ends the process at once:
+/// `timeout` signals both a process and its group, which is a single request to stop.
 pub fn ctrlc(stop: impl Fn() + Send + 'static) -> anyhow::Result<()> {
+    listeners()?.others.push(Box::new(stop));
+    Ok(())
+}
+
+/// Who is told of signals. One thread serves all, since a process may make any number of runs.
+struct Listeners {
+    is_served: bool,
+    runs: Vec<Weak<Progress>>,
+    others: Vec<Box<dyn Fn() + Send>>,
+}
+
+static LISTENERS: Mutex<Listeners> = Mutex::new(Listeners {
+    is_served: false,
+    runs: Vec::new(),
+    others: Vec::new(),
+});
+
+fn listeners() -> anyhow::Result<MutexGuard<'static, Listeners>> {
+    let mut listeners = LISTENERS.lock().unwrap_or_else(PoisonError::into_inner);
+    if !listeners.is_served {
+        serve()?;
+        listeners.is_served = true;
+    }
+    Ok(listeners)
+}
+
+fn serve() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     let signals = runtime.block_on(async {
-        use tokio::signal::unix::{SignalKind, signal};
+        let hang_up = heeds_hang_up().then(|| signal(SignalKind::hangup()));
         anyhow::Ok((
             signal(SignalKind::interrupt())?,
             signal(SignalKind::terminate())?,
+            hang_up.transpose()?,
         ))
     });
-    let (mut interrupt, mut terminate) = signals?;
+    let (mut interrupt, mut terminate, mut hang_up) = signals?;
     std::thread::Builder::new()
         .name("signals".to_owned())
         .spawn(move || {
@@ -44,8 +74,15 @@ pub fn ctrlc(stop: impl Fn() + Send + 'static) -> anyhow::Result<()> {
                     tokio::select! {
                         _ = interrupt.recv() => {}
                         _ = terminate.recv() => {}
+                        Some(()) = async { hang_up.as_mut()?.recv().await } => {}
                     }
-                    stop();
+                    let listeners = LISTENERS.lock().unwrap_or_else(PoisonError::into_inner);
+                    listeners
+                        .runs
+                        .iter()
+                        .filter_map(Weak::upgrade)
+                        .for_each(|run| run.stop());
+                    listeners.others.iter().for_each(|stop| stop());
                     if first.get_or_insert_with(Instant::now).elapsed() >= ONE_REQUEST {
                         break;
                     }
@@ -54,6 +91,13 @@ pub fn ctrlc(stop: impl Fn() + Send + 'static) -> anyhow::Result<()> {
             std::process::exit(130);
         })?;
     Ok(())
+}
+
+/// Whether the process is known not to run under `nohup`, which a handler would undo.
+fn heeds_hang_up() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    ignored.is_some_and(|mask| u64::from_str_radix(mask.trim(), 16).is_ok_and(|mask| mask & 1 == 0))
 }
 
 pub(super) struct Shown {

@@ -1,41 +1,157 @@
-//! Where a server listens, as a URL: `redis://user:password@host:6379`.
+//! Where a server listens, and how to log in there. It is read from what people give the store's own client.
 
-use super::Tls;
-use super::login::Logins;
-use super::scheme::{System, schemes};
-use percent_encoding::percent_decode_str;
+use super::login::{Logins, Password};
+use super::scheme::{Dialect, System, dialects};
+use super::tls::{Encryption, Mode, Security, Tls};
+use super::url::{NO_HOST, Url};
+use std::collections::BTreeMap;
 use std::fmt;
-use std::net::Ipv6Addr;
 use std::num::NonZeroU16;
 use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// The address of a server. It is shown without its password.
 #[derive(Clone)]
 pub struct Address {
     scheme: &'static str,
-    host: String,
-    port: u16,
-    user: Option<String>,
-    password: Option<String>,
-    database: Option<String>,
-    wants_tls: bool,
-    tls: Option<Tls>,
+    /// A name, an IP address, or the path of a socket.
+    pub(super) host: String,
+    pub(super) port: u16,
+    #[doc(hidden)]
+    pub login: Login,
+    /// As it was given.
+    url: Arc<Url>,
+    pub(super) tls: Option<Tls>,
     connections: NonZeroU16,
-    logins: Logins,
+    pub(super) logins: Logins,
+    /// Whether it was one of several in a list, whose order says nothing about their roles.
+    pub(super) is_listed: bool,
+    /// Whether connections go in turn to all IP addresses of its name.
+    pub(super) is_spread: bool,
+}
+
+/// What a client needs besides host and port.
+#[derive(Clone, Default)]
+#[doc(hidden)]
+pub struct Login {
+    pub user: Option<String>,
+    /// Whether what stands for the user may be a password instead.
+    pub is_user_doubtful: bool,
+    pub password: Password,
+    pub database: Option<String>,
+    pub security: Security,
+    /// How long connecting may take; `None` for the default.
+    pub within: Option<Duration>,
+    /// What only the store's adapter understands, by plain names.
+    pub options: BTreeMap<String, String>,
 }
 
 impl Address {
+    #[doc(hidden)]
+    pub fn new(system: &System, (host, port): (String, Option<u16>), login: Login) -> Self {
+        Self {
+            scheme: system.scheme,
+            host,
+            port: port.unwrap_or(system.port),
+            login,
+            url: Arc::default(),
+            tls: None,
+            connections: CONNECTIONS,
+            logins: Logins::default(),
+            is_listed: false,
+            is_spread: false,
+        }
+    }
+
+    /// A server of a run, at `host:port`. Neither environment variables nor files apply.
+    #[doc(hidden)]
+    pub fn of_run(system: &System, place: &str, login: Login) -> anyhow::Result<Self> {
+        let place = super::url::host(place).map_err(|why| anyhow::anyhow!("{place} {why}"))?;
+        Ok(Self::new(system, place, login))
+    }
+
+    /// Reads an address that may name several servers. Errors repeat nothing that may be a password.
+    #[doc(hidden)]
+    pub fn all(text: &str) -> Result<Vec<Self>, String> {
+        let refuse = |why: String| format!("the address {why}");
+        let example = |why: &str| {
+            let System { scheme, port, .. } = dialects()[0].system;
+            refuse(format!(
+                "{why}; write an address like {scheme}://127.0.0.1:{port}"
+            ))
+        };
+        let unknown = || {
+            let schemes: Vec<_> = dialects().iter().map(|it| it.system.scheme).collect();
+            example(&format!(
+                "does not begin with one of {}",
+                schemes.join(", ")
+            ))
+        };
+        // A list may repeat the scheme, and then each part is an address.
+        if let Some((scheme, _)) = text.split_once("://")
+            && let Some(comma) = text.find(&format!(",{scheme}://"))
+        {
+            let all = [Self::all(&text[..comma])?, Self::all(&text[comma + 1..])?];
+            let listed = |address| Self {
+                is_listed: true,
+                ..address
+            };
+            return Ok(all.into_iter().flatten().map(listed).collect());
+        }
+        let url = Url::parse(text).ok_or_else(unknown)?;
+        let url = Arc::new(url.map_err(|why| example(&why))?);
+        // SQLAlchemy adds the name of a driver, as in `mysql+pymysql`.
+        let names = [
+            &*url.scheme,
+            url.scheme.split('+').next().unwrap_or_default(),
+        ];
+        let of = |name| dialects().iter().find(|it| it.schemes.contains(&name));
+        let dialect = names.into_iter().find_map(of).ok_or_else(unknown)?;
+        let all = (dialect.read)(&url).map_err(refuse)?;
+        if all.is_empty() {
+            return Err(example(NO_HOST));
+        }
+        let is_listed = all.len() > 1;
+        let complete = |address| Self {
+            url: Arc::clone(&url),
+            is_listed,
+            ..address
+        };
+        Ok(all.into_iter().map(complete).collect())
+    }
+
     /// Whether the URL asks for encryption.
     #[must_use]
     pub fn wants_tls(&self) -> bool {
-        self.wants_tls
+        self.login.security.mode() >= Mode::Require
     }
 
     /// The same address, with encrypted connections.
     #[must_use]
-    pub fn encrypted(self, tls: Tls) -> Self {
-        let tls = Some(tls);
-        Self { tls, ..self }
+    pub fn encrypted(mut self, tls: Tls) -> Self {
+        self.login.security.mode = Some(Mode::VerifyFull);
+        self.tls = Some(tls);
+        self
+    }
+
+    /// Applies the options for TLS to addresses, and reads their certificates. An address that says nothing about TLS follows the
+    /// first one that asks for it.
+    #[doc(hidden)]
+    pub fn secure(all: &mut [Self], encryption: &Encryption) -> anyhow::Result<()> {
+        let asking = all.iter().find(|address| address.wants_tls());
+        let asking = asking.map(|address| address.login.security.clone());
+        for address in all.iter_mut().filter(|address| !address.is_socket()) {
+            let security = &mut address.login.security;
+            if let (None, Some(asking)) = (security.mode, &asking) {
+                security.clone_from(asking);
+            }
+            security.add(encryption);
+            if security.mode() > Mode::Disable {
+                address.tls = Some(security.load()?);
+            }
+        }
+        Ok(())
     }
 
     /// The same address, with a limit on the connections that a measurement holds.
@@ -47,63 +163,76 @@ impl Address {
         }
     }
 
+    /// Another server with the same login, which this one has named.
+    #[doc(hidden)]
+    pub fn beside(&self, host: &str, port: u16) -> Self {
+        let host = match host.contains(':') {
+            true => format!("[{host}]"),
+            false => host.to_owned(),
+        };
+        Self {
+            host,
+            port,
+            is_listed: false,
+            ..self.clone()
+        }
+    }
+
     #[doc(hidden)]
     pub fn connections(&self) -> NonZeroU16 {
         self.connections
     }
 
-    #[doc(hidden)]
-    pub fn logins(&self) -> &Logins {
-        &self.logins
-    }
-
-    #[doc(hidden)]
-    pub fn tls(&self) -> Option<&Tls> {
-        self.tls.as_ref()
-    }
-
     /// The kind of store that listens there.
     #[must_use]
     pub fn system(&self) -> &'static System {
-        let mut systems = schemes().iter();
-        let system = systems.find(|system| system.scheme == self.scheme);
-        system.expect("an address is only made for a known system")
+        self.dialect().system
     }
 
-    /// Host and port.
+    #[doc(hidden)]
+    pub fn dialect(&self) -> &'static Dialect {
+        let mut dialects = dialects().iter();
+        let dialect = dialects.find(|dialect| dialect.system.scheme == self.scheme);
+        dialect.expect("an address is only made for a known system")
+    }
+
+    /// Host and port, or the path of a socket.
     #[must_use]
     pub fn place(&self) -> String {
-        format!("{}:{}", self.host, self.port)
+        match self.is_socket() {
+            true => self.host.clone(),
+            false => format!("{}:{}", self.host, self.port),
+        }
     }
 
-    pub(crate) fn host(&self) -> &str {
+    #[doc(hidden)]
+    pub fn host(&self) -> &str {
         self.host.trim_matches(['[', ']'])
     }
 
-    /// The database in the URL, after the port.
     #[doc(hidden)]
-    pub fn database(&self) -> Option<&str> {
-        self.database.as_deref()
+    pub fn is_socket(&self) -> bool {
+        self.host.starts_with('/')
     }
 
+    /// An option that only the store's adapter understands, by its plain name.
     #[doc(hidden)]
-    pub fn user(&self) -> Option<&str> {
-        self.user.as_deref()
+    pub fn option(&self, name: &str) -> Option<&str> {
+        self.login.options.get(name).map(String::as_str)
     }
 
-    /// The password in the URL, or else in this environment variable.
+    /// The address as it was given, but without passwords. The servers of a list have the same one.
     #[doc(hidden)]
-    pub fn password(&self, variable: &str) -> Option<String> {
-        let own = self.password.clone();
-        own.or_else(|| std::env::var(variable).ok())
-            .filter(|password| !password.is_empty())
+    pub fn repeated(&self) -> String {
+        let is_user = !self.login.is_user_doubtful || self.logins.is_user_confirmed();
+        self.url.repeated(is_user)
     }
 }
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}://{}", self.scheme, self.place())?;
-        let mut database = self.database.iter();
+        let mut database = self.login.database.iter();
         database.try_for_each(|database| write!(f, "/{database}"))
     }
 }
@@ -117,123 +246,13 @@ impl fmt::Debug for Address {
 impl FromStr for Address {
     type Err = String;
 
-    /// Errors repeat nothing of the text: in an address that cannot be read, any part may be a password.
+    /// Errors repeat nothing that may be a password.
     fn from_str(text: &str) -> Result<Self, String> {
-        let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
-        let (who, place) = match rest.rsplit_once('@') {
-            Some((who, place)) => (Some(who), place),
-            None => (None, rest),
-        };
-        let refuse = |why: &str| {
-            let example = format!("{}://127.0.0.1:{}", schemes()[0].scheme, schemes()[0].port);
-            format!("the address {why}; write an address like {example}")
-        };
-        let find = |scheme: &str| schemes().iter().find(|system| system.scheme == scheme);
-        // As in `rediss://`.
-        let encrypted = || find(scheme.strip_suffix('s')?);
-        let system = find(scheme).or_else(encrypted).ok_or_else(|| {
-            let schemes: Vec<_> = schemes().iter().map(|system| system.scheme).collect();
-            refuse(&format!(
-                "does not begin with one of {}",
-                schemes.join(", ")
-            ))
-        })?;
-        // The `@` may belong to such a password, which then follows a `?`.
-        let query = who
-            .and_then(|who| who.split_once('?'))
-            .map_or("", |(_, query)| query);
-        if has_password_option(place) || has_password_option(query) {
-            return Err(refuse(
-                "has a password as an option, but it belongs before the host, as in user:password@host",
-            ));
-        }
-        let (place, options) = match place.split_once('?') {
-            Some((place, options)) if system.has_databases => (place, options),
-            _ => (place, ""),
-        };
-        let options = options.split('&').filter(|option| !option.is_empty());
-        let options: Option<Vec<bool>> = options.map(ssl_mode).collect();
-        let options = options.ok_or_else(|| {
-            refuse("has an unsupported option after the `?`, where only a valid sslmode is allowed")
-        })?;
-        if place.contains('=') {
-            return Err(refuse(
-                "has an unsupported option, or a `=` that must be written as %3D",
-            ));
-        }
-        let place = place.trim_end_matches('/');
-        let (place, database) = match place.split_once('/') {
-            Some((place, database)) if system.has_databases => (place, decoded(database)),
-            _ => (place, None),
-        };
-        let in_brackets = place.ends_with(']');
-        let (host, port) = match place.rsplit_once(':') {
-            Some((host, port)) if !in_brackets => {
-                let port = port.parse().ok().filter(|port| *port > 0);
-                (host, port.ok_or_else(|| refuse("has no valid port"))?)
-            }
-            Some(_) | None => (place, system.port),
-        };
-        if host.is_empty()
-            || host.contains(['/', ' '])
-            || host.contains(':') && !host.starts_with('[') && host.parse::<Ipv6Addr>().is_err()
-        {
-            return Err(refuse("is not a host with a port"));
-        }
-        let (user, password) = match who.map(|who| who.split_once(':').unwrap_or((who, ""))) {
-            Some((user, password)) => (decoded(user), decoded(password)),
-            None => (None, None),
-        };
-        Ok(Self {
-            scheme: system.scheme,
-            host: host.to_owned(),
-            port,
-            user,
-            password,
-            database,
-            wants_tls: system.scheme != scheme || options.contains(&true),
-            tls: None,
-            connections: CONNECTIONS,
-            logins: Logins::default(),
-        })
+        let [one] = Self::all(text)?
+            .try_into()
+            .map_err(|_| "the address names several servers; write an address for each")?;
+        Ok(one)
     }
-}
-
-/// Whether a word of the command line may hold a password.
-pub fn may_hold_password(word: &str) -> bool {
-    let who = word.rsplit_once('@').map_or("", |(who, _)| who);
-    who.contains(':') || word.contains("://") || has_password_option(word)
-}
-
-fn has_password_option(text: &str) -> bool {
-    let text = text.to_lowercase();
-    let mut options = text.split(['?', '&', ';', ',', ' ']);
-    options.any(|option| {
-        ["password=", "passwd=", "pwd="]
-            .iter()
-            .any(|name| option.starts_with(name))
-    })
-}
-
-/// Whether an option like `sslmode=require` (Postgres) or `ssl-mode=REQUIRED` (`MySQL`) asks for encryption; `None` if it is another.
-fn ssl_mode(option: &str) -> Option<bool> {
-    let (name, mode) = option.split_once('=')?;
-    let mode = mode.to_lowercase().replace('_', "-");
-    match (name, &*mode) {
-        ("sslmode" | "ssl-mode", "disable" | "disabled" | "allow" | "prefer" | "preferred") => {
-            Some(false)
-        }
-        (
-            "sslmode" | "ssl-mode",
-            "require" | "required" | "verify-ca" | "verify-full" | "verify-identity",
-        ) => Some(true),
-        _ => None,
-    }
-}
-
-/// Replaces `%40` by `@`, and so on; `None` for an empty text.
-fn decoded(text: &str) -> Option<String> {
-    (!text.is_empty()).then(|| percent_decode_str(text).decode_utf8_lossy().into_owned())
 }
 
 /// How many connections a measurement holds to a server at most, by default.

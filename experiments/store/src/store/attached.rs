@@ -1,182 +1,248 @@
-//! Servers that others use too. A measurement checks all of them before it writes, holds few connections, and removes what it wrote.
+//! Servers that others use too, while they are measured. All keys get the measurement's prefix, and are removed at the end.
 
-use super::register::{Server, late, serve};
-use super::{Address, Attached, Soon, Store, prefix};
+use super::facts::{Facts, Role};
+use super::followed::{Followed, Inspected, Over, Sight, Survey};
+use super::gate::{Errand, Gate, Usage};
+use super::mark::{BEAT, beat, read_beat};
+use super::register::late;
+use super::survey::{cannot, tried};
+use super::{Attached, Soon, Store};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tidemark_node::request::{Code, Refusal, Reply, Request};
+use tidemark_node::request::{Call, Code, Refusal, Reply, Request};
+use tidemark_proto::clock::Clock;
 use tidemark_proto::id::NodeId;
-use tokio::sync::{RwLock, Semaphore};
-use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::time::timeout;
 
-/// Connects to the servers at these addresses. Checks that the first one takes writes, and that all others can be read.
-pub async fn attach<S: Server>(
-    addresses: Vec<Address>,
-    dial: impl Fn(Address) -> anyhow::Result<S>,
-) -> anyhow::Result<Arc<dyn Attached>> {
-    let shared = |address: Address| {
-        let most = match S::MULTIPLEXES {
-            true => Semaphore::MAX_PERMITS,
-            false => address.connections().get().into(),
-        };
-        Ok(Shared {
-            connections: Arc::new(Semaphore::new(most)),
-            server: Arc::new(dial(address.clone())?),
-            address,
-        })
-    };
-    let servers = Servers {
-        all: addresses
-            .into_iter()
-            .map(shared)
-            .collect::<anyhow::Result<_>>()?,
-        prefix: prefix(),
-        written: Arc::default(),
-        calls: Arc::default(),
-        ended: CancellationToken::new(),
-    };
-    let key = servers.own(b"test");
-    for (number, shared) in servers.all.iter().enumerate() {
-        let checked = tried(shared.server.check(number == 0, &key), late()).await;
-        checked.with_context(|| servers.cannot(number))?;
-    }
-    if let Err(error) = servers.prepare(&key).await {
-        // The first error says more. What cannot be removed expires, except for a table.
-        let _ = servers.clean().await;
-        return Err(error);
-    }
-    Ok(Arc::new(servers))
-}
-
-struct Servers<S> {
-    all: Vec<Shared<S>>,
-    /// Keys get a prefix, so that they cannot be those of others.
-    prefix: String,
-    written: Arc<Mutex<BTreeSet<Bytes>>>,
-    /// Calls in progress hold read locks. Cleaning waits for them, or a late write would bring its key back.
-    calls: Arc<RwLock<()>>,
-    /// Gives up the calls that are still unanswered when the measurement is over.
-    ended: CancellationToken,
-}
+pub(super) struct Servers<S>(Arc<Shared<S>>);
 
 struct Shared<S> {
-    address: Address,
-    server: Arc<S>,
-    /// A call holds a permit until the server has answered, even after its timeout. A stalled server may keep a closed connection's
-    /// seat, so replacing that connection would take more and more of them.
-    connections: Arc<Semaphore>,
+    all: Vec<(S, Arc<Gate>)>,
+    survey: Survey,
+    prefix: String,
+    written: Mutex<BTreeSet<Bytes>>,
+    /// Whether the primary has become a replica. Some replicas take writes all the same, which breaks their replication.
+    is_demoted: AtomicBool,
 }
 
-impl<S: Server> Servers<S> {
-    /// Makes the first write, and waits until the other servers can be read.
-    async fn prepare(&self, key: &[u8]) -> anyhow::Result<()> {
-        let first = &self.all[0].server;
-        let write = async {
-            first.prepare().await?;
-            first.write(key, Bytes::from_static(b"test")).await
-        };
-        tried(write, late()).await.with_context(|| self.cannot(0))?;
-        for (number, Shared { server, .. }) in self.all.iter().enumerate().skip(1) {
-            let arrives = async {
-                while !server.is_prepared().await? {
-                    sleep(LOOK_EVERY).await;
-                }
-                server.read(key).await.map(drop)
-            };
-            let missing = Refusal::new(Code::DeadlineExceeded, NOT_REPLICATED);
-            tried(arrives, missing)
-                .await
-                .with_context(|| self.cannot(number))?;
-        }
-        Ok(())
+impl<S: Inspected> Servers<S> {
+    /// Each server comes with the number of connections that its check has opened.
+    pub(super) fn new(servers: Vec<(S, usize)>, survey: Survey, prefix: String) -> Self {
+        let all = servers.into_iter().zip(&survey.servers);
+        let all = all.map(|((server, opened), it)| (server, Gate::new(it.connections, opened)));
+        Self(Arc::new(Shared {
+            all: all.collect(),
+            survey,
+            prefix,
+            written: Mutex::default(),
+            is_demoted: AtomicBool::new(false),
+        }))
     }
 
-    fn cannot(&self, number: usize) -> String {
-        let verb = if number == 0 {
-            "written to"
-        } else {
-            "read from"
+    /// Makes a call to a server, through its gate.
+    fn pass<T: Send + 'static, F: Future<Output = Result<T, Refusal>> + Send + 'static>(
+        &self,
+        (server, errand, within): (usize, Errand, Duration),
+        call: impl FnOnce(Arc<Shared<S>>) -> F,
+    ) -> Soon<Result<T, Refusal>> {
+        let (shared, call) = (Arc::clone(&self.0), call(Arc::clone(&self.0)));
+        let call = async move {
+            if matches!(errand, Errand::Write) && shared.is_demoted.load(Ordering::Relaxed) {
+                return Err(Refusal::new(Code::FailedPrecondition, DEMOTED));
+            }
+            call.await
         };
-        format!("{} cannot be {verb}", self.all[number].address.place())
+        Box::pin(Arc::clone(&self.0.all[server].1).pass(errand, within, call))
     }
+}
 
+impl<S: Inspected> Shared<S> {
     /// Returns the key with the prefix, and remembers to remove it.
     fn own(&self, key: &[u8]) -> Bytes {
         let key = Bytes::from([self.prefix.as_bytes(), key].concat());
-        let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
-        written.insert(key.clone());
+        self.written().insert(key.clone());
         key
+    }
+
+    fn written(&self) -> MutexGuard<'_, BTreeSet<Bytes>> {
+        self.written.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether a server has lost the role of the primary that it had at the check.
+    fn is_no_longer_primary(&self, now: &Facts) -> bool {
+        let before = &self.survey.servers[0].behind[0];
+        now.read_only.is_some() || now.role == Role::Replica && before.role != Role::Replica
+    }
+
+    /// Cleans the primary, and each replica that has become one.
+    async fn clean(&self) -> anyhow::Result<()> {
+        for (_, gate) in &self.all {
+            gate.close(CALLS_END_WITHIN).await;
+        }
+        let keys: Vec<_> = std::mem::take(&mut *self.written()).into_iter().collect();
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let servers = self.all.iter().zip(&self.survey.servers);
+        let mut servers = servers.map(|((server, _), surveyed)| (server, surveyed));
+        let (first, surveyed) = servers.next().expect("there is a server");
+        let primary = match tried(&surveyed.address, first.facts(Over::Any)).await {
+            Ok(now) if self.is_no_longer_primary(&now) => Err(anyhow!(DEMOTED)),
+            Ok(_) => Ok(first),
+            Err(error) => Err(error),
+        };
+        let clean = async |server: &S| {
+            let cleaned = timeout(CLEANED_WITHIN, server.clean(keys.clone())).await;
+            let cleaned = cleaned.unwrap_or_else(|_| Err(late()));
+            cleaned.map_err(|refusal| anyhow!("{}", refusal.message))
+        };
+        let is_there = primary.is_ok();
+        let mut cleaned = match primary {
+            Ok(primary) => clean(primary).await,
+            Err(error) => Err(error),
+        };
+        for (server, surveyed) in servers.filter(|_| !is_there || S::PROMOTION_IS_FINAL) {
+            let now = timeout(ASKED_WITHIN, server.facts(Over::Any)).await;
+            let is_promoted = matches!(now, Ok(Ok(now)) if now.role == Role::Primary)
+                && (surveyed.behind.iter()).all(|before| before.role == Role::Replica);
+            if is_promoted {
+                let before = cleaned.or_else(|error| if is_there { Err(error) } else { Ok(()) });
+                cleaned = before.and(clean(server).await);
+            }
+        }
+        cleaned
     }
 }
 
-impl<S: Server> Store for Servers<S> {
+impl<S: Inspected> Store for Servers<S> {
     fn call(
         &self,
         _: NodeId,
         node: NodeId,
-        request: Request,
+        mut request: Request,
         _: u64,
         within: Duration,
     ) -> Option<Soon<Reply>> {
-        let shared = self.all.get(usize::from(node.number()).checked_sub(1)?)?;
-        let (server, connections) = (Arc::clone(&shared.server), Arc::clone(&shared.connections));
-        let in_progress = Arc::clone(&self.calls).try_read_owned().ok()?;
-        let (key, most) = (self.own(&request.key), shared.address.connections());
-        let work = self.ended.clone().run_until_cancelled_owned(async move {
-            let _in_progress = in_progress;
-            let Ok(_permit) = timeout(within / 2, connections.acquire()).await else {
-                let busy = format!(
-                    "all {most} connections were busy; if the server was not stalled, lower --rate or raise --connections"
-                );
-                return Reply::Refused(Refusal::new(Code::ResourceExhausted, busy));
-            };
-            serve(&*server, node, &key, request.call).await
-        });
-        Some(Box::pin(async move {
-            match timeout(within, tokio::spawn(work)).await {
-                Ok(Ok(Some(reply))) => reply,
-                Ok(Ok(None) | Err(_)) | Err(_) => Reply::Refused(late()),
+        let server = usize::from(node.number()).checked_sub(1)?;
+        self.0.all.get(server)?;
+        let errand = match request.call {
+            Call::Get { .. } | Call::Probe => Errand::Read,
+            _ => Errand::Write,
+        };
+        request.key = self.0.own(&request.key);
+        let reply = self.pass((server, errand, within), |shared| async move {
+            match shared.all[server].0.answer(node, request, within).await {
+                Reply::Refused(refusal) => Err(refusal),
+                reply => Ok(reply),
             }
+        });
+        Some(Box::pin(async {
+            reply.await.unwrap_or_else(Reply::Refused)
         }))
+    }
+
+    fn is_slow(&self) -> bool {
+        self.0.all.iter().any(|(_, gate)| gate.is_slow())
     }
 }
 
-impl<S: Server> Attached for Servers<S> {
+impl<S: Inspected> Attached for Servers<S> {
     fn clean(&self) -> Soon<anyhow::Result<()>> {
-        let (first, written) = (Arc::clone(&self.all[0].server), Arc::clone(&self.written));
-        let (calls, ended) = (Arc::clone(&self.calls), self.ended.clone());
+        let shared = Arc::clone(&self.0);
+        Box::pin(async move { shared.clean().await })
+    }
+}
+
+impl<S: Inspected> Followed for Servers<S> {
+    fn survey(&self) -> &Survey {
+        &self.0.survey
+    }
+
+    fn prepare(&self) -> Soon<anyhow::Result<()>> {
+        let shared = Arc::clone(&self.0);
         Box::pin(async move {
-            if timeout(TRIED_WITHIN, calls.write()).await.is_err() {
-                ended.cancel();
+            let (primary, key) = (&shared.all[0].0, shared.own(BEAT.as_bytes()));
+            let address = &shared.survey.servers[0].address;
+            let write = async {
+                primary.prepare().await?;
+                primary.write(&key, beat(0)).await
+            };
+            let written = tried(address, write).await;
+            if written.is_err() {
+                // The first error says more, and the next measurement removes what is left.
+                let _ = shared.clean().await;
             }
-            let _none_in_progress = calls.write().await;
-            let keys = std::mem::take(&mut *written.lock().unwrap_or_else(PoisonError::into_inner));
-            let cleaned = timeout(CLEANED_WITHIN, first.clean(keys.into_iter().collect())).await;
-            cleaned.unwrap_or_else(|_| Err(late())).map_err(said)
+            written.with_context(|| cannot(0, address))
+        })
+    }
+
+    fn beat(&self, number: u64) -> Soon<Result<(), Refusal>> {
+        let key = self.0.own(BEAT.as_bytes());
+        self.pass((0, Errand::Write, BEATEN_WITHIN), |shared| async move {
+            shared.all[0].0.write(&key, beat(number)).await
+        })
+    }
+
+    fn look(&self, server: usize, clock: Clock) -> Soon<Result<Sight, Refusal>> {
+        self.pass((server, Errand::Read, ASKED_WITHIN), |shared| async move {
+            let (key, began) = (shared.prefix.clone() + BEAT, clock.elapsed());
+            let (identity, value) = shared.all[server].0.look(key.as_bytes()).await?;
+            let number = value.as_deref().and_then(read_beat);
+            Ok(Sight {
+                identity,
+                number: number.map(|(number, _)| number),
+                began,
+            })
+        })
+    }
+
+    fn facts(&self, server: usize) -> Soon<Option<Facts>> {
+        let facts = self.pass((server, Errand::Ask, ASKED_WITHIN), |shared| async move {
+            let facts = shared.all[server].0.facts(Over::Any).await?;
+            if server == 0 {
+                let is_demoted = shared.is_no_longer_primary(&facts);
+                shared.is_demoted.store(is_demoted, Ordering::Relaxed);
+            }
+            Ok(facts)
+        });
+        Box::pin(async { facts.await.ok() })
+    }
+
+    fn usage(&self, server: usize) -> Usage {
+        self.0.all[server].1.usage()
+    }
+
+    fn sweep(&self) -> Soon<Vec<String>> {
+        let shared = Arc::clone(&self.0);
+        Box::pin(async move {
+            let (primary, before) = (&shared.all[0].0, &shared.survey.leftovers);
+            if before.is_empty() || shared.is_demoted.load(Ordering::Relaxed) {
+                return Vec::new();
+            }
+            let address = &shared.survey.servers[0].address;
+            let now = tried(address, primary.leftovers()).await;
+            let mut notes = Vec::new();
+            for left in now.unwrap_or_default() {
+                if before.contains(&left) && left.has_ended() {
+                    let what = format!("an earlier measurement has left ({})", left.mark);
+                    notes.push(match tried(address, primary.sweep(left.mark)).await {
+                        Ok(()) => format!("Removed what {what}."),
+                        Err(error) => format!("Could not remove what {what}: {error}."),
+                    });
+                }
+            }
+            notes
         })
     }
 }
 
-/// Runs a step before the measurement. `overdue` is the error if it takes too long.
-async fn tried(
-    step: impl Future<Output = Result<(), Refusal>>,
-    overdue: Refusal,
-) -> anyhow::Result<()> {
-    timeout(TRIED_WITHIN, step)
-        .await
-        .unwrap_or(Err(overdue))
-        .map_err(said)
-}
-
-fn said(refusal: Refusal) -> anyhow::Error {
-    anyhow!("{}", refusal.message)
-}
-
-const NOT_REPLICATED: &str = "the first write did not arrive within 5 s; its replication is stopped or far behind, or it follows another primary";
-const TRIED_WITHIN: Duration = Duration::from_secs(5);
+const DEMOTED: &str = "it is no longer the primary";
+const ASKED_WITHIN: Duration = Duration::from_secs(2);
+/// Long, because a heartbeat that is given up may arrive after the next one.
+const BEATEN_WITHIN: Duration = Duration::from_secs(10);
+const CALLS_END_WITHIN: Duration = Duration::from_secs(5);
 const CLEANED_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(50);

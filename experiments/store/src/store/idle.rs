@@ -1,11 +1,12 @@
-//! Connections to a server that are open and have no request under way.
+//! Connections to a server that are open and have no request under way. They take turns, since each may lead to another server.
 
+use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
 
 #[doc(hidden)]
 pub struct Idle<C> {
-    connections: Mutex<Vec<C>>,
+    connections: Mutex<VecDeque<C>>,
     dialling: Semaphore,
 }
 
@@ -30,14 +31,19 @@ impl<C> Idle<C> {
     }
 
     pub fn put(&self, connection: C) {
-        self.all().push(connection);
+        self.all().push_back(connection);
+    }
+
+    /// Closes all but one.
+    pub fn narrow(&self) {
+        self.all().truncate(1);
     }
 
     fn take(&self, is_open: impl Fn(&C) -> bool) -> Option<C> {
-        std::iter::from_fn(|| self.all().pop()).find(is_open)
+        std::iter::from_fn(|| self.all().pop_front()).find(is_open)
     }
 
-    fn all(&self) -> MutexGuard<'_, Vec<C>> {
+    fn all(&self) -> MutexGuard<'_, VecDeque<C>> {
         self.connections
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

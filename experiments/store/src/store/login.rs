@@ -1,20 +1,35 @@
 //! Logins with a password. Servers lock an account after a few wrong passwords, so a refused one is never sent again.
 
 use super::Address;
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tidemark_node::request::{Code, Refusal};
-use tokio::sync::Mutex;
 
-/// What all copies of an address know about its logins.
+/// Where a password comes from.
 #[derive(Clone, Default)]
-#[doc(hidden)]
-pub struct Logins(Arc<State>);
+pub enum Password {
+    #[default]
+    None,
+    Given(String),
+    /// It is looked up for every login, because a file may hold a token that is replaced before it expires.
+    Kept(Arc<dyn Fn() -> Option<String> + Send + Sync>),
+}
 
-#[derive(Default)]
-struct State {
-    /// Held during a login, so that a wrong password is tried only once.
-    turn: Mutex<()>,
-    denial: OnceLock<String>,
+impl Password {
+    /// The password that was given, unless it is empty.
+    pub fn given(password: Option<String>) -> Self {
+        let password = password.filter(|password| !password.is_empty());
+        password.map_or(Self::None, Self::Given)
+    }
+
+    pub fn current(&self) -> Option<String> {
+        match self {
+            Self::None => None,
+            Self::Given(password) => Some(password.clone()),
+            Self::Kept(look_up) => look_up().filter(|password| !password.is_empty()),
+        }
+    }
 }
 
 /// Why there is no connection.
@@ -25,37 +40,78 @@ pub enum NoLogin {
     Failed(String),
 }
 
+/// What all copies of an address, and the addresses that its server has named, know about their logins.
+#[derive(Clone, Default)]
+pub(super) struct Logins(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    by_place: Mutex<BTreeMap<String, State>>,
+    is_user_confirmed: AtomicBool,
+}
+
+#[derive(Default)]
+struct State {
+    /// Held during a login, so that a wrong password is tried only once.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// The password that was refused last, and the server's words.
+    denial: Option<(String, String)>,
+}
+
 impl Logins {
-    /// The server's words, if it has refused the password.
-    pub fn denial(&self) -> Option<&str> {
-        self.0.denial.get().map(String::as_str)
+    pub(super) fn is_user_confirmed(&self) -> bool {
+        self.0.is_user_confirmed.load(Ordering::Relaxed)
+    }
+
+    fn all(&self) -> MutexGuard<'_, BTreeMap<String, State>> {
+        let all = self.0.by_place.lock();
+        all.unwrap_or_else(PoisonError::into_inner)
     }
 }
 
+#[doc(hidden)]
 impl Address {
-    /// Makes an attempt to log in, unless the password was refused before. `variable` is where the password may come from.
+    /// Makes an attempt to log in with the current password, unless that was refused before.
     ///
     /// No request was sent yet when this fails.
-    #[doc(hidden)]
-    pub async fn log_in<C>(
+    pub async fn log_in<C, F: Future<Output = Result<C, NoLogin>>>(
         &self,
-        variable: &str,
-        attempt: impl Future<Output = Result<C, NoLogin>>,
+        attempt: impl FnOnce(Option<String>) -> F,
     ) -> Result<C, Refusal> {
         let refuse = |why: String| Refusal::new(Code::FailedPrecondition, why);
-        let state = &self.logins().0;
-        let turn = match self.password(variable) {
-            Some(_) => Some(state.turn.lock().await),
+        let denied = |why: &str| refuse(format!("the login was refused: {why}"));
+        let (place, password) = (self.place(), self.login.password.current());
+        let turn = Arc::clone(&self.logins.all().entry(place.clone()).or_default().turn);
+        let _turn = match password {
+            Some(_) => Some(turn.lock().await),
             None => None,
         };
-        if let Some(denial) = state.denial.get() {
-            return Err(refuse(denial.clone()));
+        let before = self.logins.all()[&place].denial.clone();
+        if let Some((_, why)) = before.filter(|(refused, _)| Some(refused) == password.as_ref()) {
+            return Err(denied(&why));
         }
-        attempt.await.map_err(|why| match why {
-            NoLogin::Denied(why) if turn.is_some() => {
-                refuse(state.denial.get_or_init(|| why).clone())
+        attempt(password.clone()).await.map_err(|why| match why {
+            NoLogin::Denied(why) => {
+                let denial = password.map(|password| (password, why.clone()));
+                self.logins.all().entry(place).or_default().denial = denial;
+                denied(&why)
             }
-            NoLogin::Denied(why) | NoLogin::Failed(why) => refuse(why),
+            NoLogin::Failed(why) => refuse(why),
         })
+    }
+
+    /// The server that has refused the current password, and its words.
+    pub fn denial(&self) -> Option<(String, String)> {
+        let password = self.login.password.current()?;
+        self.logins.all().iter().find_map(|(place, state)| {
+            let (refused, why) = state.denial.as_ref()?;
+            (*refused == password).then(|| (place.clone(), why.clone()))
+        })
+    }
+
+    /// Notes that what stands for the user is no password.
+    pub fn confirm_user(&self) {
+        let is_confirmed = &self.logins.0.is_user_confirmed;
+        is_confirmed.store(true, Ordering::Relaxed);
     }
 }

@@ -5,34 +5,50 @@
 mod address;
 mod attached;
 mod dial;
+#[doc(hidden)]
+mod facts;
+#[doc(hidden)]
+mod followed;
+#[doc(hidden)]
+mod gate;
 mod idle;
+#[doc(hidden)]
 mod login;
+#[doc(hidden)]
+mod mark;
 mod register;
 #[doc(hidden)]
 pub mod scheme;
+#[doc(hidden)]
+pub mod settings;
+mod survey;
 mod tls;
+mod trust;
+#[doc(hidden)]
+pub mod url;
 
 pub use address::Address;
-#[doc(hidden)]
-pub use address::{CONNECTIONS, may_hold_password};
-#[doc(hidden)]
-pub use attached::attach;
-#[doc(hidden)]
-pub use dial::{Socket, is_silent};
-#[doc(hidden)]
-pub use idle::Idle;
-#[doc(hidden)]
-pub use login::NoLogin;
-#[doc(hidden)]
-pub use register::{Registers, Server, found, written};
 pub use tls::{Encryption, Tls};
 #[doc(hidden)]
-pub use tls::{acceptor, provider};
+pub use {
+    address::{CONNECTIONS, Login},
+    dial::{Plain, Socket, is_silent},
+    facts::{Facts, OwnFigure, Role, Source},
+    followed::{Duty, Followed, Inspected, Looked, Over, Setup, Sight, Survey, Surveyed},
+    gate::{Calls, Usage},
+    idle::Idle,
+    login::{NoLogin, Password},
+    mark::{BEAT, Leftover, Mark},
+    register::{Registers, Server, found, written},
+    survey::{attach, inspect},
+    tls::{Mode, Security, acceptor, provider},
+    trust::end_point,
+    url::may_hold_password,
+};
 
 use std::pin::Pin;
 use std::time::Duration;
 use tidemark_node::request::{Reply, Request};
-use tidemark_proto::clock::Clock;
 use tidemark_proto::id::NodeId;
 
 /// The clients of a store.
@@ -50,6 +66,12 @@ pub trait Store: Send + Sync {
         k: u64,
         timeout: Duration,
     ) -> Option<Soon<Reply>>;
+
+    /// Whether the store is so slow that clients should begin nothing new.
+    #[doc(hidden)]
+    fn is_slow(&self) -> bool {
+        false
+    }
 }
 
 /// A store that was running before, and must be left as it was.
@@ -60,15 +82,3 @@ pub trait Attached: Store {
 
 /// A future in a box.
 pub type Soon<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
-/// A prefix for keys that no other process uses.
-pub(crate) fn prefix() -> String {
-    let (process, now) = (std::process::id(), Clock::start().epoch_ns());
-    format!("tidemark-{process}-{now:x}:")
-}
-
-/// The name of a table that no other process uses.
-#[doc(hidden)]
-pub fn own_table() -> String {
-    prefix().replace(|letter: char| !letter.is_ascii_alphanumeric(), "_")
-}

@@ -11,9 +11,6 @@ use tokio::time::timeout;
 
 /// A server of such a store.
 pub trait Server: Send + Sync + 'static {
-    /// Whether one connection carries any number of requests at once.
-    const MULTIPLEXES: bool = false;
-
     /// Reads a value as clients do.
     fn read(&self, key: &[u8]) -> impl Future<Output = Result<Option<Bytes>, Refusal>> + Send;
     /// Reads the value that this server holds itself.
@@ -24,24 +21,27 @@ pub trait Server: Send + Sync + 'static {
     fn write(&self, key: &[u8], value: Bytes) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Removes a key.
     fn remove(&self, key: &[u8]) -> impl Future<Output = Result<(), Refusal>> + Send;
-    /// Removes all keys that were written.
-    fn clean(&self, keys: Vec<Bytes>) -> impl Future<Output = Result<(), Refusal>> + Send;
-    /// Logs in, and writes nothing. Refuses if measuring would say nothing, because the server has the wrong role: the first one takes
-    /// the writes, and all others receive them from it. `key` may be read.
-    fn check(
+    /// Carries out a request that was sent to this node, and may take this long.
+    fn answer(
         &self,
-        _is_first: bool,
-        key: &[u8],
-    ) -> impl Future<Output = Result<(), Refusal>> + Send {
-        async { self.read(key).await.map(drop) }
-    }
-    /// Creates what holds the keys, at the first server. Refuses if that would harm the store.
-    fn prepare(&self) -> impl Future<Output = Result<(), Refusal>> + Send {
-        std::future::ready(Ok(()))
-    }
-    /// Whether what [`Server::prepare`] created has arrived at this server.
-    fn is_prepared(&self) -> impl Future<Output = Result<bool, Refusal>> + Send {
-        std::future::ready(Ok(true))
+        node: NodeId,
+        request: Request,
+        _: Duration,
+    ) -> impl Future<Output = Reply> + Send {
+        async move {
+            let key = &request.key;
+            let reply = match request.call {
+                Call::Get { .. } => self.read(key).await.map(|value| found(node, value)),
+                Call::Probe => self.probe(key).await.map(|value| found(node, value)),
+                Call::Put { value, .. } => self.write(key, value).await.map(|()| written(node)),
+                Call::Delete { .. } => self.remove(key).await.map(|()| written(node)),
+                Call::Update { .. } | Call::Changes { .. } | Call::Scan(_) | Call::Watch(_) => {
+                    let message = "this store takes only gets, puts and deletes";
+                    Err(Refusal::new(Code::FailedPrecondition, message))
+                }
+            };
+            reply.unwrap_or_else(Reply::Refused)
+        }
     }
 }
 
@@ -86,25 +86,10 @@ impl<S: Server> Store for Registers<S> {
         let place = (client * self.nodes + place) % self.servers.len();
         let server = Arc::clone(&self.servers[place]);
         Some(Box::pin(async move {
-            let done = timeout(within, serve(&*server, node, &request.key, request.call)).await;
+            let done = timeout(within, server.answer(node, request, within)).await;
             done.unwrap_or_else(|_| Reply::Refused(late()))
         }))
     }
-}
-
-/// Has a server carry out a call.
-pub(super) async fn serve(server: &impl Server, node: NodeId, key: &[u8], call: Call) -> Reply {
-    let reply = match call {
-        Call::Get { .. } => server.read(key).await.map(|value| found(node, value)),
-        Call::Probe => server.probe(key).await.map(|value| found(node, value)),
-        Call::Put { value, .. } => server.write(key, value).await.map(|()| written(node)),
-        Call::Delete { .. } => server.remove(key).await.map(|()| written(node)),
-        Call::Update { .. } | Call::Changes { .. } | Call::Scan(_) | Call::Watch(_) => {
-            let message = "this store takes only gets, puts and deletes";
-            Err(Refusal::new(Code::FailedPrecondition, message))
-        }
-    };
-    reply.unwrap_or_else(Reply::Refused)
 }
 
 pub(super) fn late() -> Refusal {

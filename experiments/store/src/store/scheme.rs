@@ -1,6 +1,7 @@
 //! The kinds of stores that a URL can name.
 
-use crate::store::{Address, Attached, Soon, Store};
+use crate::store::url::Url;
+use crate::store::{Address, Attached, Followed, Setup, Soon, Store};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,14 +34,29 @@ pub type Attach = fn(Vec<Address>, Duration) -> Soon<anyhow::Result<Arc<dyn Atta
 /// Connects clients to servers. The map has the address to dial for each link.
 pub type Connect = fn(&BTreeMap<(NodeId, NodeId), String>) -> anyhow::Result<Arc<dyn Store>>;
 
+/// How the addresses of a kind of store are read, and how its servers are found and checked.
+#[doc(hidden)]
+pub struct Dialect {
+    pub system: &'static System,
+    /// What its URLs may begin with. An empty scheme stands for keywords like `host=db`.
+    pub schemes: &'static [&'static str],
+    /// Reads an address as the store's own client does. An error continues “the address …”.
+    pub read: fn(&Url) -> Result<Vec<Address>, String>,
+    /// Logs in to the servers, and writes nothing. Returns each primary with its replicas: one, unless the store has shards.
+    pub inspect: Inspect,
+}
+
+#[doc(hidden)]
+pub type Inspect = fn(Vec<Address>, Setup) -> Soon<anyhow::Result<Vec<Arc<dyn Followed>>>>;
+
 /// Every kind of store that can be measured. The crate `tidemark` registers them, so that no other crate depends on the adapters.
 #[doc(hidden)]
-pub struct Schemes(pub &'static [System]);
+pub struct Dialects(pub &'static [Dialect]);
 
-inventory::collect!(Schemes);
+inventory::collect!(Dialects);
 
 /// Every kind of store that can be measured.
-pub fn schemes() -> &'static [System] {
-    let registered = inventory::iter::<Schemes>.into_iter().next();
-    registered.map_or(&[], |schemes| schemes.0)
+pub fn dialects() -> &'static [Dialect] {
+    let registered = inventory::iter::<Dialects>.into_iter().next();
+    registered.map_or(&[], |dialects| dialects.0)
 }

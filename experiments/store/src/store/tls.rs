@@ -1,6 +1,9 @@
 //! TLS: which servers a client trusts, and how it identifies itself.
 
-use anyhow::Context as _;
+use super::settings;
+use super::trust::{Trust, public_key};
+use super::url::plain;
+use anyhow::{Context as _, anyhow};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tidemark_support::exit::{Class, Classed as _};
@@ -8,15 +11,16 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio_rustls::rustls::{ClientConfig, ServerConfig};
 
 /// The options for encrypted connections.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Encryption {
-    /// Connect with TLS.
+    /// Connect with TLS, and check the servers' certificates, whatever the addresses say.
     #[arg(long)]
     pub tls: bool,
-    /// Trust the certificates of this authority, in place of the system's (PEM). This and the next options imply --tls.
+    /// Trust the certificates of this authority, in place of the system's (PEM). This and the next options turn on TLS.
     #[arg(long, value_name = "FILE")]
     pub ca: Option<PathBuf>,
     /// Present this client certificate to the servers (PEM).
@@ -51,27 +55,125 @@ impl Encryption {
 
     /// Reads the files.
     pub fn load(&self) -> anyhow::Result<Tls> {
-        let mut roots = RootCertStore::empty();
-        match &self.ca {
-            Some(file) => roots.add_parsable_certificates(certificates(file)?),
-            None => roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs),
+        let mut security = Security {
+            mode: Some(Mode::VerifyFull),
+            ..Security::default()
+        };
+        security.add(self);
+        security.load()
+    }
+}
+
+/// What an address says about TLS.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Security {
+    /// `None` if it names no mode.
+    pub mode: Option<Mode>,
+    /// The mode of the store's own client, if none is named.
+    pub usual: Mode,
+    /// The authorities to trust, in place of the system's.
+    pub ca: Option<PathBuf>,
+    pub cert: Option<PathBuf>,
+    pub key: Option<PathBuf>,
+    /// The name that the server's certificate must have, in place of the host.
+    pub name: Option<String>,
+    /// Whether the store's own client takes a certificate for any name from an authority that the user has named.
+    pub spares_name: bool,
+}
+
+/// How much a client wants TLS. The names are those of Postgres.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
+pub enum Mode {
+    #[default]
+    Disable,
+    /// Only if the server insists.
+    Allow,
+    /// If the server offers it.
+    Prefer,
+    /// Always, whatever the server's certificate.
+    Require,
+    /// A trusted authority must have signed the certificate.
+    VerifyCa,
+    /// The certificate must also have the server's name.
+    VerifyFull,
+}
+
+impl Mode {
+    /// Reads a mode of Postgres or MySQL.
+    pub fn named(name: &str) -> Result<Self, String> {
+        match &*plain(name) {
+            "disable" | "disabled" => Ok(Self::Disable),
+            "allow" => Ok(Self::Allow),
+            "prefer" | "preferred" => Ok(Self::Prefer),
+            "require" | "required" => Ok(Self::Require),
+            "verifyca" => Ok(Self::VerifyCa),
+            "verifyfull" | "verifyidentity" => Ok(Self::VerifyFull),
+            _ => Err("has an unknown TLS mode; choose disable, allow, prefer, require, verify-ca or verify-full".to_owned()),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Security {
+    pub fn mode(&self) -> Mode {
+        self.mode.unwrap_or(self.usual)
+    }
+
+    /// Adds the options of the command line. They only ever ask for more.
+    pub(super) fn add(&mut self, options: &Encryption) {
+        if !options.is_on() {
+            return;
+        }
+        self.ca = options.ca.clone().or(self.ca.take());
+        self.cert = options.cert.clone().or(self.cert.take());
+        self.key = options.key.clone().or(self.key.take());
+        self.mode = Some(match self.mode() {
+            Mode::Require | Mode::VerifyCa if !options.tls && self.ca.is_some() => Mode::VerifyCa,
+            Mode::Require if !options.tls => Mode::Require,
+            _ => Mode::VerifyFull,
+        });
+    }
+
+    /// Reads the files.
+    pub(super) fn load(&self) -> anyhow::Result<Tls> {
+        let trust = match (self.mode(), &self.ca) {
+            (mode, _) if mode < Mode::VerifyCa => Trust::anybody(),
+            // Anybody can get a certificate for some name from the system's authorities.
+            (_, None) => Trust::system(),
+            (mode, Some(file)) => {
+                let checks_name = mode == Mode::VerifyFull && !self.spares_name;
+                Trust::named(certificates(file)?, checks_name)
+            }
         };
         let config = ClientConfig::builder_with_provider(Arc::new(provider()));
-        let config = config.with_safe_default_protocol_versions()?;
-        let config = config.with_root_certificates(roots);
-        let mut config = match (&self.cert, &self.key) {
-            (Some(cert), Some(key)) => {
-                let config = config.with_client_auth_cert(certificates(cert)?, secret(key)?);
-                config.with_context(|| {
-                    format!("{} does not belong to {}", key.display(), cert.display())
-                })?
+        let config = config.with_safe_default_protocol_versions()?.dangerous();
+        let config = config.with_custom_certificate_verifier(Arc::new(trust));
+        let mut config = match &self.cert {
+            Some(cert) => {
+                let own = identity(cert, self.key.as_ref().unwrap_or(cert))?;
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
             }
-            _ => config.with_no_client_auth(),
+            None => config.with_no_client_auth(),
         };
         // Some servers insist on one of these; each picks its own.
         config.alpn_protocols = vec![b"h2".to_vec(), b"postgresql".to_vec()];
         Ok(Tls(Arc::new(config)))
     }
+}
+
+/// A client's certificate with its key. Unlike rustls, it takes certificates of version 1.
+fn identity(cert: &Path, key: &Path) -> anyhow::Result<CertifiedKey> {
+    let chain = certificates(cert)?;
+    let signer = provider().key_provider.load_private_key(secret(key)?);
+    let signer = signer.with_context(|| format!("the key in {} cannot be used", key.display()));
+    let signer = signer.class(Class::File)?;
+    if signer.public_key() != public_key(&chain[0]).ok() {
+        let (key, cert) = (key.display(), cert.display());
+        return Err(anyhow!("{key} does not belong to {cert}")).class(Class::File);
+    }
+    Ok(CertifiedKey::new(chain, signer))
 }
 
 #[expect(
@@ -96,15 +198,16 @@ pub fn acceptor(cert: &Path, key: &Path) -> anyhow::Result<TlsAcceptor> {
 }
 
 fn secret(file: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
-    let secret = PrivateKeyDer::from_pem_file(file);
+    let secret = PrivateKeyDer::from_pem_slice(pem(file)?.as_bytes());
+    let none = "has no private key in PEM format, or only one with a passphrase";
     secret
-        .with_context(|| format!("{} has no private key", file.display()))
+        .with_context(|| format!("{} {none}", file.display()))
         .class(Class::File)
 }
 
 fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let found =
-        CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let text = pem(file)?;
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
     let found = found.with_context(|| format!("{} cannot be read", file.display()));
     let found = found.class(Class::File)?;
     let none = || {
@@ -117,6 +220,18 @@ fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
         .then_some(found)
         .with_context(none)
         .class(Class::File)
+}
+
+fn pem(file: &Path) -> anyhow::Result<String> {
+    let lines = match settings::lines(file) {
+        Ok(Some(lines)) => Ok(lines.join("\n")),
+        Ok(None) => Err(anyhow!(
+            "{} does not exist, or may not be read",
+            file.display()
+        )),
+        Err(why) => Err(anyhow!("TLS {why}")),
+    };
+    lines.class(Class::File)
 }
 
 /// How to encrypt connections, and which servers to trust.

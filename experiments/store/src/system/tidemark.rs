@@ -2,16 +2,20 @@
 
 use super::Build;
 use crate::call::call;
-use crate::store::scheme::System;
-use crate::store::{Address, Attached, Soon, Store, prefix};
-use anyhow::{Context as _, anyhow};
+use crate::store::scheme::{Dialect, System};
+use crate::store::{
+    Address, Duty, Facts, Inspected, Login, Looked, Mode, Over, Server, Soon, Store, attach,
+    inspect,
+};
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tidemark_node::request::{Call, ReadNeeds, Reply, Request, WriteNeeds};
+use tidemark_node::request::{
+    Answer, Call, Code, ReadNeeds, Refusal, Reply, Request, Siblings, WriteNeeds,
+};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::registry::{Entry, resolve, schema};
 use tidemark_proto::wire::feed_client::FeedClient;
@@ -29,7 +33,26 @@ pub const SYSTEM: System = System {
     one_value: false,
     client: "grpcurl -plaintext 127.0.0.1:{port} list",
     connect: |links| Ok(Arc::new(Links::to(links)?)),
-    attach: |addresses, _| Box::pin(Nodes::attach(addresses)),
+    attach,
+};
+
+#[doc(hidden)]
+pub const DIALECT: Dialect = Dialect {
+    system: &SYSTEM,
+    schemes: &["grpc", "grpcs"],
+    read: |url| {
+        url.settings(&[])?;
+        if url.path.is_some() {
+            return Err("has a path after the port, but nodes have no databases".to_owned());
+        }
+        let mut login = Login::default();
+        login.security.mode = (url.scheme == "grpcs").then_some(Mode::VerifyFull);
+        let at = |place| Address::new(&SYSTEM, place, login.clone());
+        Ok(url.hosts.iter().cloned().map(at).collect())
+    },
+    inspect: |addresses, setup| {
+        Box::pin(async move { Ok(vec![inspect(addresses, &setup, |it| Node::at(&it)).await?]) })
+    },
 };
 
 /// Tidemark's own nodes have no options here: a plan's other tables describe them.
@@ -74,86 +97,113 @@ impl Store for Links {
     }
 }
 
-/// Nodes that were running before. Keys get a prefix, so that they cannot be those of others.
-struct Nodes {
-    nodes: Vec<KvClient<Channel>>,
-    prefix: String,
-    written: Mutex<BTreeSet<Bytes>>,
+/// A node that was running before. The cluster's own quorums are measured.
+struct Node {
+    kv: KvClient<Channel>,
+    /// The context of the last heartbeat, so that the next one replaces it.
+    context: Mutex<Bytes>,
 }
 
-impl Nodes {
-    async fn attach(addresses: Vec<Address>) -> anyhow::Result<Arc<dyn Attached>> {
-        let nodes = addresses.iter().map(|address| {
-            let endpoint = endpoint(&address.place())?;
-            Ok(client(address.channel(endpoint)))
-        });
-        let this = Self {
-            nodes: nodes.collect::<anyhow::Result<_>>()?,
-            prefix: prefix(),
-            written: Mutex::default(),
-        };
-        for (number, address) in (1..).zip(&addresses) {
-            let needs = ReadNeeds::default();
-            let request = asking(Bytes::from_static(b"test"), Call::Get { needs });
-            let reply = this.call(NodeId::client(1), NodeId::node(number), request, 1, TRIED);
-            let reply = reply.context("the read cannot be sent")?.await;
-            if let Reply::Refused(refusal) = reply {
-                let refusal = anyhow!("{}", refusal.message);
-                return Err(refusal.context(format!("{} cannot be read from", address.place())));
-            }
-        }
-        Ok(Arc::new(this))
-    }
-}
-
-impl Store for Nodes {
-    fn call(
-        &self,
-        _: NodeId,
-        node: NodeId,
-        mut request: Request,
-        _: u64,
-        timeout: Duration,
-    ) -> Option<Soon<Reply>> {
-        let place = usize::from(node.number()).checked_sub(1)?;
-        let node = self.nodes.get(place)?.clone();
-        request.key = [self.prefix.as_bytes(), &request.key].concat().into();
-        // The cluster's own quorums are measured.
-        if let Call::Put { needs, .. } | Call::Delete { needs, .. } = &mut request.call {
-            *needs = WriteNeeds::default();
-            let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
-            written.insert(request.key.clone());
-        }
-        send(node, request, None, timeout)
-    }
-}
-
-impl Attached for Nodes {
-    fn clean(&self) -> Soon<anyhow::Result<()>> {
-        let written = &mut *self.written.lock().unwrap_or_else(PoisonError::into_inner);
-        let (first, written) = (self.nodes[0].clone(), std::mem::take(written));
-        Box::pin(async move {
-            let written: Vec<_> = written.into_iter().collect();
-            for keys in written.chunks(KEYS_AT_ONCE) {
-                let mut deletes = JoinSet::new();
-                for key in keys {
-                    let delete = Call::Delete {
-                        context: None,
-                        read_quorum: None,
-                        needs: WriteNeeds::default(),
-                    };
-                    let reply = send(first.clone(), asking(key.clone(), delete), None, TRIED);
-                    deletes.spawn(reply.context("the delete cannot be sent")?);
-                }
-                for reply in deletes.join_all().await {
-                    if let Reply::Refused(refusal) = reply {
-                        return Err(anyhow!("{}", refusal.message));
-                    }
-                }
-            }
-            Ok(())
+impl Node {
+    fn at(address: &Address) -> anyhow::Result<Self> {
+        Ok(Self {
+            kv: client(address.channel(endpoint(&address.place())?)),
+            context: Mutex::default(),
         })
     }
+
+    fn context(&self) -> MutexGuard<'_, Bytes> {
+        self.context.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Server for Node {
+    /// Of siblings, it returns the greatest.
+    async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
+        let needs = ReadNeeds::default();
+        let found = ask(self.kv.clone(), key, Call::Get { needs }).await?;
+        Ok(found.versions.into_iter().map(|it| it.value).max())
+    }
+
+    async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
+        let put = Call::Put {
+            value,
+            context: self.context().clone(),
+            needs: WriteNeeds::default(),
+            checksum: None,
+            siblings: Siblings::Omitted,
+        };
+        let written = ask(self.kv.clone(), key, put).await?;
+        *self.context() = written.context;
+        Ok(())
+    }
+
+    async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
+        self.clean(vec![Bytes::copy_from_slice(key)]).await
+    }
+
+    async fn answer(&self, _: NodeId, mut request: Request, within: Duration) -> Reply {
+        if let Call::Put { needs, .. } | Call::Delete { needs, .. } = &mut request.call {
+            *needs = WriteNeeds::default();
+        }
+        match send(self.kv.clone(), request, None, within) {
+            Some(reply) => reply.await,
+            None => Reply::Refused(unsendable()),
+        }
+    }
+}
+
+impl Inspected for Node {
+    async fn facts(&self, _: Over) -> Result<Facts, Refusal> {
+        self.read(b"tidemark-test").await.map(|_| Facts::default())
+    }
+
+    fn narrow(&self) {}
+
+    async fn vet(&self, _: Duty, _: &[u8]) -> Result<Vec<String>, Refusal> {
+        Ok(Vec::new())
+    }
+
+    fn intent(&self) -> String {
+        "keys that begin with tidemark-, and are deleted at the end".to_owned()
+    }
+
+    async fn look(&self, key: &[u8]) -> Result<Looked, Refusal> {
+        Ok((Arc::default(), self.read(key).await?))
+    }
+
+    async fn clean(&self, keys: Vec<Bytes>) -> Result<(), Refusal> {
+        for keys in keys.chunks(KEYS_AT_ONCE) {
+            let mut deletes = JoinSet::new();
+            for key in keys {
+                let delete = Call::Delete {
+                    context: None,
+                    read_quorum: None,
+                    needs: WriteNeeds::default(),
+                };
+                deletes.spawn(ask(self.kv.clone(), key, delete));
+            }
+            let mut answers = deletes.join_all().await.into_iter();
+            answers.try_for_each(|answer| answer.map(drop))?;
+        }
+        Ok(())
+    }
+}
+
+fn ask(node: KvClient<Channel>, key: &[u8], call: Call) -> Soon<Result<Answer, Refusal>> {
+    let reply = send(node, asking(Bytes::copy_from_slice(key), call), None, TRIED);
+    Box::pin(async {
+        match reply.ok_or_else(unsendable)?.await {
+            Reply::Got(answer) | Reply::Written(answer) => Ok(answer),
+            Reply::Refused(refusal) => Err(refusal),
+            _ => Err(unsendable()),
+        }
+    })
+}
+
+fn unsendable() -> Refusal {
+    let why = "a measurement makes only gets, puts and deletes";
+    Refusal::new(Code::FailedPrecondition, why)
 }
 
 fn asking(key: Bytes, call: Call) -> Request {

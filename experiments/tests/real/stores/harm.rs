@@ -23,7 +23,8 @@ fn a_stall_takes_no_more_connections() {
     });
     redis.ask(0, &["CLIENT", "PAUSE", "3000", "WRITE"]);
     let (code, said) = ended(measuring);
-    let own = looks + 2;
+    // Besides the test's own, one connection asks whether the server is a sentinel.
+    let own = looks + 3;
     assert!(opened() - before - own <= 3, "{said}");
     assert!(code == Some(10) && said.contains("writes failed"), "{said}");
     assert_eq!(redis.keys(), 0);
@@ -83,15 +84,12 @@ fn failed_reads_are_named_and_meet_no_goal() {
         file.to_str().unwrap(),
     ];
     let measuring = begin(&redis.urls(), &more, &out);
-    let reads = || redis.number(1, "commandstats", "cmdstat_get:calls=");
-    until("keys are read", || reads() > 100);
+    // A probe reads its key a second after it has created it.
+    until("keys are read", || redis.keys() > 250);
     redis.ask(1, &["ACL", "SETUSER", "default", "-get"]);
     let (code, said) = ended(measuring);
     assert_eq!(code, Some(10), "{said}");
-    let place = format!(
-        "reads failed at 127.0.0.1:{}, the first with: NOPERM",
-        redis.ports[1]
-    );
+    let place = format!("reads failed at 127.0.0.1:{}: NOPERM", redis.ports[1]);
     for part in [
         &place,
         "reads failed (",
@@ -111,8 +109,8 @@ fn failed_reads_are_named_and_meet_no_goal() {
 fn a_wrong_command_line_is_refused_without_its_password() {
     let out = TempDir::new().unwrap();
     for words in [
-        &["postgres://127.0.0.1:1/shop?user=app&password=sesame"][..],
-        &["host=127.0.0.1 port=1 password=sesame"],
+        &["postgres://127.0.0.1:1/shop?password=open&sesame=1"][..],
+        &["host=127.0.0.1 port=1 password=open sesame"],
         &["redis://127.0.0.1:1", "sesame"],
         &["--for", "redis://:sesame@127.0.0.1:1"],
         &["--goal", "redis://:sesame>1@127.0.0.1:1"],
@@ -122,6 +120,16 @@ fn a_wrong_command_line_is_refused_without_its_password() {
     ] {
         let (code, said) = ended(begin(&[], words, &out));
         assert!(code == Some(2) && !said.contains("sesame"), "{said}");
+    }
+    let port = super::free_port();
+    for url in [
+        format!("postgres://127.0.0.1:{port}/shop?user=app&password=sesame"),
+        format!("host=127.0.0.1 port={port} password=sesame"),
+        format!("redis://127.0.0.1:{port}?password=sesame"),
+        format!("redis://sesame@127.0.0.1:{port}"),
+    ] {
+        let (code, said) = ended(begin(&[url], &[], &out));
+        assert!(code == Some(6) && !said.contains("sesame"), "{said}");
     }
 }
 

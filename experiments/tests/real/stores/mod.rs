@@ -6,7 +6,13 @@
 )]
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod etcd;
 mod harm;
+mod measuring;
+mod mysql;
+mod postgres;
+mod redis;
+mod servers;
 
 use crate::missing::is_installed;
 use rustix::process::{Pid, Signal, kill_process};
@@ -15,6 +21,7 @@ use std::io::{BufRead as _, BufReader};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -625,9 +632,14 @@ fn tidemark() -> Command {
     Command::new(env!("CARGO_BIN_EXE_tidemark"))
 }
 
+/// A port below those that Linux and runs choose, so that nothing takes it before its server starts.
 fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    listener.local_addr().unwrap().port()
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    let next = || std::process::id() % 20 * 200 + TRIED.fetch_add(1, Ordering::Relaxed);
+    let mut ports = std::iter::repeat_with(|| 7_200 + (next() % 4_800) as u16).take(1_000);
+    ports
+        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .unwrap()
 }
 
 fn until(what: &str, mut is_so: impl FnMut() -> bool) {

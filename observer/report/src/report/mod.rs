@@ -20,6 +20,7 @@ pub use sweep::{sweep_markdown, sweep_page};
 pub(crate) use overlay::text as overlay_text;
 
 use crate::plot::{self, Plot};
+use crate::replicas::{LAG, Servers};
 use crate::story::Scene;
 use crate::timeline::Timeline;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -41,7 +42,7 @@ pub fn page(
 ) -> String {
     let plots = plot::render(figures);
     let shown = (scenes, timeline, plots.as_slice());
-    page_with_plots(figures, question, shown, promises, manifest)
+    page_with_plots(figures, question, shown, (promises, None), manifest)
 }
 
 /// Like [`page`], with plots that are drawn already. They may include those that need more than the figures.
@@ -51,7 +52,7 @@ pub fn page_with_plots(
     figures: &Figures,
     question: &str,
     (scenes, timeline, plots): (&[Scene], &Timeline, &[Plot]),
-    promises: &Promises,
+    (promises, servers): (&Promises, Option<&Servers>),
     manifest: &Manifest,
 ) -> String {
     let run = &figures.run;
@@ -70,6 +71,7 @@ pub fn page_with_plots(
         }
     };
     let chapters = [
+        ("Replicas", servers.map(replicas).unwrap_or_default()),
         ("Promises", promises::section(promises)),
         ("Goals", oracles::goals(&figures.oracles)),
         ("Theory", oracles::oracles(&figures.oracles)),
@@ -106,6 +108,7 @@ pub fn page_with_plots(
     let sentences: Vec<_> = promises
         .verdict()
         .into_iter()
+        .chain(servers.into_iter().flat_map(Servers::verdict))
         .chain(verdict::verdict(figures))
         .collect();
     let body = html! {
@@ -120,6 +123,20 @@ pub fn page_with_plots(
         &format!("{} · {} · seed {}", run.plan, run.backend, run.seed),
         &body,
     )
+}
+
+/// The lag of each replica of a store that was measured.
+fn replicas(servers: &Servers) -> Markup {
+    html! {
+        (servers.table())
+        @for line in servers.failures().into_iter().chain(servers.remarks()) { p { (line) } }
+        p.note {
+            "Lag is the " (LAG) ". "
+            @if let Some(name) = &servers.own_figure { "The store's own figure is " (name) ". " }
+            "The load was " (servers.load()) ". All other figures are of probes, which read their writes at ages of up to "
+            (words::milliseconds(servers.ages_ms)) "."
+        }
+    }
 }
 
 /// The chapters that are not empty, after a list of links to them. From `first_folded` on, only their titles show at first.

@@ -1,7 +1,8 @@
 //! What `tidemark measure` found, for the terminal.
 
 use super::{ended, heading, latency};
-use crate::style::{COLUMNS, DIM, Style, YELLOW};
+use crate::replicas::{LAG, Servers};
+use crate::style::{BOLD, COLUMNS, DIM, Style, YELLOW};
 use crate::table::table;
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figures::{Figures, Measured};
@@ -11,7 +12,20 @@ use tidemark_stats::words::{count, level, milliseconds, percent, rate, share};
 /// Returns how fresh reads were by the age of the write, in a sentence and in tables.
 #[must_use]
 pub fn measured(figures: &Figures, question: &str, manifest: &Manifest, style: Style) -> String {
+    measured_with(figures, None, question, manifest, style)
+}
+
+/// Like [`measured`], after the lag of each replica.
+#[must_use]
+pub fn measured_with(
+    figures: &Figures,
+    servers: Option<&Servers>,
+    question: &str,
+    manifest: &Manifest,
+    style: Style,
+) -> String {
     let mut lines = vec![heading(question, style), String::new()];
+    lines.extend(servers.into_iter().flat_map(|servers| lag(servers, style)));
     let stale = &figures.whole.stale;
     let failed = failed(figures);
     let reads = if failed.is_empty() {
@@ -24,7 +38,7 @@ pub fn measured(figures: &Figures, question: &str, manifest: &Manifest, style: S
         lines.push("No read could be judged.".to_owned());
     } else if stale.count == 0 && failed.is_empty() {
         lines.push(format!(
-            "All {} reads were fresh, at every age.",
+            "All {} reads were fresh, at each of these ages.",
             count(stale.of)
         ));
     } else if stale.count == 0 {
@@ -34,27 +48,67 @@ pub fn measured(figures: &Figures, question: &str, manifest: &Manifest, style: S
         ));
     } else {
         lines.push(sentence(figures));
+        let part = match stale.is_thin() {
+            true => count(stale.count),
+            false => share(stale),
+        };
         lines.push(format!(
-            "In all, {} of {} {reads} were stale.",
-            share(stale),
+            "In all, {part} of {} {reads} were stale.",
             count(stale.of)
         ));
     }
     lines.push(String::new());
     let bins = figures.freshness.curve.iter();
-    let rows = bins.filter(|bin| !bin.fresh.is_thin()).map(row);
-    let ages = table(["age of the write", "fresh", "reads"], rows);
-    lines.extend(ages.lines(COLUMNS, style));
-    lines.push(String::new());
+    let rows: Vec<_> = bins.filter(|bin| !bin.fresh.is_thin()).map(row).collect();
+    if !rows.is_empty() {
+        let ages = table(["age of the write", "fresh", "reads"], rows);
+        lines.extend(ages.lines(COLUMNS, style));
+        lines.push(String::new());
+    }
     lines.extend(latency(figures).lines(COLUMNS, style));
     lines.push(String::new());
-    lines.extend(MEANINGS.map(|line| style.paint(DIM, line)));
+    let own = servers.and_then(|servers| servers.own_figure.as_ref());
+    let of_lag = [
+        servers.map(|_| format!("lag    {LAG}")),
+        own.map(|name| format!("own    {name}")),
+    ];
+    let meanings = of_lag
+        .into_iter()
+        .flatten()
+        .chain(MEANINGS.map(str::to_owned));
+    lines.extend(meanings.map(|line| style.paint(DIM, &line)));
+    lines.push(String::new());
+    lines.extend(servers.map(|servers| format!("load    {}", servers.load())));
     lines.extend([
-        String::new(),
         format!("report  {}/report.html", manifest.folder),
         format!("repeat  {}", manifest.replay),
     ]);
     ended(&lines)
+}
+
+/// How long to wait, the table of replicas, and what went wrong.
+fn lag(servers: &Servers, style: Style) -> Vec<String> {
+    // Servers choose these words.
+    let tame = |line: String| line.replace(char::is_control, " ");
+    let verdict = servers.verdict().into_iter().map(tame);
+    let mut lines: Vec<_> = verdict.map(|line| style.paint(BOLD, &line)).collect();
+    lines.push(String::new());
+    lines.extend(servers.table().lines(usize::MAX, style));
+    let failures = servers
+        .failures()
+        .into_iter()
+        .map(|line| style.paint(YELLOW, &tame(line)));
+    let notes: Vec<_> = failures
+        .chain(servers.remarks().into_iter().map(tame))
+        .collect();
+    lines.extend((!notes.is_empty()).then(String::new));
+    lines.extend(notes);
+    let ages = milliseconds(servers.ages_ms);
+    lines.extend([
+        String::new(),
+        format!("Probes read their writes at ages of up to {ages} (--ages)."),
+    ]);
+    lines
 }
 
 /// Says how many reads and writes failed, if any did.
@@ -96,7 +150,7 @@ fn sentence(figures: &Figures) -> String {
                 Measured::Known(_) => None,
             });
             format!(
-                "Reads did not become reliably fresh at any age ({}).",
+                "Reads did not become reliably fresh at these ages ({}).",
                 why.unwrap_or("no reads")
             )
         }
@@ -152,7 +206,7 @@ mod tests {
         );
         assert_eq!(
             said(&[]),
-            "Reads did not become reliably fresh at any age (never)."
+            "Reads did not become reliably fresh at these ages (never)."
         );
     }
 }

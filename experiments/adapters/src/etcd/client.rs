@@ -1,0 +1,230 @@
+//! Reads and writes keys of etcd, and logs in again when its token is no longer valid.
+
+use super::SYSTEM;
+use super::messages::{Delete, Done, Found, Grant, Lease, Login, Put, Range, Token};
+use bytes::Bytes;
+use prost::Message;
+use std::collections::VecDeque;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tidemark_node::request::{Code, Refusal};
+use tidemark_store::store::{self, Address, NoLogin, Server};
+use tokio::sync::OnceCell;
+use tonic::Request;
+use tonic::client::Grpc;
+use tonic::codegen::http::uri::PathAndQuery;
+use tonic::metadata::AsciiMetadataValue;
+use tonic::transport::{Channel, Endpoint};
+use tonic_prost::ProstCodec;
+
+pub(super) struct Etcd {
+    address: Address,
+    /// They take turns, since each may lead to another member.
+    channels: Mutex<VecDeque<Channel>>,
+    /// When keys expire; `None` for never.
+    expiry: Option<Duration>,
+    /// Whether reads return what this server holds, rather than what a majority holds.
+    is_local: bool,
+    /// `None` before the login; `Some(None)` if none is needed.
+    token: tokio::sync::Mutex<Option<Option<AsciiMetadataValue>>>,
+    /// The lease that all written keys have, so that they expire.
+    pub(super) lease: OnceCell<i64>,
+}
+
+impl Server for Etcd {
+    async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
+        Ok(self.find(self.channel(), key, self.is_local).await?.value())
+    }
+
+    async fn probe(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
+        Ok(self.find(self.channel(), key, true).await?.value())
+    }
+
+    async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
+        let lease = self.lease.get_or_try_init(|| async {
+            let Some(expiry) = self.expiry else {
+                return Ok(NO_LEASE);
+            };
+            let seconds = i64::try_from(expiry.as_secs()).unwrap_or(i64::MAX);
+            let granted: Lease = self
+                .ask(
+                    self.channel(),
+                    "/etcdserverpb.Lease/LeaseGrant",
+                    Grant { seconds },
+                )
+                .await?;
+            Ok::<_, Refusal>(granted.id)
+        });
+        let put = Put {
+            key: key.to_vec(),
+            value,
+            lease: *lease.await?,
+        };
+        let Done {} = self
+            .ask(self.channel(), "/etcdserverpb.KV/Put", put)
+            .await?;
+        Ok(())
+    }
+
+    async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
+        let delete = Delete { key: key.to_vec() };
+        let Done {} = self
+            .ask(self.channel(), "/etcdserverpb.KV/DeleteRange", delete)
+            .await?;
+        Ok(())
+    }
+}
+
+impl Etcd {
+    pub(super) fn new(address: Address, expiry: Option<Duration>, is_local: bool) -> Self {
+        Self {
+            address,
+            channels: Mutex::default(),
+            expiry,
+            is_local,
+            token: tokio::sync::Mutex::default(),
+            lease: OnceCell::new(),
+        }
+    }
+
+    /// A server of a run.
+    pub(super) fn at(place: &str, is_local: bool) -> anyhow::Result<Self> {
+        let address = Address::of_run(&SYSTEM, place, store::Login::default())?;
+        Ok(Self::new(address, None, is_local))
+    }
+
+    /// The channel whose turn it is.
+    pub(super) fn channel(&self) -> Channel {
+        let mut channels = self.channels();
+        let channel = channels.pop_front().unwrap_or_else(|| self.dial());
+        channels.push_back(channel.clone());
+        channel
+    }
+
+    pub(super) fn dial(&self) -> Channel {
+        let named = Endpoint::from_shared(format!("http://{}", self.address.place()));
+        let endpoint = named.unwrap_or_else(|_| Endpoint::from_static("http://etcd"));
+        self.address.channel(endpoint)
+    }
+
+    pub(super) fn channels(&self) -> MutexGuard<'_, VecDeque<Channel>> {
+        self.channels.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) async fn find(
+        &self,
+        channel: Channel,
+        key: &[u8],
+        serializable: bool,
+    ) -> Result<Found, Refusal> {
+        let range = Range {
+            key: key.to_vec(),
+            serializable,
+            ..Range::default()
+        };
+        self.ask(channel, RANGE, range).await
+    }
+
+    pub(super) async fn ask<A: Message + Default + 'static>(
+        &self,
+        channel: Channel,
+        path: &'static str,
+        message: impl Message + Clone + 'static,
+    ) -> Result<A, Refusal> {
+        let token = self.token(None).await?;
+        let answer = send(channel.clone(), path, message.clone(), token.clone()).await;
+        // A token expires, a member forgets it when it restarts, and any change of users or roles outdates it.
+        let is_outdated =
+            |refusal: &Refusal| OUTDATED.iter().any(|words| refusal.message.contains(words));
+        match answer {
+            Err(refusal) if token.is_some() && is_outdated(&refusal) => {
+                send(channel, path, message, self.token(token).await?).await
+            }
+            Err(refusal) if refusal.message.contains("user name is empty") => {
+                Err(Refusal::new(Code::FailedPrecondition, NO_LOGIN))
+            }
+            answer => answer,
+        }
+    }
+
+    /// Returns a token for requests other than the one that was `refused`; `None` if no login is needed.
+    async fn token(
+        &self,
+        refused: Option<AsciiMetadataValue>,
+    ) -> Result<Option<AsciiMetadataValue>, Refusal> {
+        let mut kept = self.token.lock().await;
+        if let Some(token) = kept
+            .clone()
+            .filter(|token| refused.is_none() || *token != refused)
+        {
+            return Ok(token);
+        }
+        let attempt = |password: Option<String>| async {
+            let Some((name, password)) = self.address.login.user.clone().zip(password) else {
+                return Ok(None);
+            };
+            let login = Login { name, password };
+            match send(
+                self.channel(),
+                "/etcdserverpb.Auth/Authenticate",
+                login,
+                None,
+            )
+            .await
+            {
+                Ok(Token { token }) => (token.parse().map(Some))
+                    .map_err(|_| NoLogin::Failed("etcd's token is not valid".to_owned())),
+                Err(Refusal { message, .. }) if message.contains("is not enabled") => Ok(None),
+                Err(Refusal { message, .. }) if message.contains("authentication failed") => {
+                    Err(NoLogin::Denied(message.into_owned()))
+                }
+                Err(Refusal { message, .. }) => Err(NoLogin::Failed(message.into_owned())),
+            }
+        };
+        Ok(kept.insert(self.address.log_in(attempt).await?).clone())
+    }
+}
+
+async fn send<A: Message + Default + 'static, M: Message + 'static>(
+    channel: Channel,
+    path: &'static str,
+    message: M,
+    token: Option<AsciiMetadataValue>,
+) -> Result<A, Refusal> {
+    let mut client = Grpc::new(channel);
+    // Nothing was sent yet if this fails.
+    let ready = client.ready().await;
+    ready.map_err(|error| Refusal::new(Code::FailedPrecondition, cause(&error)))?;
+    let mut request = Request::new(message);
+    if let Some(token) = token {
+        request.metadata_mut().insert("token", token);
+    }
+    let codec = ProstCodec::<M, A>::default();
+    let answer = client.unary(request, PathAndQuery::from_static(path), codec);
+    let answer = answer.await.map_err(|status| {
+        let mut refusal = tidemark_store::call::refusal(&status);
+        if let Some(source) = std::error::Error::source(&status) {
+            refusal.message = cause(source).into();
+        }
+        // When its disk is full, etcd applies a write and then refuses it.
+        if refusal.code == Code::ResourceExhausted {
+            refusal.code = Code::Unavailable;
+        }
+        refusal
+    })?;
+    Ok(answer.into_inner())
+}
+
+/// The words of the deepest cause.
+fn cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), cause)
+}
+
+pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
+const OUTDATED: [&str; 3] = [
+    "invalid auth token",
+    "revision of auth store is old",
+    "user name is empty",
+];
+const NO_LOGIN: &str = "the login was refused: etcd asks for a user and a password; give them in the address or in ETCDCTL_USER";
+const NO_LEASE: i64 = 0;

@@ -1,0 +1,192 @@
+//! Reads and writes the rows of a table with a key and a value.
+
+use super::wire::{Connection, Trouble};
+use super::{OWN, SYSTEM};
+use crate::sql::{Row, hex};
+use bytes::Bytes;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
+use tidemark_node::request::{Code, Refusal};
+use tidemark_store::store::{Address, Idle, Login, Looked, Mark, NoLogin, Over, Server};
+
+pub(super) struct MySql {
+    pub(super) address: Address,
+    pub(super) table: Arc<Table>,
+    pub(super) idle: Idle<Connection>,
+    /// Whether the user may not ask for the status of replication.
+    pub(super) is_status_hidden: AtomicBool,
+}
+
+/// The table that all servers of a run or a measurement use. It is in the database of the connection, because some filters of
+/// replication judge a new table by that database, and its rows by their own.
+#[derive(Default)]
+pub(super) struct Table {
+    pub(super) name: String,
+    /// The names of the key and the value, if the owner has made the table.
+    pub(super) columns: OnceLock<[String; 2]>,
+    pub(super) is_owners: bool,
+    pub(super) mark: Mark,
+}
+
+impl Server for MySql {
+    async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
+        Ok(self.find(key, "''").await?.1)
+    }
+
+    async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
+        self.rows(&self.table.replace(key, &value)).await.map(drop)
+    }
+
+    async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
+        let (table, [k, _]) = (quoted(&self.table.name), self.table.columns());
+        let delete = format!("DELETE FROM {table} WHERE {k} = X'{}'", hex(key));
+        self.rows(&delete).await.map(drop)
+    }
+}
+
+impl MySql {
+    pub(super) fn new(address: Address, table: Arc<Table>) -> Self {
+        Self {
+            address,
+            table,
+            idle: Idle::default(),
+            is_status_hidden: AtomicBool::new(false),
+        }
+    }
+
+    /// A server of a run.
+    pub(super) fn at(place: &str) -> anyhow::Result<Self> {
+        let login = Login {
+            database: Some(OWN.to_owned()),
+            ..Login::default()
+        };
+        let table = Table {
+            name: OWN.to_owned(),
+            ..Table::default()
+        };
+        let address = Address::of_run(&SYSTEM, place, login)?;
+        Ok(Self::new(address, Arc::new(table)))
+    }
+
+    /// Reads a value, and an expression that tells the server. A table that has not arrived yet has no values.
+    pub(super) async fn find(&self, key: &[u8], identity: &str) -> Result<Looked, Refusal> {
+        let (table, [k, v]) = (quoted(&self.table.name), self.table.columns());
+        let select = format!("SELECT {identity} AS identity");
+        let both = format!(
+            "{select}, (SELECT {v} FROM {table} WHERE {k} = X'{}') AS value",
+            hex(key)
+        );
+        let mut connection = self.connection(Over::Any).await?;
+        let rows = match connection.rows(&both).await {
+            Err(Trouble::Refused {
+                code: NO_SUCH_TABLE,
+                ..
+            }) => connection.rows(&select).await,
+            rows => rows,
+        };
+        let rows = self.keep(connection, rows).map_err(refusal)?;
+        let row = rows.into_iter().next().unwrap_or_default();
+        let identity = row.text("identity").unwrap_or_default();
+        Ok((identity.into(), row.bytes("value").cloned()))
+    }
+
+    /// Executes a statement. If it is given up, its connection is closed.
+    pub(super) async fn rows(&self, statement: &str) -> Result<Vec<Row>, Refusal> {
+        self.execute(statement).await?.map_err(refusal)
+    }
+
+    /// The outer error says that there is no connection.
+    pub(super) async fn execute(
+        &self,
+        statement: &str,
+    ) -> Result<Result<Vec<Row>, Trouble>, Refusal> {
+        let mut connection = self.connection(Over::Any).await?;
+        let rows = connection.rows(statement).await;
+        Ok(self.keep(connection, rows))
+    }
+
+    /// Keeps a connection unless it is broken.
+    pub(super) fn keep<T>(
+        &self,
+        connection: Connection,
+        result: Result<T, Trouble>,
+    ) -> Result<T, Trouble> {
+        if !matches!(result, Err(Trouble::Broken(_))) {
+            self.idle.put(connection);
+        }
+        result
+    }
+
+    pub(super) async fn connection(&self, over: Over) -> Result<Connection, Refusal> {
+        let dial = self.address.log_in(|password| self.dial(password));
+        match over {
+            Over::New => dial.await,
+            Over::Any => self.idle.get(Connection::is_open, dial).await,
+        }
+    }
+
+    async fn dial(&self, password: Option<String>) -> Result<Connection, NoLogin> {
+        let dialled = async {
+            let mut connection =
+                Connection::dial(&self.address, &password.unwrap_or_default()).await?;
+            // An open transaction would read one snapshot for ever, and its lock would hold up the replica's applier.
+            connection.rows("SET autocommit = 1").await?;
+            Ok(connection)
+        };
+        dialled.await.map_err(|trouble| match trouble {
+            Trouble::Refused { code, .. } if DENIALS.contains(&code) => {
+                NoLogin::Denied(trouble.to_string())
+            }
+            trouble => NoLogin::Failed(trouble.to_string()),
+        })
+    }
+}
+
+impl Table {
+    pub(super) fn columns(&self) -> [String; 2] {
+        match self.columns.get() {
+            Some([key, value]) => [quoted(key), quoted(value)],
+            None => ["k", "v"].map(str::to_owned),
+        }
+    }
+
+    pub(super) fn replace(&self, key: &[u8], value: &[u8]) -> String {
+        let (table, [k, v]) = (quoted(&self.name), self.columns());
+        format!(
+            "REPLACE INTO {table} ({k}, {v}) VALUES (X'{}', X'{}')",
+            hex(key),
+            hex(value)
+        )
+    }
+}
+
+pub(super) fn quoted(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+/// After most errors, such as that of a server that shuts down or of a pooler, a write may have happened.
+pub(super) fn refusal(trouble: Trouble) -> Refusal {
+    let code = match &trouble {
+        Trouble::Refused { code, .. } if NOT_DONE.contains(code) => Code::FailedPrecondition,
+        Trouble::Unsupported(_) => Code::FailedPrecondition,
+        Trouble::Refused { .. } | Trouble::Broken(_) => Code::Unavailable,
+    };
+    Refusal::new(code, trouble.to_string())
+}
+
+/// Error codes of MySQL and MariaDB.
+pub(super) const NO_SUCH_TABLE: u16 = 1146;
+/// Access denied (twice), host blocked, password expired, and account locked or blocked (twice in each of the two).
+const DENIALS: [u16; 8] = [1045, 1698, 1129, 1862, 3118, 3955, 4150, 4151];
+/// No right (twice), no table, a lock timeout, a deadlock, too long a value, and read-only (three times).
+const NOT_DONE: [u16; 9] = [
+    1044,
+    1142,
+    NO_SUCH_TABLE,
+    1205,
+    1213,
+    1406,
+    1290,
+    1792,
+    1836,
+];

@@ -1,0 +1,221 @@
+//! Reads and writes the rows of a table with a key and a value.
+
+use super::connection::{Connection, refusal};
+use super::{SYSTEM, USER};
+use crate::sql::{Row, hex};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use tidemark_node::request::Refusal;
+use tidemark_store::store::{Address, Idle, Login, Looked, Mark, Over, Server};
+use tokio_postgres::error::SqlState;
+
+pub(super) struct Postgres {
+    pub(super) address: Address,
+    pub(super) table: Arc<Table>,
+    pub(super) idle: Idle<Connection>,
+    /// Questions that the server has refused. Asking again would only fill its log.
+    refused: Mutex<BTreeSet<&'static str>>,
+}
+
+/// The table that all servers of a run or a measurement use.
+#[derive(Default)]
+pub(super) struct Table {
+    /// Unless it was given, the check of the primary finds it.
+    pub(super) schema: OnceLock<String>,
+    pub(super) name: String,
+    /// The names of the key and the value, if the owner has made the table.
+    pub(super) columns: OnceLock<[String; 2]>,
+    pub(super) is_owners: bool,
+    pub(super) mark: Mark,
+    /// The users that read it on standbys.
+    pub(super) readers: Mutex<BTreeSet<String>>,
+}
+
+impl Server for Postgres {
+    async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
+        Ok(self.find(key, "''").await?.1)
+    }
+
+    async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
+        let (table, [k, v]) = (self.table.quoted(), self.table.columns());
+        let (key, value) = (literal(key), literal(&value));
+        let write = format!(
+            "INSERT INTO {table} ({k}, {v}) VALUES ({key}, {value}) ON CONFLICT ({k}) DO UPDATE SET {v} = EXCLUDED.{v}"
+        );
+        self.rows(&write).await.map(drop)
+    }
+
+    async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
+        let (table, [k, _]) = (self.table.quoted(), self.table.columns());
+        let delete = format!("DELETE FROM {table} WHERE {k} = {}", literal(key));
+        self.rows(&delete).await.map(drop)
+    }
+}
+
+impl Postgres {
+    pub(super) fn new(address: Address, table: Arc<Table>) -> Self {
+        Self {
+            address,
+            table,
+            idle: Idle::default(),
+            refused: Mutex::default(),
+        }
+    }
+
+    /// A server of a run.
+    pub(super) fn at(place: &str) -> anyhow::Result<Self> {
+        let login = Login {
+            user: Some(USER.to_owned()),
+            ..Login::default()
+        };
+        let table = Table {
+            name: "tidemark".to_owned(),
+            ..Table::default()
+        };
+        let address = Address::of_run(&SYSTEM, place, login)?;
+        Ok(Self::new(address, Arc::new(table)))
+    }
+
+    /// Reads a value, and an expression that tells the server. A table that has not arrived yet has no values.
+    pub(super) async fn find(&self, key: &[u8], identity: &str) -> Result<Looked, Refusal> {
+        let (table, [k, v]) = (self.table.quoted(), self.table.columns());
+        let mut connection = self.connection(Over::Any).await?;
+        let key = literal(key);
+        let mut row = Row::default();
+        // A server writes every error to its log, so the table is only read once it is there.
+        for _ in 0..2 {
+            let had_table = connection.has_table;
+            let found = match had_table {
+                true => format!(
+                    "(SELECT encode({v}::bytea, 'hex') FROM {table} WHERE {k} = {key}) AS value"
+                ),
+                false => self.table.exists(),
+            };
+            let select = format!("SELECT {identity} AS identity, {found}");
+            match connection.first(&select).await {
+                Ok(found) => row = found,
+                // A pooler has passed the statement to another server.
+                Err(error) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => {
+                    connection.has_table = false;
+                    continue;
+                }
+                Err(error) => {
+                    self.idle.put(connection);
+                    return Err(refusal(error));
+                }
+            }
+            connection.has_table |= row.is("exists", "t");
+            if had_table == connection.has_table {
+                break;
+            }
+        }
+        self.idle.put(connection);
+        let value = row.bytes("value").map(|value| unhex(value));
+        Ok((row.text("identity").unwrap_or_default().into(), value))
+    }
+
+    pub(super) async fn rows(&self, statements: &str) -> Result<Vec<Row>, Refusal> {
+        let connection = self.connection(Over::Any).await?;
+        let rows = connection.rows(statements).await;
+        self.idle.put(connection);
+        rows.map_err(refusal)
+    }
+
+    /// The first row; an empty one if there is none.
+    pub(super) async fn first(&self, statements: &str) -> Result<Row, Refusal> {
+        Ok(self
+            .rows(statements)
+            .await?
+            .into_iter()
+            .next()
+            .unwrap_or_default())
+    }
+
+    /// Asks what some users may not know, and some versions do not have. Then there are no rows.
+    pub(super) async fn if_told(&self, connection: &Connection, select: &'static str) -> Vec<Row> {
+        let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        if refused().contains(select) {
+            return Vec::new();
+        }
+        connection.rows(select).await.unwrap_or_else(|error| {
+            // Errors of syntax, names and rights, and features that are not supported.
+            let class = error.code().and_then(|code| code.code().get(..2));
+            if matches!(class, Some("42" | "0A")) {
+                refused().insert(select);
+            }
+            Vec::new()
+        })
+    }
+
+    pub(super) async fn connection(&self, over: Over) -> Result<Connection, Refusal> {
+        let dial = Connection::dial(&self.address);
+        match over {
+            Over::New => dial.await,
+            Over::Any => self.idle.get(Connection::is_open, dial).await,
+        }
+    }
+}
+
+impl Table {
+    pub(super) fn quoted(&self) -> String {
+        self.beside(&self.name)
+    }
+
+    /// The quoted name of another table in the same schema.
+    pub(super) fn beside(&self, name: &str) -> String {
+        let parts = self
+            .schema
+            .get()
+            .map(String::as_str)
+            .into_iter()
+            .chain([name]);
+        parts.map(quoted).collect::<Vec<_>>().join(".")
+    }
+
+    /// An expression for its number in the catalog, which is null if there is no such table.
+    pub(super) fn oid(&self) -> String {
+        format!("to_regclass({})", text(&self.quoted()))
+    }
+
+    /// A column `exists`.
+    pub(super) fn exists(&self) -> String {
+        format!("{} IS NOT NULL AS exists", self.oid())
+    }
+
+    pub(super) fn columns(&self) -> [String; 2] {
+        match self.columns.get() {
+            Some([key, value]) => [quoted(key), quoted(value)],
+            None => ["key", "value"].map(str::to_owned),
+        }
+    }
+
+    pub(super) fn create(&self) -> String {
+        format!("CREATE TABLE IF NOT EXISTS {} {COLUMNS}", self.quoted())
+    }
+}
+
+pub(super) fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// A text as a literal, whatever `standard_conforming_strings` is.
+pub(super) fn text(text: &str) -> String {
+    format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+}
+
+/// Bytes as a literal. Those of a measurement are plain, and fit a column of text too.
+pub(super) fn literal(bytes: &[u8]) -> String {
+    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b" -:.%".contains(byte);
+    match bytes.iter().all(is_plain) {
+        true => format!("'{}'", String::from_utf8_lossy(bytes)),
+        false => format!("decode('{}', 'hex')", hex(bytes)),
+    }
+}
+
+pub(super) fn unhex(digits: &[u8]) -> Bytes {
+    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
+    digits.chunks(2).filter_map(byte).collect()
+}
+
+pub(super) const COLUMNS: &str = "(key bytea PRIMARY KEY, value bytea NOT NULL)";

@@ -1,0 +1,275 @@
+//! A connection to Postgres: TLS as `sslmode` asks for it, the login, and statements.
+//!
+//! Statements are sent as text, and nothing is prepared or set for a session, so that any pooler can pass them on.
+//!
+//! Reference: <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-SSL>.
+
+use super::USER;
+use crate::sql::Row;
+use bytes::Bytes;
+use std::future::{Ready, ready};
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use tidemark_node::request::{Code, Refusal};
+use tidemark_store::store::{Address, Mode, NoLogin, Socket, end_point};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
+use tokio_postgres::config::{self, SslMode, SslNegotiation};
+use tokio_postgres::error::{DbError, Severity, SqlState};
+use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
+use tokio_postgres::{CancelToken, Client, Config, Error, SimpleQueryMessage};
+
+pub(super) struct Connection {
+    client: Client,
+    address: Address,
+    is_encrypted: bool,
+    /// Comes before every statement.
+    preamble: &'static str,
+    /// Whether the measurement's table has arrived at this server.
+    pub(super) has_table: bool,
+}
+
+impl Connection {
+    pub(super) async fn dial(address: &Address) -> Result<Self, Refusal> {
+        let attempt = |password: Option<String>| async move {
+            let (mode, password) = (address.mode(), password.as_deref());
+            let is_optional = matches!(mode, Mode::Allow | Mode::Prefer);
+            match Self::log_in(address, password, mode >= Mode::Prefer).await {
+                Err((first, Retry::Yes)) if is_optional => {
+                    let second = Self::log_in(address, password, mode == Mode::Allow).await;
+                    second.map_err(|(second, retry)| match retry {
+                        Retry::No => second,
+                        Retry::Yes => first,
+                    })
+                }
+                first => first.map_err(|(why, _)| why),
+            }
+        };
+        let mut this = address.log_in(attempt).await?;
+        let isolation = this.first("SHOW default_transaction_isolation").await;
+        // A standby refuses every statement at this level.
+        if isolation.is_ok_and(|row| row.is("default_transaction_isolation", "serializable")) {
+            this.preamble = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ";
+        }
+        Ok(this)
+    }
+
+    async fn log_in(
+        address: &Address,
+        password: Option<&str>,
+        wants_tls: bool,
+    ) -> Result<Self, (NoLogin, Retry)> {
+        let socket = dial(address, wants_tls).await.map_err(|error| {
+            let is_of_tls = error.to_string().starts_with("TLS");
+            let retry = if is_of_tls { Retry::Yes } else { Retry::No };
+            (NoLogin::Failed(error.to_string()), retry)
+        })?;
+        let is_encrypted = matches!(socket, Socket::Right(_));
+        let config = config(address, password, is_encrypted);
+        let dialled = config.connect_raw(socket, Encrypted).await;
+        let (client, connection) = dialled.map_err(|error| {
+            let why = said(&error);
+            // The second is how PgBouncer says it, which has one code for all its errors.
+            if error.code() == Some(&SqlState::INVALID_PASSWORD)
+                || why.contains("authentication failed")
+            {
+                (NoLogin::Denied(why), Retry::No)
+            } else if why.contains("password missing") {
+                (NoLogin::Denied(NO_PASSWORD.to_owned()), Retry::No)
+            } else if why.contains("unsupported authentication") || why.contains("unsupported SASL")
+            {
+                (NoLogin::Failed(OTHER_LOGIN.to_owned()), Retry::No)
+            } else if is_encrypted == wants_tls
+                && (why.contains("pg_hba.conf") || why.contains("SSL"))
+            {
+                (NoLogin::Failed(why), Retry::Yes)
+            } else {
+                (NoLogin::Failed(why), Retry::No)
+            }
+        })?;
+        // It ends with the client. Requests that are under way get its error.
+        tokio::spawn(connection);
+        Ok(Self {
+            client,
+            address: address.clone(),
+            is_encrypted,
+            preamble: "",
+            has_table: false,
+        })
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        !self.client.is_closed()
+    }
+
+    /// Executes statements in one transaction, and returns the rows that they find. If that is given up, it is cancelled: the
+    /// server would go on waiting for a lock or a standby, long after the client has gone.
+    pub(super) async fn rows(&self, statements: &str) -> Result<Vec<Row>, Error> {
+        let mut waiting = Waiting(Some(self));
+        let statements = format!("{}{statements}", self.preamble);
+        let found = self.client.simple_query(&statements).await;
+        waiting.0 = None;
+        let rows = found?.into_iter().filter_map(|message| match message {
+            SimpleQueryMessage::Row(row) => {
+                let values = row
+                    .columns()
+                    .iter()
+                    .enumerate()
+                    .filter_map(|(place, column)| {
+                        let value = Bytes::copy_from_slice(row.get(place)?.as_bytes());
+                        Some((column.name().to_owned(), value))
+                    });
+                Some(Row(values.collect()))
+            }
+            _ => None,
+        });
+        Ok(rows.collect())
+    }
+
+    /// The first row; an empty one if there is none.
+    pub(super) async fn first(&self, statements: &str) -> Result<Row, Error> {
+        Ok(self
+            .rows(statements)
+            .await?
+            .into_iter()
+            .next()
+            .unwrap_or_default())
+    }
+}
+
+/// Whether the login may succeed with TLS if it failed without, or the other way round.
+enum Retry {
+    Yes,
+    No,
+}
+
+fn config(address: &Address, password: Option<&str>, is_encrypted: bool) -> Config {
+    let mut config = Config::new();
+    config.user(address.login.user.as_deref().unwrap_or(USER));
+    config.dbname(address.login.database.as_deref().unwrap_or(USER));
+    config.application_name(address.option("applicationname").unwrap_or("tidemark"));
+    if let Some(password) = password {
+        config.password(password);
+    }
+    if let Some(options) = address.option("options") {
+        config.options(options);
+    }
+    config.channel_binding(match address.option("channelbinding") {
+        Some("disable") => config::ChannelBinding::Disable,
+        Some("prefer") | None => config::ChannelBinding::Prefer,
+        Some(_) => config::ChannelBinding::Require,
+    });
+    match is_encrypted {
+        true => (config.ssl_mode(SslMode::Require)).ssl_negotiation(SslNegotiation::Direct),
+        false => config.ssl_mode(SslMode::Disable),
+    };
+    config
+}
+
+/// Connects. If the connection is to be encrypted, the server must agree first.
+async fn dial(address: &Address, wants_tls: bool) -> io::Result<Socket> {
+    let mut socket = address.dial_plainly().await?;
+    if wants_tls && address.option("sslnegotiation") != Some("direct") {
+        socket.write_all(&ENCRYPT).await?;
+        match socket.read_u8().await? {
+            b'S' => {}
+            b'N' if address.mode() < Mode::Require => return Ok(Socket::Left(socket)),
+            b'N' => return Err(io::Error::other("the server does not offer TLS")),
+            _ => return Err(io::Error::other("it does not answer as Postgres does")),
+        }
+    }
+    match wants_tls {
+        true => address.encrypt(socket).await,
+        false => Ok(Socket::Left(socket)),
+    }
+}
+
+/// A statement that waits for its answer. Dropping it cancels the statement.
+struct Waiting<'a>(Option<&'a Connection>);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        let Some(connection) = self.0 else { return };
+        let token: CancelToken = connection.client.cancel_token();
+        let (address, is_encrypted) = (connection.address.clone(), connection.is_encrypted);
+        tokio::spawn(async move {
+            if let Ok(socket) = dial(&address, is_encrypted).await {
+                // Without it, the server only waits for longer.
+                let _ = token.cancel_query_raw(socket, Encrypted).await;
+            }
+        });
+    }
+}
+
+/// An ordinary error undoes the statement. If the connection ends, for example because the server shuts down, the outcome is unknown.
+pub(super) fn refusal(error: Error) -> Refusal {
+    let severity = error.as_db_error().and_then(DbError::parsed_severity);
+    let code = match severity {
+        Some(Severity::Error) => Code::FailedPrecondition,
+        _ => Code::Unavailable,
+    };
+    Refusal::new(code, said(&error))
+}
+
+fn said(error: &Error) -> String {
+    match (error.as_db_error(), std::error::Error::source(error)) {
+        (Some(error), _) => error.message().to_owned(),
+        (None, Some(cause)) => format!("{error}: {cause}"),
+        (None, None) => error.to_string(),
+    }
+}
+
+/// Hands a connection that is encrypted already to the library, which binds the login to it.
+struct Encrypted;
+
+struct Bound(Socket);
+
+impl TlsConnect<Socket> for Encrypted {
+    type Stream = Bound;
+    type Error = io::Error;
+    type Future = Ready<io::Result<Bound>>;
+
+    fn connect(self, socket: Socket) -> Self::Future {
+        ready(Ok(Bound(socket)))
+    }
+}
+
+impl TlsStream for Bound {
+    fn channel_binding(&self) -> ChannelBinding {
+        end_point(&self.0).map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
+    }
+}
+
+impl AsyncRead for Bound {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(cx, into)
+    }
+}
+
+impl AsyncWrite for Bound {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(cx)
+    }
+}
+
+/// The message that asks the server to encrypt the connection: its length and a code.
+const ENCRYPT: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+const NO_PASSWORD: &str =
+    "the server asks for a password; give it in the address, in PGPASSWORD or in ~/.pgpass";
+const OTHER_LOGIN: &str = "the server asks for a login by GSSAPI, Kerberos, SSPI or OAuth, which is not supported; use a password or a certificate";

@@ -1,0 +1,243 @@
+//! What a measurement asks Postgres about itself, and how it creates and removes its rows.
+
+use super::client::{Postgres, Table, literal, quoted, unhex};
+use super::connection::refusal;
+use super::rights::WOULD_GET_THE_TABLE;
+use crate::sql::{Row, names, refused};
+use bytes::Bytes;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+use tidemark_node::request::Refusal;
+use tidemark_store::store::{
+    self, Address, Duty, Facts, Followed, Inspected, Leftover, Looked, Mark, Over, OwnFigure, Role,
+    Setup, Source,
+};
+
+pub(super) async fn inspect(
+    addresses: Vec<Address>,
+    setup: Setup,
+) -> anyhow::Result<Vec<Arc<dyn Followed>>> {
+    let (schema, name) = names(&setup, str::to_ascii_lowercase)?;
+    let in_address = |first: &Address| {
+        let named = first.option("currentschema").or(first.option("schema"));
+        Some(named?.split(',').next()?.to_owned())
+    };
+    let schema = schema.or_else(|| in_address(addresses.first()?));
+    let table = Arc::new(Table {
+        schema: schema.map(Into::into).unwrap_or_default(),
+        is_owners: name.is_some(),
+        name: name.unwrap_or_else(|| setup.mark.table()),
+        mark: setup.mark,
+        ..Table::default()
+    });
+    let dial = |address| Ok(Postgres::new(address, Arc::clone(&table)));
+    Ok(vec![store::inspect(addresses, &setup, dial).await?])
+}
+
+impl Inspected for Postgres {
+    const OWN_FIGURE: Option<OwnFigure> = Some(OwnFigure {
+        name: "the age of pg_last_xact_replay_timestamp(), or of a subscriber's last message",
+        unit: "seconds",
+    });
+
+    async fn facts(&self, over: Over) -> Result<Facts, Refusal> {
+        let connection = self.connection(over).await?;
+        let about = format!("SELECT {IDENTITY} AS identity, {ABOUT}");
+        let about = connection.first(&about).await.map_err(refusal)?;
+        let all = async |select| self.if_told(&connection, select).await;
+        let one = async |select| all(select).await.into_iter().next().unwrap_or_default();
+        let seconds = |row: &Row, column| {
+            Duration::try_from_secs_f64(row.number::<f64>(column)?.max(0.0)).ok()
+        };
+        let mut facts = Facts {
+            identity: about.text("identity").unwrap_or_default().into(),
+            name: about.text("name"),
+            version: format!("Postgres {}", about.text("version").unwrap_or_default()),
+            database: about.text("database"),
+            role: Role::Primary,
+            ..Facts::default()
+        };
+        if over == Over::New {
+            facts.lineage = one(SYSTEM_IDENTIFIER).await.text("lineage");
+            facts.free_connections = one(FREE).await.number("free");
+        }
+        if about.is("is_standby", "t") {
+            let (standby, receiver) = (one(STANDBY).await, one(RECEIVER).await);
+            facts.role = Role::Replica;
+            facts.delay = seconds(&standby, "delay").unwrap_or_default();
+            facts.lag = seconds(&standby, "lag");
+            facts.position = standby.text("position");
+            facts.sources.extend(source(&receiver));
+            // A standby that holds back writes connects only when it has replayed those that it has.
+            let is_cut_off = receiver.is("is_cut_off", "t") && facts.delay.is_zero();
+            facts.stopped = match (standby.is("is_paused", "t"), is_cut_off) {
+                (true, _) => {
+                    Some("its replay is paused; pg_wal_replay_resume() goes on".to_owned())
+                }
+                (false, true) => Some("it is not connected to its primary".to_owned()),
+                (false, false) => None,
+            };
+        } else {
+            facts.read_only = (about.is("read_only", "on"))
+                .then(|| "it is read-only: default_transaction_read_only is on".to_owned());
+            facts.ids = all(IDS)
+                .await
+                .iter()
+                .filter_map(|row| row.text("id"))
+                .collect();
+            let subscriptions = all(SUBSCRIPTIONS).await;
+            let mut running = subscriptions.iter().filter(|row| row.is("is_running", "t"));
+            if !subscriptions.is_empty() {
+                facts.role = Role::Subscriber;
+                facts.sources = subscriptions.iter().filter_map(source).collect();
+                match running.next() {
+                    Some(row) => {
+                        (facts.lag, facts.position) = (seconds(row, "lag"), row.text("position"))
+                    }
+                    None => {
+                        facts.stopped =
+                            Some("its subscription is disabled, or fails; see its log".to_owned())
+                    }
+                }
+            }
+        }
+        self.idle.put(connection);
+        Ok(facts)
+    }
+
+    fn narrow(&self) {
+        self.idle.narrow();
+    }
+
+    async fn vet(&self, duty: Duty, _: &[u8]) -> Result<Vec<String>, Refusal> {
+        match duty {
+            Duty::Reads => self.may_read().await.map(|()| Vec::new()),
+            Duty::Writes { subscribers } => self.may_write(subscribers).await,
+        }
+    }
+
+    fn intent(&self) -> String {
+        let table = self.table.quoted().replace('"', "");
+        match self.table.is_owners {
+            true => format!(
+                "rows of the table {table} whose keys begin with {}, and are deleted at the end",
+                self.table.mark
+            ),
+            false => format!("the new table {table}, which is dropped at the end"),
+        }
+    }
+
+    /// The table is only committed if no publication has it, since an event trigger may add new tables to one.
+    async fn prepare(&self) -> Result<(), Refusal> {
+        let table = &self.table;
+        if table.is_owners {
+            return Ok(());
+        }
+        let readers = table
+            .readers
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        let grant =
+            |reader: &String| format!("GRANT SELECT ON {} TO {}; ", table.quoted(), quoted(reader));
+        let create = format!(
+            "{LOCALLY}; {}; {}DO $$ DECLARE found name; BEGIN SELECT pubname INTO found FROM pg_publication_tables WHERE tablename = '{}'; \
+             IF found IS NOT NULL THEN RAISE 'the publication \"%\" is in the way', found; END IF; END $$",
+            table.create(),
+            readers.iter().map(grant).collect::<String>(),
+            table.name
+        );
+        match self.rows(&create).await {
+            Err(refusal) if refusal.message.ends_with("is in the way") => refused(
+                refusal
+                    .message
+                    .replace("is in the way", WOULD_GET_THE_TABLE),
+            ),
+            created => created.map(drop),
+        }
+    }
+
+    async fn look(&self, key: &[u8]) -> Result<Looked, Refusal> {
+        self.find(key, IDENTITY).await
+    }
+
+    async fn clean(&self, _: Vec<Bytes>) -> Result<(), Refusal> {
+        self.sweep(self.table.mark).await
+    }
+
+    async fn leftovers(&self) -> Result<Vec<Leftover>, Refusal> {
+        let [k, v] = self.table.columns();
+        let beats = async |table: String| {
+            let select = format!(
+                "SELECT encode({k}::bytea, 'escape') AS key, encode({v}::bytea, 'hex') AS value FROM {table} WHERE {k} LIKE 'tidemark-%:beat'"
+            );
+            self.rows(&select).await
+        };
+        let beat = |row: &Row| row.bytes("value").map(|value| unhex(value));
+        if self.table.is_owners {
+            let rows = beats(self.table.quoted()).await?;
+            let left = rows.iter().filter_map(|row| {
+                let (mark, beat) = (Mark::of(&row.text("key")?)?, beat(row));
+                Some(Leftover { mark, beat })
+            });
+            return Ok(left.collect());
+        }
+        let mut left = Vec::new();
+        for mark in self
+            .tables()
+            .await?
+            .iter()
+            .filter_map(|name| Mark::of(name))
+        {
+            // Its measurement may have dropped it just now.
+            if let Ok(rows) = beats(self.table.beside(&mark.table())).await {
+                let beat = rows.first().and_then(beat);
+                left.push(Leftover { mark, beat });
+            }
+        }
+        Ok(left)
+    }
+
+    async fn sweep(&self, mark: Mark) -> Result<(), Refusal> {
+        let (table, [k, _]) = (&self.table, self.table.columns());
+        let keys = literal((mark.prefix() + "%").as_bytes());
+        let remove = match table.is_owners {
+            true => format!("DELETE FROM {} WHERE {k} LIKE {keys}", table.quoted()),
+            false => format!("DROP TABLE IF EXISTS {}", table.beside(&mark.table())),
+        };
+        self.rows(&format!("{LOCALLY}; {remove}")).await.map(drop)
+    }
+}
+
+fn source(row: &Row) -> Option<Source> {
+    Some(Source {
+        id: row.text("id")?,
+        words: row.text("words")?,
+    })
+}
+
+/// Lets a transaction wait neither for a stalled standby nor long for a lock.
+const LOCALLY: &str = "SET LOCAL synchronous_commit = local; SET LOCAL lock_timeout = '20s'";
+const IDENTITY: &str =
+    "current_setting('port') || ' ' || extract(epoch FROM pg_postmaster_start_time())";
+const ABOUT: &str = "host(inet_server_addr()) || ':' || inet_server_port() AS name, pg_is_in_recovery() AS is_standby, \
+    split_part(current_setting('server_version'), ' ', 1) AS version, current_database() AS database, \
+    current_setting('transaction_read_only') AS read_only";
+const SYSTEM_IDENTIFIER: &str = "SELECT system_identifier AS lineage FROM pg_control_system()";
+const FREE: &str = "SELECT greatest(0, least( \
+    current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - (SELECT sum(numbackends) FROM pg_stat_database), \
+    (SELECT rolconnlimit - (SELECT count(*) FROM pg_stat_activity WHERE usename = rolname) FROM pg_roles WHERE rolname = session_user AND rolconnlimit >= 0), \
+    (SELECT datconnlimit - pg_stat_get_db_numbackends(oid) FROM pg_database WHERE datname = current_database() AND datconnlimit >= 0))) AS free";
+const STANDBY: &str = "SELECT pg_is_wal_replay_paused() AS is_paused, pg_last_wal_replay_lsn() AS position, \
+    extract(epoch FROM now() - pg_last_xact_replay_timestamp()) AS lag, \
+    (SELECT setting::float / 1000 FROM pg_settings WHERE name = 'recovery_min_apply_delay') AS delay";
+/// Only a user with `pg_monitor` sees more than that there is a receiver.
+const RECEIVER: &str = "SELECT count(*) = 0 AND NOT EXISTS (SELECT FROM pg_settings WHERE name = 'restore_command' AND setting <> '') AS is_cut_off, \
+    'timeline ' || nullif(max(received_tli), 0) AS id, max(sender_host || ':' || sender_port) AS words FROM pg_stat_wal_receiver";
+/// Standbys know their primary by its timeline, and subscribers by a slot.
+const IDS: &str = "SELECT 'timeline ' || ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int AS id \
+    UNION ALL SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_type = 'logical'";
+const SUBSCRIPTIONS: &str = "SELECT 'slot ' || subslotname AS id, 'the publisher of its subscription ' || s.subname AS words, \
+    pid IS NOT NULL AS is_running, received_lsn AS position, extract(epoch FROM now() - last_msg_send_time) AS lag \
+    FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid AND datname = current_database() \
+    LEFT JOIN pg_stat_subscription w ON w.subname = s.subname AND relid IS NULL ORDER BY last_msg_send_time DESC NULLS LAST";

@@ -1,0 +1,194 @@
+//! Checks that a measurement may do its work in Postgres, and would harm no subscriber. Nothing here writes.
+//!
+//! A subscriber that gets a row of a table that it lacks stops for good.
+
+use super::client::{COLUMNS, Postgres, text};
+use crate::sql::{Row, of_first_release, refused};
+use std::sync::PoisonError;
+use tidemark_node::request::Refusal;
+use tidemark_store::store::Over;
+
+impl Postgres {
+    pub(super) async fn may_read(&self) -> Result<(), Refusal> {
+        let (table, oid) = (&self.table, self.table.oid());
+        let about = self.first(&format!(
+            "SELECT current_user AS user, pg_is_in_recovery() AS is_standby, has_table_privilege({oid}, 'SELECT') AS may_read, {}, \
+             EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = {oid}) AS is_subscribed",
+            table.exists()
+        )).await?;
+        let name = &table.name;
+        match (
+            about.is("is_standby", "t") || !self.has_subscriptions().await,
+            table.is_owners,
+        ) {
+            (true, false) => {
+                let mut readers = table.readers.lock().unwrap_or_else(PoisonError::into_inner);
+                readers.extend(about.text("user"));
+                Ok(())
+            }
+            (false, false) => refused(format!(
+                "it is a logical subscriber, which gets no new tables. On both servers, run CREATE TABLE tidemark {COLUMNS}; \
+                 add it to the publication, refresh the subscription, and name it with --table tidemark"
+            )),
+            (false, true) if !about.is("is_subscribed", "t") => refused(format!(
+                "it does not subscribe to the table {name}; create it there too, add it to the publication, \
+                 and run ALTER SUBSCRIPTION … REFRESH PUBLICATION"
+            )),
+            (_, true) if about.is("may_read", "f") => refused(format!(
+                "the user may not read the table {name}; grant SELECT"
+            )),
+            (_, true) => Ok(()),
+        }
+    }
+
+    /// Returns notes for people.
+    pub(super) async fn may_write(&self, subscribers: usize) -> Result<Vec<String>, Refusal> {
+        if self.first(NO_SYNCHRONOUS_STANDBY).await?.is("waits", "t") {
+            return refused(
+                "its writes wait for a standby (synchronous_standby_names), but none is connected",
+            );
+        }
+        if self.table.is_owners {
+            self.may_use_table(subscribers).await?;
+            return Ok(Vec::new());
+        }
+        self.may_create_table().await?;
+        let tables = self.tables().await?;
+        Ok(tables
+            .iter()
+            .filter_map(|name| of_first_release(name))
+            .collect())
+    }
+
+    async fn may_create_table(&self) -> Result<(), Refusal> {
+        let wanted = self.table.schema.get();
+        let schema = wanted.map_or("current_schema()".to_owned(), |schema| text(schema));
+        let about = self.first(&format!(
+            "SELECT nspname, has_schema_privilege(oid, 'CREATE') AND has_schema_privilege(oid, 'USAGE') AS may_create \
+             FROM pg_namespace WHERE nspname = {schema}"
+        )).await?;
+        let Some(schema) = about.text("nspname") else {
+            return refused(match wanted {
+                Some(schema) => format!("it has no schema {schema}"),
+                None => "the user's search_path has no schema; name one with --schema".to_owned(),
+            });
+        };
+        if !about.is("may_create", "t") {
+            return refused(format!(
+                "the user may not create a table in the schema {schema}; name another with --schema, or a table that the owner has made with --table"
+            ));
+        }
+        let schema = self.table.schema.get_or_init(|| schema);
+        if let Some(slot) = self
+            .optional(DECODED)
+            .await
+            .first()
+            .and_then(|row| row.text("slot_name"))
+        {
+            return refused(format!(
+                "the logical replication slot {slot:?} {WOULD_GET_THE_TABLE}"
+            ));
+        }
+        let mut publications = self.optional(OF_ALL_TABLES).await;
+        let of_schemas = self.optional(OF_SCHEMAS).await.into_iter();
+        publications.extend(of_schemas.filter(|row| row.is("nspname", schema)));
+        match publications.first().and_then(|row| row.text("pubname")) {
+            Some(name) => refused(format!("the publication {name:?} {WOULD_GET_THE_TABLE}")),
+            None => Ok(()),
+        }
+    }
+
+    async fn may_use_table(&self, subscribers: usize) -> Result<(), Refusal> {
+        let (name, oid) = (&self.table.name, self.table.oid());
+        let columns = self.rows(&format!(
+            "SELECT nspname, attname, atttypid IN ('bytea'::regtype, 'text'::regtype, 'varchar'::regtype) AS fits, relpersistence, \
+             EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indnatts = 1 AND indkey[0] = attnum) AS is_key, \
+             (SELECT string_agg(r, ', ') FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) r WHERE NOT has_table_privilege(c.oid, r)) AS lacks, \
+             (SELECT min(pubname::text) FROM pg_publication_tables WHERE schemaname = nspname AND tablename = relname) AS publication, \
+             pg_stat_get_tuples_inserted(c.oid) > 0 OR pg_relation_size(c.oid) > 0 AS was_written, \
+             (SELECT count(*) FROM pg_replication_slots WHERE database = current_database()) AS slots \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 AND NOT attisdropped \
+             WHERE c.oid = {oid} ORDER BY is_key DESC"
+        )).await?;
+        let (key, value) = match &columns[..] {
+            [] => {
+                return refused(format!(
+                    "it has no table {name}; its owner makes it with CREATE TABLE {name} {COLUMNS}"
+                ));
+            }
+            [key, value]
+                if key.is("is_key", "t") && columns.iter().all(|it| it.is("fits", "t")) =>
+            {
+                (key, value)
+            }
+            _ => {
+                return refused(format!(
+                    "the table {name} is not for measurements; it must have only two columns of text or bytes, like {COLUMNS}"
+                ));
+            }
+        };
+        if let Some(rights) = key.text("lacks") {
+            return refused(format!(
+                "the user lacks rights on the table {name}; grant {rights}"
+            ));
+        }
+        if !key.is("relpersistence", "p") {
+            return refused(format!(
+                "the table {name} is unlogged, so no replica gets its rows"
+            ));
+        }
+        let has_others = key.number::<usize>("slots") > Some(subscribers);
+        if let Some(publication) = key
+            .text("publication")
+            .filter(|_| has_others && !key.is("was_written", "t"))
+        {
+            return refused(format!(
+                "the table {name} is in the publication {publication:?} and was never written to. A subscriber that lacks it would stop for good; \
+                 list all subscribers, or insert one row yourself and see that it arrives"
+            ));
+        }
+        let named = |row: &Row, column| row.text(column).unwrap_or_default();
+        self.table.schema.get_or_init(|| named(key, "nspname"));
+        self.table
+            .columns
+            .get_or_init(|| [key, value].map(|row| named(row, "attname")));
+        Ok(())
+    }
+
+    /// The user's tables in the measurement's schema whose names begin with `tidemark`.
+    pub(super) async fn tables(&self) -> Result<Vec<String>, Refusal> {
+        let schema = text(self.table.schema.get().map_or("", String::as_str));
+        let rows = self.rows(&format!(
+            "SELECT tablename FROM pg_tables WHERE schemaname = {schema} AND tablename LIKE 'tidemark%' AND pg_has_role(tableowner, 'USAGE')"
+        )).await?;
+        Ok(rows
+            .iter()
+            .filter_map(|row| row.text("tablename"))
+            .collect())
+    }
+
+    async fn has_subscriptions(&self) -> bool {
+        !self.optional(SUBSCRIBED).await.is_empty()
+    }
+
+    async fn optional(&self, select: &'static str) -> Vec<Row> {
+        let Ok(connection) = self.connection(Over::Any).await else {
+            return Vec::new();
+        };
+        let rows = self.if_told(&connection, select).await;
+        self.idle.put(connection);
+        rows
+    }
+}
+
+const NO_SYNCHRONOUS_STANDBY: &str = "SELECT current_setting('synchronous_standby_names') <> '' \
+    AND current_setting('synchronous_commit') NOT IN ('off', 'local') AND NOT EXISTS (SELECT FROM pg_stat_replication) AS waits";
+/// Finds a slot that decodes every table of the database. Only Postgres's own plugin keeps to publications, and pglogical to its sets.
+const DECODED: &str = "SELECT slot_name FROM pg_replication_slots \
+    WHERE database = current_database() AND plugin NOT IN ('pgoutput', 'pglogical_output', 'pglogical')";
+const OF_ALL_TABLES: &str = "SELECT pubname FROM pg_publication WHERE puballtables";
+const OF_SCHEMAS: &str = "SELECT pubname, nspname FROM pg_publication_namespace \
+    JOIN pg_publication p ON p.oid = pnpubid JOIN pg_namespace n ON n.oid = pnnspid";
+const SUBSCRIBED: &str = "SELECT subname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid AND datname = current_database()";
+pub(super) const WOULD_GET_THE_TABLE: &str = "would include the measurement's table, which can stop its subscribers for good; \
+    name another database of this server in each address (a standby replays all of them in one stream), or a table that the owner has made with --table";

@@ -1,0 +1,171 @@
+//! What a measurement asks Redis about itself and its rights, and how it removes its keys.
+
+use super::connection::Answer;
+use super::{Redis, topology};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use tidemark_node::request::Refusal;
+use tidemark_store::store::{
+    BEAT, Duty, Facts, Inspected, Leftover, Looked, Mark, Over, OwnFigure, Role, Server as _,
+    Source,
+};
+
+impl Inspected for Redis {
+    const OWN_FIGURE: Option<OwnFigure> = Some(OwnFigure {
+        name: "how far the replica's offset is behind the primary's",
+        unit: "bytes",
+    });
+
+    async fn facts(&self, over: Over) -> Result<Facts, Refusal> {
+        let mut connection = self.connection(over).await?;
+        // A user without the right to ask may still measure.
+        let mut ask =
+            async |words: &[&[u8]]| connection.ask(words).await.map_err(|it| self.broken(&it));
+        let info = ask(&[b"INFO"]).await?.info();
+        let get = |name: &str| info.get(name).cloned();
+        let is = |name: &str, value: &str| info.get(name).is_some_and(|it| it == value);
+        let number = |name: &str| info.get(name)?.parse::<u64>().ok();
+        let program = match get("valkey_version") {
+            Some(version) => Some(format!("Valkey {version}")),
+            None => get("redis_version").map(|version| format!("Redis {version}")),
+        };
+        let free = number("maxclients").zip(number("connected_clients"));
+        let mut facts = Facts {
+            version: program.unwrap_or_default(),
+            lineage: get("master_replid"),
+            position: get("slave_repl_offset").or(get("master_repl_offset")),
+            free_connections: free.map(|(most, used)| most.saturating_sub(used)),
+            database: Some(
+                self.address
+                    .login
+                    .database
+                    .clone()
+                    .unwrap_or("0".to_owned()),
+            ),
+            ..Facts::default()
+        };
+        if is("role", "master") {
+            (facts.role, facts.ids) = (Role::Primary, Vec::from_iter(get("master_replid")));
+        } else if is("role", "slave") || is("role", "replica") {
+            facts.role = Role::Replica;
+            let place = get("master_host").zip(get("master_port"));
+            let source = place
+                .zip(get("master_replid"))
+                .map(|((host, port), id)| Source {
+                    id,
+                    words: format!("{host}:{port}"),
+                });
+            facts.sources.extend(source);
+            facts.stopped = match (
+                is("master_sync_in_progress", "1"),
+                is("master_link_status", "down"),
+            ) {
+                (true, _) => Some("it is still copying the data of its primary".to_owned()),
+                (false, true) => Some("it is not connected to its primary".to_owned()),
+                (false, false) => None,
+            };
+        }
+        if over == Over::New && !info.is_empty() {
+            let client = ask(&[b"CLIENT", b"INFO"]).await?.text();
+            let place = client.split(' ').find_map(|it| it.strip_prefix("laddr="));
+            facts.name = place.map(str::to_owned);
+            if is("cluster_enabled", "1") {
+                facts.key_tag = topology::tag(&ask(&[b"CLUSTER", b"NODES"]).await?.text());
+            }
+        }
+        facts.identity = connection.identity.clone();
+        self.idle.put(connection);
+        Ok(facts)
+    }
+
+    fn narrow(&self) {
+        self.idle.narrow();
+    }
+
+    async fn vet(&self, duty: Duty, key: &[u8]) -> Result<Vec<String>, Refusal> {
+        if let Err(refusal) = self.read(key).await
+            && !refusal.message.starts_with("MASTERDOWN")
+        {
+            return Err(refusal);
+        }
+        if duty != Duty::Reads {
+            // The key does not exist, so neither command changes anything.
+            self.ask(&[b"SET", key, b"", b"XX", b"PX", b"1"]).await?;
+            self.remove(key).await?;
+        }
+        Ok(Vec::new())
+    }
+
+    fn intent(&self) -> String {
+        "keys that begin with tidemark-, are deleted at the end, and expire otherwise".to_owned()
+    }
+
+    async fn look(&self, key: &[u8]) -> Result<Looked, Refusal> {
+        let mut connection = self.connection(Over::Any).await?;
+        let answer = connection.ask(&[b"GET", key]).await;
+        let identity = connection.identity.clone();
+        Ok((identity, self.keep(connection, answer)?.value()))
+    }
+
+    async fn clean(&self, keys: Vec<Bytes>) -> Result<(), Refusal> {
+        for keys in keys.chunks(KEYS_AT_ONCE) {
+            let mut words = vec![b"DEL".as_slice()];
+            words.extend(keys.iter().map(|key| &key[..]));
+            self.ask(&words).await?;
+        }
+        Ok(())
+    }
+
+    async fn leftovers(&self) -> Result<Vec<Leftover>, Refusal> {
+        let mut beats = BTreeMap::new();
+        for key in self.scan("tidemark-*").await? {
+            let Some(mark) = Mark::of(&String::from_utf8_lossy(&key)) else {
+                continue;
+            };
+            beats.entry(mark).or_default();
+            if key.ends_with(BEAT.as_bytes()) {
+                beats.insert(mark, self.read(&key).await?);
+            }
+        }
+        Ok(beats
+            .into_iter()
+            .map(|(mark, beat)| Leftover { mark, beat })
+            .collect())
+    }
+
+    async fn sweep(&self, mark: Mark) -> Result<(), Refusal> {
+        self.clean(self.scan(&(mark.prefix() + "*")).await?).await
+    }
+}
+
+impl Redis {
+    /// The keys that match; none in a large database, where looking at all keys would be a load of its own.
+    async fn scan(&self, pattern: &str) -> Result<Vec<Bytes>, Refusal> {
+        let (mut keys, mut cursor) = (Vec::new(), "0".to_owned());
+        if !matches!(
+            self.ask(&[b"DBSIZE"]).await?,
+            Answer::Number(..=MOST_SCANNED)
+        ) {
+            return Ok(keys);
+        }
+        loop {
+            let scan = [
+                b"SCAN",
+                cursor.as_bytes(),
+                b"MATCH",
+                pattern.as_bytes(),
+                b"COUNT",
+                b"500",
+            ];
+            let mut parts = self.ask(&scan).await?.list().into_iter();
+            cursor = parts.next().map(Answer::text).unwrap_or_default();
+            keys.extend(parts.flat_map(Answer::list).filter_map(Answer::value));
+            if matches!(&*cursor, "0" | "") {
+                return Ok(keys);
+            }
+        }
+    }
+}
+
+const KEYS_AT_ONCE: usize = 500;
+const MOST_SCANNED: i64 = 100_000;

@@ -1,0 +1,115 @@
+//! What the adapters of SQL databases share: rows as text, and the names that people type.
+
+use bytes::Bytes;
+use std::fmt::Write as _;
+use std::str::FromStr;
+use tidemark_node::request::{Code, Refusal};
+use tidemark_store::store::Setup;
+
+/// The values of a row by the names of their columns, without those that are null.
+#[derive(Default)]
+pub(crate) struct Row(pub(crate) Vec<(String, Bytes)>);
+
+impl Row {
+    pub(crate) fn bytes(&self, column: &str) -> Option<&Bytes> {
+        let mut values = self.0.iter();
+        let found = values.find(|(name, _)| name.eq_ignore_ascii_case(column));
+        found.map(|(_, value)| value)
+    }
+
+    /// `None` if it is null or empty.
+    pub(crate) fn text(&self, column: &str) -> Option<String> {
+        let bytes = self.bytes(column).filter(|bytes| !bytes.is_empty())?;
+        Some(String::from_utf8_lossy(bytes).into_owned())
+    }
+
+    pub(crate) fn number<T: FromStr>(&self, column: &str) -> Option<T> {
+        self.text(column)?.parse().ok()
+    }
+
+    pub(crate) fn is(&self, column: &str, value: &str) -> bool {
+        self.bytes(column).is_some_and(|bytes| bytes == value)
+    }
+}
+
+/// The schema and the table that were typed, without their quotes. `fold` is what the database does with a name without quotes.
+pub(crate) fn names(
+    setup: &Setup,
+    fold: fn(&str) -> String,
+) -> anyhow::Result<(Option<String>, Option<String>)> {
+    let typed = [&setup.schema, &setup.table].into_iter().flatten();
+    let typed = typed.map(String::as_str).collect::<Vec<_>>().join(".");
+    let mut is_quoted = false;
+    let parts = typed.split(|letter| {
+        is_quoted ^= QUOTES.contains(&letter);
+        letter == '.' && !is_quoted
+    });
+    let bare = |part: &str| match part
+        .strip_prefix(QUOTES)
+        .and_then(|it| it.strip_suffix(QUOTES))
+    {
+        Some(bare) => bare.to_owned(),
+        None => fold(part),
+    };
+    let mut parts: Vec<_> = parts.map(bare).collect();
+    if setup.schema.is_none() && setup.table.is_none() {
+        return Ok((None, None));
+    }
+    let is_name = |part: &String| !part.is_empty() && !part.contains(['"', '`', '\'', '\\', '\0']);
+    let most = 1 + usize::from(setup.table.is_some());
+    anyhow::ensure!(
+        parts.len() <= most && parts.iter().all(is_name),
+        "{typed:?} is no name of a schema or a table; write one like ops or ops.tidemark"
+    );
+    let table = setup.table.as_ref().and_then(|_| parts.pop());
+    Ok((parts.pop(), table))
+}
+
+/// Says that there is a table of a release whose measurements have no heartbeat, if this is one.
+pub(crate) fn of_first_release(table: &str) -> Option<String> {
+    let parts: Vec<_> = table.split('_').collect();
+    let is_one =
+        matches!(parts[..], ["tidemark", process, _, ""] if process.parse::<u32>().is_ok());
+    is_one.then(|| {
+        format!("The table {table} is from an older version of Tidemark. Drop it, unless that is measuring now.")
+    })
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::new(), |mut text, byte| {
+        write!(text, "{byte:02x}").expect("memory takes every write");
+        text
+    })
+}
+
+/// A refusal before anything was done.
+pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T, Refusal> {
+    Err(Refusal::new(Code::FailedPrecondition, why.into()))
+}
+
+const QUOTES: [char; 2] = ['"', '`'];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a name on the command line may become a statement.
+    #[test]
+    fn a_name_is_only_ever_a_name() {
+        let read = |schema: Option<&str>, table: Option<&str>| {
+            let setup = Setup {
+                schema: schema.map(str::to_owned),
+                table: table.map(str::to_owned),
+                ..Setup::default()
+            };
+            let names = names(&setup, str::to_lowercase).ok()?;
+            Some([names.0, names.1].map(Option::unwrap_or_default).join("|"))
+        };
+        assert_eq!(read(None, Some("Ops.Beat")).unwrap(), "ops|beat");
+        assert_eq!(read(Some("\"O.ps\""), Some("a b")).unwrap(), "O.ps|a b");
+        assert_eq!(read(Some("ops"), None).unwrap(), "ops|");
+        for table in ["a\"; DROP TABLE b; --", "a'", "a.b.c", "", "a."] {
+            assert_eq!(read(None, Some(table)), None, "{table}");
+        }
+    }
+}

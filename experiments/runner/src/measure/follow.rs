@@ -1,0 +1,300 @@
+//! Writes heartbeats to a primary, reads them from each replica, and asks all servers about themselves once a second.
+
+use super::trail::{Beat, Patience, Trail, pause};
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tidemark_proto::clock::Clock;
+use tidemark_report::replicas::{Failure, Own, Replica, Server};
+use tidemark_store::store::{Calls, Facts, Followed, Role, Sight};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Follows writes until it is dropped.
+pub(super) struct Following {
+    shared: Arc<Shared>,
+    _tasks: JoinSet<()>,
+    /// The writes and the reads per second at each server, while probes were made.
+    rates: Vec<(f64, f64)>,
+}
+
+struct Shared {
+    store: Arc<dyn Followed>,
+    clock: Clock,
+    beats: watch::Sender<Vec<Beat>>,
+    /// For each address that is read, its number in the survey and the servers behind it.
+    addresses: Vec<(usize, Mutex<Vec<Trail>>)>,
+    /// How far the primary had come when it was last asked.
+    position: Mutex<Option<f64>>,
+}
+
+impl Following {
+    /// Heartbeats go on after the measured time, because they tell other measurements that this one is running.
+    pub(super) fn start(
+        store: Arc<dyn Followed>,
+        clock: Clock,
+        (measured, rate): (Range<Duration>, f64),
+        runtime: &Handle,
+    ) -> Self {
+        let servers = &store.survey().servers;
+        let all = || servers.iter().flat_map(|server| &server.behind);
+        let trail = |facts: &Facts| {
+            let mut trail = Trail::new(facts.clone(), &[]);
+            trail.is_stranger = facts.follows_none(all());
+            trail
+        };
+        // A server that is alone is read itself.
+        let read = servers
+            .iter()
+            .enumerate()
+            .skip(usize::from(servers.len() > 1));
+        let addresses = read.map(|(number, server)| {
+            (
+                number,
+                Mutex::new(server.behind.iter().map(trail).collect()),
+            )
+        });
+        let shared = Arc::new(Shared {
+            addresses: addresses.collect(),
+            store: Arc::clone(&store),
+            clock,
+            beats: watch::Sender::default(),
+            position: Mutex::default(),
+        });
+        let mut tasks = JoinSet::new();
+        let period = Duration::from_secs_f64(1.0 / rate.clamp(1.0, BEATS_PER_SECOND));
+        tasks.spawn_on(Arc::clone(&shared).beat(measured, period), runtime);
+        for place in 0..shared.addresses.len() {
+            tasks.spawn_on(Arc::clone(&shared).read(place), runtime);
+        }
+        for server in 0..servers.len() {
+            tasks.spawn_on(Arc::clone(&shared).ask(server), runtime);
+        }
+        Self {
+            shared,
+            _tasks: tasks,
+            rates: Vec::new(),
+        }
+    }
+
+    /// Notes that the probes have ended, after this time.
+    pub(super) fn note_load(&mut self, length: Duration) {
+        let store = &self.shared.store;
+        let rate = |calls: Calls| calls.count as f64 / length.as_secs_f64().max(1.0);
+        let usages = (0..store.survey().servers.len()).map(|server| store.usage(server));
+        self.rates = usages.map(|it| (rate(it.writes), rate(it.reads))).collect();
+    }
+
+    /// The address of a replica that is still worth waiting for.
+    pub(super) fn awaited(&self, patience: Patience) -> Option<String> {
+        let (beats, now) = (
+            self.shared.beats.borrow().clone(),
+            self.shared.clock.elapsed(),
+        );
+        let is_awaited = |trail: &Trail| {
+            trail.awaited(&beats).is_some() && trail.trouble(&beats, now, patience).is_none()
+        };
+        let mut addresses = self.shared.addresses.iter();
+        let (server, _) = addresses.find(|(_, trails)| locked(trails).iter().any(is_awaited))?;
+        Some(self.shared.store.survey().name(*server))
+    }
+
+    /// Returns the primary and its replicas.
+    pub(super) fn end(self, patience: Patience) -> (Server, Vec<Replica>) {
+        let Shared {
+            store,
+            clock,
+            beats,
+            addresses,
+            ..
+        } = &*self.shared;
+        let (survey, beats, now) = (store.survey(), beats.borrow().clone(), clock.elapsed());
+        let mut replicas = Vec::new();
+        for (number, trails) in addresses {
+            let trails = std::mem::take(&mut *locked(trails));
+            let names: Vec<_> = trails
+                .iter()
+                .map(|trail| trail.facts.name.clone())
+                .collect();
+            for (place, mut trail) in (1..).zip(trails) {
+                let mut server = self.server(
+                    *number,
+                    &trail.facts,
+                    (store.usage(*number).reads, self.rates[*number].1),
+                );
+                let is_unique =
+                    |name: &String| names.iter().flatten().filter(|it| *it == name).count() == 1;
+                if names.len() > 1 {
+                    let name = trail.facts.name.clone().filter(is_unique);
+                    server.name += &format!(" ({})", name.unwrap_or(format!("server {place}")));
+                }
+                trail.own.sort_by(f64::total_cmp);
+                let own = trail.own.get(trail.own.len() / 2).zip(survey.own_figure);
+                let own = own.map(|(value, figure)| Own {
+                    value: *value,
+                    unit: figure.unit.to_owned(),
+                });
+                let trouble = trail.trouble(&beats, now, patience);
+                let (lag, unjudged) = trail.end(&beats);
+                replicas.push(Replica {
+                    server,
+                    lag,
+                    unjudged,
+                    own,
+                    trouble,
+                });
+            }
+        }
+        let primary = self.server(
+            0,
+            &survey.servers[0].behind[0],
+            (store.usage(0).writes, self.rates[0].0),
+        );
+        (primary, replicas)
+    }
+
+    fn server(&self, number: usize, facts: &Facts, (calls, per_second): (Calls, f64)) -> Server {
+        let address = self.shared.store.survey().name(number);
+        let errors = calls.errors.into_iter();
+        let mut errors: Vec<_> = errors
+            .map(|(message, count)| Failure { message, count })
+            .collect();
+        errors.sort_by_key(|error| std::cmp::Reverse(error.count));
+        Server {
+            name: address.clone(),
+            address,
+            version: facts.version.clone(),
+            connections: self.shared.store.usage(number).connections,
+            operations: calls.count,
+            per_second,
+            failed: calls.failed,
+            errors,
+        }
+    }
+}
+
+impl Shared {
+    /// Each heartbeat waits for the one before. Their times vary, so that they meet a periodic flush in every phase.
+    async fn beat(self: Arc<Self>, measured: Range<Duration>, period: Duration) {
+        for number in 1_u64.. {
+            let share = xxh3_64(&number.to_le_bytes()) as f64 / u64::MAX as f64;
+            sleep(period.mul_f64(0.5 + share)).await;
+            let is_measured = measured.contains(&self.clock.elapsed());
+            if self.store.beat(number).await.is_ok() && is_measured {
+                let acknowledged = self.clock.elapsed();
+                self.beats.send_modify(|beats| {
+                    beats.push(Beat {
+                        number,
+                        acknowledged,
+                    })
+                });
+            }
+        }
+    }
+
+    /// Reads the heartbeat at an address as long as a server there has not shown one.
+    async fn read(self: Arc<Self>, place: usize) {
+        let ((server, trails), mut beats) = (&self.addresses[place], self.beats.subscribe());
+        loop {
+            let sight = self.store.look(*server, self.clock).await;
+            let pause = {
+                let (beats, mut trails) = (beats.borrow_and_update(), locked(trails));
+                match &sight {
+                    Ok(sight) => saw(&mut trails, &beats, sight),
+                    Err(_) => trails.iter_mut().for_each(Trail::failed),
+                }
+                let awaited = trails.iter().filter_map(|trail| trail.awaited(&beats));
+                let youngest = awaited.map(|beat| beat.acknowledged).max();
+                // The connections take turns, so each server behind a balancer gets only a part of the reads.
+                let parts = 2 * trails.len().max(1) as u32 - 1;
+                youngest.map(|at| pause(self.clock.elapsed().saturating_sub(at)) / parts)
+            };
+            match pause {
+                _ if sight.is_err() => sleep(AFTER_FAILURE).await,
+                Some(Duration::ZERO) => {}
+                pause => drop(timeout(pause.unwrap_or(LONGEST_REST), beats.changed()).await),
+            }
+        }
+    }
+
+    async fn ask(self: Arc<Self>, server: usize) {
+        let number = |facts: &Facts| facts.position.as_ref()?.parse::<f64>().ok();
+        let unit = self.store.survey().own_figure.map(|figure| figure.unit);
+        loop {
+            sleep(ASK_EVERY).await;
+            // A position can only be compared with one of the same moment.
+            if server > 0 && unit.is_some_and(|unit| unit != "seconds") {
+                *locked(&self.position) = self.store.facts(0).await.as_ref().and_then(number);
+            }
+            let primary = *locked(&self.position);
+            let Some(mut facts) = self.store.facts(server).await else {
+                continue;
+            };
+            let Some((_, trails)) = self.addresses.iter().find(|(number, _)| *number == server)
+            else {
+                continue;
+            };
+            let mut trails = locked(trails);
+            let Some(trail) = trails
+                .iter_mut()
+                .find(|it| it.facts.identity == facts.identity)
+            else {
+                continue;
+            };
+            if facts.role == Role::Primary
+                && (trail.facts.role != Role::Primary || trail.facts.stopped.is_some())
+            {
+                facts.stopped = Some("it has become a primary".to_owned());
+            }
+            let own = match unit {
+                Some("seconds") => facts.lag.map(|lag| lag.as_secs_f64()),
+                _ => primary
+                    .zip(number(&facts))
+                    .map(|(primary, own)| (primary - own).max(0.0)),
+            };
+            facts.name = trail.facts.name.take().or(facts.name);
+            trail.heard(facts, own, self.clock.elapsed());
+        }
+    }
+}
+
+/// Gives a sight to the server that it is of.
+fn saw(trails: &mut Vec<Trail>, beats: &[Beat], sight: &Sight) {
+    if trails
+        .iter()
+        .all(|trail| trail.facts.identity != sight.identity)
+    {
+        let identity = Arc::clone(&sight.identity);
+        let is_full = trails.len() >= MOST_BEHIND;
+        match &mut trails[..] {
+            // It has restarted, or another has taken its place.
+            [only] if only.has_failed() => only.facts.identity = identity,
+            _ if is_full => return,
+            _ => trails.push(Trail::new(
+                Facts {
+                    identity,
+                    ..Facts::default()
+                },
+                beats,
+            )),
+        }
+    }
+    let own = trails
+        .iter_mut()
+        .filter(|trail| trail.facts.identity == sight.identity);
+    own.for_each(|trail| trail.saw(beats, sight.number, sight.began));
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) const BEATS_PER_SECOND: f64 = 10.0;
+const AFTER_FAILURE: Duration = Duration::from_millis(100);
+const LONGEST_REST: Duration = Duration::from_secs(1);
+const ASK_EVERY: Duration = Duration::from_millis(970);
+/// The most servers that are told apart behind one address.
+const MOST_BEHIND: usize = 32;

@@ -1,0 +1,327 @@
+//! Follows heartbeats to one replica: when each was first shown, and when to stop waiting for the rest. Time is an argument.
+//!
+//! All heartbeats overwrite one key, one after the other, so a read that returns one shows all earlier ones too.
+//!
+//! Reference: the method of `pt-heartbeat`, but with the clock of one client, so that those of the servers do not matter.
+
+use std::time::Duration;
+use tidemark_report::replicas::{Lag, Time, Trouble, TroubleKind};
+use tidemark_store::store::Facts;
+
+/// A heartbeat that was acknowledged in the measured time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Beat {
+    pub(super) number: u64,
+    pub(super) acknowledged: Duration,
+}
+
+#[derive(Default)]
+pub(super) struct Trail {
+    /// What the server said last.
+    pub(super) facts: Facts,
+    /// Whether it gets its writes from none of the listed servers.
+    pub(super) is_stranger: bool,
+    /// The place of the first heartbeat that it has not shown.
+    next: usize,
+    /// The greatest number that it has shown.
+    shown: Option<u64>,
+    /// When the last read began that it answered.
+    read: Duration,
+    /// Whether a read has failed since.
+    has_failed: bool,
+    /// When it last showed a new heartbeat.
+    advanced: Duration,
+    /// When it last said that it had applied any write.
+    moved: Duration,
+    times: Vec<Time>,
+    unjudged: u64,
+    /// Samples of the store's own figure.
+    pub(super) own: Vec<f64>,
+}
+
+/// How long to wait for a replica after the last heartbeat.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Patience {
+    pub(super) at_most: Duration,
+    /// Whether the user has asked for this time. Then it also applies to a replica that seems to stand still.
+    pub(super) is_asked_for: bool,
+}
+
+impl Trail {
+    /// Begins with the heartbeat after these.
+    pub(super) fn new(facts: Facts, beats: &[Beat]) -> Self {
+        Self {
+            facts,
+            next: beats.len(),
+            ..Self::default()
+        }
+    }
+
+    /// The oldest heartbeat that it has not shown.
+    pub(super) fn awaited(&self, beats: &[Beat]) -> Option<Beat> {
+        beats.get(self.next).copied()
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    /// Notes that a read that began at this time has found this heartbeat.
+    pub(super) fn saw(&mut self, beats: &[Beat], number: Option<u64>, began: Duration) {
+        while let Some(beat) = self
+            .awaited(beats)
+            .filter(|beat| Some(beat.number) <= number)
+        {
+            let [at_least, at_most] =
+                [self.read, began].map(|at| at.saturating_sub(beat.acknowledged));
+            if self.has_failed
+                && at_most.saturating_sub(at_least) > (at_most / 10).max(CLOSE_ENOUGH)
+            {
+                self.give_up(beat);
+                continue;
+            }
+            let is_at_once = at_least.is_zero() && at_most < AT_ONCE;
+            self.times.push(time(
+                if is_at_once { Duration::ZERO } else { at_most },
+                false,
+            ));
+            self.next += 1;
+        }
+        if number > self.shown {
+            (self.shown, self.advanced) = (number, began);
+        }
+        (self.read, self.has_failed) = (began, false);
+    }
+
+    pub(super) fn failed(&mut self) {
+        self.has_failed = true;
+    }
+
+    /// Notes what the server has said of itself, and the store's own figure for its lag.
+    pub(super) fn heard(&mut self, facts: Facts, own: Option<f64>, now: Duration) {
+        if facts.position != self.facts.position {
+            self.moved = now;
+        }
+        // Before the first heartbeat, a figure may count from the last write of an idle primary.
+        self.own
+            .extend(own.filter(|_| self.shown.is_some() || facts.lag.is_none()));
+        self.facts = facts;
+    }
+
+    /// Why it is no use to wait any longer for the heartbeats that it has not shown.
+    pub(super) fn trouble(
+        &self,
+        beats: &[Beat],
+        now: Duration,
+        patience: Patience,
+    ) -> Option<Trouble> {
+        let age = now.saturating_sub(self.awaited(beats)?.acknowledged);
+        let waited = now.saturating_sub(beats.last()?.acknowledged);
+        let overdue = age.saturating_sub(self.facts.delay);
+        let trouble = |kind, words: String| Some(Trouble { kind, words });
+        let silent = now.saturating_sub(self.read);
+        if silent > SILENT_FOR {
+            let words = format!("has answered no read in the last {} s", silent.as_secs());
+            return trouble(TroubleKind::Unreachable, words);
+        }
+        if let Some(why) = self
+            .facts
+            .stopped
+            .as_ref()
+            .filter(|_| age > SAID_TO_BE_STOPPED_FOR)
+        {
+            return trouble(TroubleKind::StandsStill, format!("stands still: {why}"));
+        }
+        let is_over = waited >= patience.at_most;
+        let is_long = |time, limit| is_over || time > limit && !patience.is_asked_for;
+        if self.is_stranger && self.shown.is_none() && is_long(overdue, STRANGER_FOR) {
+            return trouble(
+                TroubleKind::Foreign,
+                format!("showed no write, and {}", self.facts.foreign()),
+            );
+        }
+        // A replica that says that it is up to date is not on its way to the heartbeat, whatever it applies.
+        let is_on_its_way = self.facts.lag.is_none_or(|lag| lag > age / 2);
+        let active = if is_on_its_way {
+            self.advanced.max(self.moved)
+        } else {
+            self.advanced
+        };
+        let still = overdue.min(now.saturating_sub(active));
+        if self.facts.position.is_some()
+            && still > SAID_TO_BE_STOPPED_FOR
+            && is_long(still, STILL_FOR)
+        {
+            let words = match self.moved > active {
+                true => "applies other writes, but not those of the measurement; it may filter them, or follow another primary".to_owned(),
+                false => format!("stands still: it has applied nothing in the last {} s", still.as_secs()),
+            };
+            return trouble(TroubleKind::StandsStill, words);
+        }
+        let words = format!(
+            "has not shown a write of {} s ago; --wait sets how long to wait for that",
+            age.as_secs()
+        );
+        trouble(TroubleKind::Behind, words).filter(|_| is_over)
+    }
+
+    /// Returns the lag, and of how many heartbeats it is not known. Of those that were not shown, it is known how long they took at least.
+    pub(super) fn end(mut self, beats: &[Beat]) -> (Option<Lag>, u64) {
+        while let Some(beat) = self.awaited(beats) {
+            self.give_up(beat);
+        }
+        let mut times = self.times;
+        times.sort_by(|one, other| one.ms.total_cmp(&other.ms));
+        let quantile = |share: f64| {
+            let rank = (times.len() as f64 * share).ceil() as usize;
+            Time {
+                ms: times[rank - 1].ms,
+                // Any of those may belong further up.
+                is_lower_bound: times[..rank].iter().any(|time| time.is_lower_bound),
+            }
+        };
+        let lag = (!times.is_empty()).then(|| Lag {
+            writes: times.len() as u64,
+            p50: quantile(0.5),
+            p99: quantile(0.99),
+            max: quantile(1.0),
+        });
+        (lag, self.unjudged)
+    }
+
+    fn give_up(&mut self, beat: Beat) {
+        match self.read.checked_sub(beat.acknowledged) {
+            Some(at_least) => self.times.push(time(at_least, true)),
+            None => self.unjudged += 1,
+        }
+        self.next += 1;
+    }
+}
+
+/// How long to wait between two reads for a heartbeat of this age. It bounds the error of the lag, and the load.
+pub(super) fn pause(age: Duration) -> Duration {
+    match age < AT_ONCE {
+        true => Duration::ZERO,
+        false => (age / 25).min(LONGEST_PAUSE),
+    }
+}
+
+fn time(time: Duration, is_lower_bound: bool) -> Time {
+    let ms = time.as_micros() as f64 / 1e3;
+    Time { ms, is_lower_bound }
+}
+
+/// A write that the first read returns within this time has no lag.
+const AT_ONCE: Duration = Duration::from_millis(1);
+const CLOSE_ENOUGH: Duration = Duration::from_millis(5);
+const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+const SILENT_FOR: Duration = Duration::from_secs(5);
+const SAID_TO_BE_STOPPED_FOR: Duration = Duration::from_secs(2);
+const STRANGER_FOR: Duration = Duration::from_secs(10);
+const STILL_FOR: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn ms(ms: u64) -> Duration {
+        Duration::from_millis(ms)
+    }
+
+    /// Ten a second, from 1 s to 21 s.
+    fn beats() -> Vec<Beat> {
+        let beat = |number| Beat {
+            number,
+            acknowledged: ms(900 + 100 * number),
+        };
+        (1..=200).map(beat).collect()
+    }
+
+    /// Reads as the measurement does, until all is shown or there is trouble. `replica` answers a read, or fails.
+    fn follow(
+        facts: Facts,
+        replica: impl Fn(Duration) -> Result<Option<u64>, ()>,
+    ) -> (Option<Lag>, u64, Option<Trouble>) {
+        let (beats, mut now) = (beats(), Duration::ZERO);
+        let mut trail = Trail::new(facts, &[]);
+        let patience = Patience {
+            at_most: ms(600_000),
+            is_asked_for: false,
+        };
+        let mut trouble = None;
+        while let (Some(beat), None) = (trail.awaited(&beats), &trouble) {
+            now = now.max(beat.acknowledged);
+            match replica(now) {
+                Ok(number) => trail.saw(&beats, number, now),
+                Err(()) => trail.failed(),
+            }
+            now += Duration::from_micros(100);
+            now += (trail.awaited(&beats))
+                .map_or(ms(0), |it| pause(now.saturating_sub(it.acknowledged)));
+            trouble = trail
+                .trouble(&beats, now, patience)
+                .filter(|_| now > ms(21_000));
+        }
+        let (lag, unjudged) = trail.end(&beats);
+        (lag, unjudged, trouble)
+    }
+
+    /// What the primary had at a time.
+    fn newest(at: Duration) -> Option<u64> {
+        (at.as_millis() as u64)
+            .checked_sub(900)
+            .map(|since| since / 100)
+    }
+
+    #[test]
+    fn a_lag_of_microseconds_or_minutes_is_found_within_5_percent() {
+        for lag_us in [0, 400, 20_000, 300_000, 8_000_000, 180_000_000] {
+            let truth = Duration::from_micros(lag_us);
+            let (lag, unjudged, trouble) = follow(Facts::default(), |now| {
+                Ok(now.checked_sub(truth).and_then(newest))
+            });
+            let lag = lag.unwrap();
+            assert_eq!((lag.writes, unjudged, trouble), (200, 0, None));
+            for Time { ms, is_lower_bound } in [lag.p50, lag.p99, lag.max] {
+                let truth = lag_us as f64 / 1e3;
+                assert!(
+                    (truth..=truth * 1.05 + 0.1).contains(&ms) && !is_lower_bound,
+                    "{lag:?}"
+                );
+            }
+        }
+    }
+
+    /// If this fails, an outage of the reads is taken for lag.
+    #[test]
+    fn writes_that_no_read_could_follow_are_not_judged() {
+        let is_down = |now| (ms(5_050)..ms(9_050)).contains(&now);
+        let (lag, unjudged, trouble) = follow(Facts::default(), |now| {
+            if is_down(now) {
+                Err(())
+            } else {
+                Ok(newest(now))
+            }
+        });
+        assert_eq!((lag.unwrap().max.ms, unjudged, trouble), (0.0, 40, None));
+    }
+
+    /// If this fails, the writes that a replica has not shown are left out, and it looks fine.
+    #[test]
+    fn a_replica_that_stops_has_only_lower_bounds() {
+        let facts = |delay| Facts {
+            position: Some("7".to_owned()),
+            delay,
+            ..Facts::default()
+        };
+        let (lag, _, trouble) = follow(facts(ms(0)), |now| Ok(newest(now.min(ms(15_000)))));
+        let (lag, trouble) = (lag.unwrap(), trouble.unwrap());
+        assert!(
+            !lag.p50.is_lower_bound && lag.p99.is_lower_bound && lag.p99.ms > 59_000.0,
+            "{lag:?}"
+        );
+        assert_eq!(trouble.kind, TroubleKind::StandsStill);
+        let delayed = |now: Duration| Ok(now.checked_sub(ms(180_000)).and_then(newest));
+        assert_eq!(follow(facts(ms(180_000)), delayed).2, None);
+    }
+}

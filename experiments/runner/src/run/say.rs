@@ -1,0 +1,41 @@
+//! Prints the figures of a single run or a measurement.
+
+use super::{Say, style};
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_metrics::oracle::{Check, RUNNING};
+use tidemark_report::report::promises;
+use tidemark_report::summary;
+use tidemark_results::record::Folder;
+use tidemark_results::record::analysis::Analysis;
+use tidemark_support::name::shortened;
+use tidemark_support::terminal::print;
+
+pub(super) fn say(
+    (folder, record): (&Folder, &RunRecord),
+    analysis: &Analysis,
+    checks: &[Check],
+    how: Say,
+) -> anyhow::Result<()> {
+    let (figures, prediction) = (&analysis.figures, analysis.prediction.as_ref());
+    print(&match (how, folder.servers()?) {
+        (Say::Json, None) => serde_json::to_string_pretty(&figures)? + "\n",
+        (Say::Json, Some(servers)) => {
+            let mut all = serde_json::to_value(figures)?;
+            all["servers"] = serde_json::to_value(servers)?;
+            format!("{all:#}\n")
+        }
+        (Say::Text, servers) => {
+            let prediction = prediction
+                .map(|prediction| prediction.text())
+                .unwrap_or_default();
+            let (question, manifest, style) = (&record.plan.question, &record.manifest, style());
+            let oracles = summary::oracles(&figures.oracles, style);
+            let text = if record.backend == RUNNING {
+                summary::measured_with(figures, servers.as_ref(), question, manifest, style)
+            } else {
+                summary::text(figures, question, manifest, style)
+            };
+            shortened(&(text + &oracles + &prediction + &promises::text(checks)))
+        }
+    })
+}

@@ -1,0 +1,120 @@
+//! What a server says of itself and its replication, and whether servers that say so can be measured together.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What a server says of itself. What it does not tell, perhaps for lack of rights, has its default.
+#[derive(Clone, Debug, Default)]
+pub struct Facts {
+    /// Tells apart the servers behind one address. It may change with a restart.
+    pub identity: Arc<str>,
+    /// What it calls itself.
+    pub name: Option<String>,
+    /// Its program and version.
+    pub version: String,
+    pub role: Role,
+    /// The database that is measured, if a replica must have the same one.
+    pub database: Option<String>,
+    /// Why it takes no writes.
+    pub read_only: Option<String>,
+    /// What a primary and all its replicas have in common, and no other server has.
+    pub lineage: Option<String>,
+    /// What its replicas know it by.
+    pub ids: Vec<String>,
+    /// The servers that it gets writes from.
+    pub sources: Vec<Source>,
+    /// Why it applies no writes.
+    pub stopped: Option<String>,
+    /// For how long it is set to hold back each write.
+    pub delay: Duration,
+    /// Changes whenever it applies a write.
+    pub position: Option<String>,
+    /// Its own figure for its lag, if that is a time.
+    pub lag: Option<Duration>,
+    /// How many more connections it would take from this user.
+    pub free_connections: Option<u64>,
+    /// What a key must begin with, after the name of the measurement, to be stored at this server.
+    pub key_tag: String,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Role {
+    Primary,
+    Replica,
+    /// It takes writes of its own, and gets those of some tables from another server.
+    Subscriber,
+    /// It is one of equal servers, or its role is not known.
+    #[default]
+    Any,
+}
+
+/// A server that another one gets writes from.
+#[derive(Clone, Debug)]
+pub struct Source {
+    /// One of its [`Facts::ids`].
+    pub id: String,
+    /// How to name it to people.
+    pub words: String,
+}
+
+/// A store's own figure for the lag of a replica.
+#[derive(Clone, Copy, Debug)]
+pub struct OwnFigure {
+    /// Where people find it.
+    pub name: &'static str,
+    /// `seconds` for [`Facts::lag`], or else what the numbers in [`Facts::position`] count.
+    pub unit: &'static str,
+}
+
+impl Facts {
+    fn follows(&self, other: &Self) -> bool {
+        let mut sources = self.sources.iter();
+        sources.any(|source| other.ids.contains(&source.id))
+    }
+
+    /// Why this server must not be written to, if `others` are to be read.
+    pub(super) fn unfit_to_write(&self, others: &[&Self]) -> Option<String> {
+        let is_mutual = |other: &&Self| self.follows(other) && other.follows(self);
+        if self.role == Role::Replica && !others.iter().any(is_mutual) {
+            return Some("it is a replica; list its primary first".to_owned());
+        }
+        self.read_only.clone()
+    }
+
+    /// Why reads from this server would say nothing about writes to the primary.
+    pub(super) fn unfit_to_read(&self, primary: &Self) -> Option<String> {
+        if self.role == Role::Primary {
+            let why = "it is a primary, not a replica; list only replicas after the first server";
+            return Some(why.to_owned());
+        }
+        // A replica that is not connected may not know its primary yet.
+        let is_foreign = self.role != Role::Subscriber
+            && (self.stopped.is_none() || self.sources.is_empty())
+            && (self.lineage.as_ref().zip(primary.lineage.as_ref()))
+                .is_some_and(|(own, other)| own != other);
+        if is_foreign {
+            return Some(self.foreign());
+        }
+        let (own, other) = self.database.as_ref().zip(primary.database.as_ref())?;
+        (own != other && self.role != Role::Subscriber).then(|| {
+            format!("its address names the database {own}, but the primary's names {other}")
+        })
+    }
+
+    /// Whether it gets its writes from none of these servers. They may still reach it through one that is not listed.
+    pub fn follows_none<'a>(&self, mut listed: impl Iterator<Item = &'a Self>) -> bool {
+        !self.sources.is_empty() && !listed.any(|other| self.follows(other))
+    }
+
+    /// Says that it belongs to another primary.
+    pub fn foreign(&self) -> String {
+        let sources: Vec<_> = self.sources.iter().map(|it| it.words.as_str()).collect();
+        match sources.is_empty() {
+            true => "it is no replica of this primary: it belongs to another cluster".to_owned(),
+            false => format!(
+                "it is no replica of this primary: it follows {}",
+                sources.join(" and ")
+            ),
+        }
+    }
+}

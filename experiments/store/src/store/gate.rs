@@ -1,0 +1,153 @@
+//! The way to a server that others use too. It lets only a few calls through at once, and counts them.
+
+use super::register::late;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tidemark_node::request::{Code, Refusal};
+use tidemark_proto::clock::Clock;
+use tokio::sync::{RwLock, Semaphore};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+pub(super) struct Gate {
+    most: usize,
+    /// A call holds a permit until the server has answered, even after its timeout. A stalled server may keep a closed connection's
+    /// seat, so replacing that connection would take more and more of them.
+    permits: Semaphore,
+    /// Calls in progress hold read locks. Cleaning waits for them, or a late write would bring its key back.
+    calls: Arc<RwLock<()>>,
+    /// Gives up the calls that are still unanswered when the measurement is over.
+    ended: CancellationToken,
+    clock: Clock,
+    state: Mutex<State>,
+}
+
+/// What a measurement has asked of a server.
+#[derive(Clone, Debug, Default)]
+pub struct Usage {
+    pub reads: Calls,
+    pub writes: Calls,
+    /// The most connections that were in use at once.
+    pub connections: usize,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Calls {
+    pub count: u64,
+    pub failed: u64,
+    /// How often calls failed with each of the first few messages.
+    pub errors: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Errand {
+    Read,
+    Write,
+    /// A question about the server itself. It is not counted.
+    Ask,
+}
+
+#[derive(Default)]
+struct State {
+    usage: Usage,
+    /// When the server last answered.
+    answered: Duration,
+}
+
+impl Gate {
+    /// `opened` connections were open at once during the check.
+    pub(super) fn new(most: usize, opened: usize) -> Arc<Self> {
+        let mut state = State::default();
+        state.usage.connections = opened;
+        Arc::new(Self {
+            most,
+            permits: Semaphore::new(most),
+            calls: Arc::default(),
+            ended: CancellationToken::new(),
+            clock: Clock::start(),
+            state: Mutex::new(state),
+        })
+    }
+
+    /// Makes a call as soon as a connection is free.
+    pub(super) async fn pass<T: Send + 'static>(
+        self: Arc<Self>,
+        errand: Errand,
+        within: Duration,
+        call: impl Future<Output = Result<T, Refusal>> + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let in_progress = Arc::clone(&self.calls).try_read_owned();
+        let (Ok(in_progress), false) = (in_progress, self.ended.is_cancelled()) else {
+            let over = "the measurement is over";
+            return Err(Refusal::new(Code::FailedPrecondition, over));
+        };
+        let gate = Arc::clone(&self);
+        let work = self.ended.clone().run_until_cancelled_owned(async move {
+            let _in_progress = in_progress;
+            let Ok(_permit) = timeout(within / 2, gate.permits.acquire()).await else {
+                let busy = format!("it answered on none of its {} connections", gate.most);
+                return Err(Refusal::new(Code::ResourceExhausted, busy));
+            };
+            let in_use = gate.most - gate.permits.available_permits();
+            let answer = call.await;
+            let mut state = gate.state();
+            state.usage.connections = state.usage.connections.max(in_use);
+            state.answered = gate.clock.elapsed();
+            answer
+        });
+        let answer = match timeout(within, tokio::spawn(work)).await {
+            Ok(Ok(Some(answer))) => answer,
+            Ok(Ok(None) | Err(_)) | Err(_) => Err(late()),
+        };
+        self.count(errand, answer.as_ref().err());
+        answer
+    }
+
+    /// Whether the server answers, but so slowly that all connections are in use. A server that does not answer at all is not
+    /// spared: calls to it fail without reaching it, and must be counted.
+    pub(super) fn is_slow(&self) -> bool {
+        self.permits.available_permits() == 0
+            && self.clock.elapsed() < self.state().answered + STALLED_AFTER
+    }
+
+    pub(super) fn usage(&self) -> Usage {
+        let mut usage = self.state().usage.clone();
+        let in_use = self.most - self.permits.available_permits();
+        usage.connections = usage.connections.max(in_use);
+        usage
+    }
+
+    /// Lets no more calls through. Waits for those in progress, and gives them up after this time.
+    pub(super) async fn close(&self, within: Duration) {
+        let waited = timeout(within, self.calls.write()).await;
+        self.ended.cancel();
+        if waited.is_err() {
+            drop(self.calls.write().await);
+        }
+    }
+
+    fn count(&self, errand: Errand, refusal: Option<&Refusal>) {
+        let usage = &mut self.state().usage;
+        let calls = match errand {
+            Errand::Read => &mut usage.reads,
+            Errand::Write => &mut usage.writes,
+            Errand::Ask => return,
+        };
+        calls.count += 1;
+        let Some(Refusal { message, .. }) = refusal else {
+            return;
+        };
+        calls.failed += 1;
+        if calls.errors.len() < MOST_ERRORS || calls.errors.contains_key(&**message) {
+            *calls.errors.entry(message.to_string()).or_default() += 1;
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+const STALLED_AFTER: Duration = Duration::from_millis(500);
+const MOST_ERRORS: usize = 16;

@@ -1,0 +1,73 @@
+//! What the clients of a store take from their surroundings: environment variables and small files.
+
+use std::fs::File;
+use std::io::{ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
+
+/// The value of an environment variable, unless it is empty.
+pub fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// A path in the user's home folder.
+pub fn in_home(path: &str) -> Option<PathBuf> {
+    Some(std::env::home_dir()?.join(path))
+}
+
+/// The lines of a file of settings that are not empty; `None` if it does not exist, or belongs to somebody else.
+pub fn lines(path: &Path) -> Result<Option<Vec<String>>, String> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(MOST_BYTES + 1).read_to_end(&mut bytes));
+    let path = path.display();
+    match read.map_err(|error| (error.kind(), error)) {
+        Err((ErrorKind::NotFound | ErrorKind::PermissionDenied, _)) => return Ok(None),
+        Err((_, error)) => return Err(format!("needs {path}, which cannot be read: {error}")),
+        Ok(length) if length as u64 > MOST_BYTES => {
+            return Err(format!(
+                "needs {path}, which is longer than {MOST_BYTES} bytes, the limit for settings"
+            ));
+        }
+        Ok(_) => {}
+    }
+    let units = |unit: fn([u8; 2]) -> u16| {
+        let pairs = bytes[2..].chunks_exact(2);
+        let units: Vec<_> = pairs.map(|pair| unit([pair[0], pair[1]])).collect();
+        String::from_utf16_lossy(&units)
+    };
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] => units(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => units(u16::from_be_bytes),
+        _ => String::from_utf8_lossy(&bytes).into_owned(),
+    };
+    let lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']);
+    let lines = lines.filter(|line| !line.is_empty());
+    Ok(Some(lines.map(str::to_owned).collect()))
+}
+
+/// The settings in a file with `[sections]`: the section, the name, and what follows a `=`. Comments begin with `#` or `;`.
+pub fn sections(lines: &[String]) -> impl Iterator<Item = (&str, &str, &str)> {
+    let mut section = "";
+    lines.iter().filter_map(move |line| {
+        let line = line.trim();
+        if let Some(head) = line.strip_prefix('[') {
+            section = head.split(']').next().unwrap_or_default().trim();
+            return None;
+        }
+        let (name, value) = line.split_once('=').unwrap_or((line, ""));
+        (!line.is_empty() && !line.starts_with(['#', ';']))
+            .then(|| (section, name.trim(), value.trim()))
+    })
+}
+
+/// Reads `true`, `1`, `off` and the like. An option without a value is on.
+pub fn switch(name: &str, value: &str) -> Result<bool, String> {
+    match &*value.to_lowercase() {
+        "" | "1" | "true" | "on" | "yes" => Ok(true),
+        "0" | "false" | "off" | "no" => Ok(false),
+        _ => Err(format!(
+            "has a value of {name} that is neither true nor false"
+        )),
+    }
+}
+
+const MOST_BYTES: u64 = 4_000_000;

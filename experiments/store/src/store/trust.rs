@@ -1,0 +1,228 @@
+//! Which certificates of servers are accepted.
+//!
+//! The clients of Postgres, MySQL and Redis use OpenSSL, which takes more than browsers do, and the manuals of these stores make such
+//! certificates: of version 1, signed by themselves, or with the host only in their common name.
+//!
+//! Reference: <https://www.postgresql.org/docs/current/libpq-ssl.html>; RFC 5929, §4.1.
+
+use super::Socket;
+use super::tls::provider;
+use sha2::{Digest as _, Sha256, Sha384, Sha512};
+use tokio_rustls::rustls::client::danger::{
+    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
+};
+use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use tokio_rustls::rustls::crypto::{
+    WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key,
+};
+use tokio_rustls::rustls::pki_types::{
+    CertificateDer, ServerName, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer, UnixTime,
+};
+use tokio_rustls::rustls::server::ParsedCertificate;
+use tokio_rustls::rustls::{
+    CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+};
+use tokio_util::either::Either;
+use webpki::RawPublicKeyEntity;
+use x509_cert::der::{Decode as _, Encode as _};
+use x509_cert::ext::pkix::SubjectAltName;
+use x509_cert::{Certificate, Version};
+
+#[derive(Debug)]
+pub(super) struct Trust {
+    /// `None` accepts every certificate.
+    authorities: Option<Authorities>,
+    checks_name: bool,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+#[derive(Debug)]
+struct Authorities {
+    roots: RootCertStore,
+    /// Those that the user has named. The system's authorities keep to the rules of browsers.
+    named: Vec<CertificateDer<'static>>,
+}
+
+impl Trust {
+    pub(super) fn anybody() -> Self {
+        Self::of(None, false)
+    }
+
+    pub(super) fn system() -> Self {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        let named = Vec::new();
+        Self::of(Some(Authorities { roots, named }), true)
+    }
+
+    pub(super) fn named(named: Vec<CertificateDer<'static>>, checks_name: bool) -> Self {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(named.clone());
+        Self::of(Some(Authorities { roots, named }), checks_name)
+    }
+
+    fn of(authorities: Option<Authorities>, checks_name: bool) -> Self {
+        Self {
+            authorities,
+            checks_name,
+            algorithms: provider().signature_verification_algorithms,
+        }
+    }
+
+    /// Whether a named authority is this very certificate, or has signed it although it is of version 1.
+    fn is_vouched_for(
+        &self,
+        der: &CertificateDer<'_>,
+        named: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> bool {
+        let is_current = |certificate: &Certificate| {
+            let validity = certificate.tbs_certificate().validity();
+            let [from, until] = [validity.not_before, validity.not_after];
+            (from.to_unix_duration().as_secs()..=until.to_unix_duration().as_secs())
+                .contains(&now.as_secs())
+        };
+        let Some(certificate) = parsed(der).ok().filter(is_current) else {
+            return false;
+        };
+        let content = certificate.tbs_certificate();
+        let has_signed = |authority: &CertificateDer<'_>| {
+            let issuer = parsed(authority).ok().filter(is_current)?;
+            (issuer.tbs_certificate().subject() == content.issuer()).then_some(())?;
+            let (message, signature) = (content.to_der().ok()?, certificate.signature());
+            signs(
+                authority,
+                self.algorithms.all,
+                &message,
+                signature.as_bytes()?,
+            )
+            .ok()
+        };
+        named.iter().any(|authority| {
+            authority == der || content.version() == Version::V1 && has_signed(authority).is_some()
+        })
+    }
+}
+
+impl ServerCertVerifier for Trust {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let Some(Authorities { roots, named }) = &self.authorities else {
+            return Ok(ServerCertVerified::assertion());
+        };
+        let modern = ParsedCertificate::try_from(certificate);
+        let modern = || modern.as_ref().map_err(Error::clone);
+        let all = self.algorithms.all;
+        let chained = modern().and_then(|modern| {
+            verify_server_cert_signed_by_trust_anchor(modern, roots, intermediates, now, all)
+        });
+        if !self.is_vouched_for(certificate, named, now) {
+            chained?;
+        }
+        if self.checks_name && (named.is_empty() || !has_common_name(&parsed(certificate)?, name)) {
+            let modern = modern().map_err(|_| CertificateError::NotValidForName)?;
+            verify_server_name(modern, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let mut schemes = self.algorithms.mapping.iter();
+        let found = schemes.find(|(scheme, _)| *scheme == signed.scheme);
+        let algorithms = found.map_or(&[][..], |(_, algorithms)| algorithms);
+        signs(certificate, algorithms, message, signed.signature())?;
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let key = public_key(certificate)?;
+        verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+/// The hash of the server's certificate that binds a login to this connection; `None` without TLS, or if no hash is defined.
+pub fn end_point(socket: &Socket) -> Option<Vec<u8>> {
+    let Either::Right(encrypted) = socket else {
+        return None;
+    };
+    let der = encrypted.get_ref().1.peer_certificates()?.first()?;
+    let algorithm = parsed(der).ok()?.signature_algorithm().oid.to_string();
+    // RSA and ECDSA, each with the hash of its signature, but SHA-256 in place of MD5 and SHA-1.
+    match algorithm.strip_prefix("1.2.840.")? {
+        "113549.1.1.4" | "113549.1.1.5" | "113549.1.1.11" | "10045.4.1" | "10045.4.3.2" => {
+            Some(Sha256::digest(der).to_vec())
+        }
+        "113549.1.1.12" | "10045.4.3.3" => Some(Sha384::digest(der).to_vec()),
+        "113549.1.1.13" | "10045.4.3.4" => Some(Sha512::digest(der).to_vec()),
+        _ => None,
+    }
+}
+
+/// Whether a certificate without alternative names has the host as its common name. A `*` stands for the first label.
+fn has_common_name(certificate: &Certificate, name: &ServerName<'_>) -> bool {
+    let content = certificate.tbs_certificate();
+    let (Ok(None), Ok(Some(common))) = (
+        content.get_extension::<SubjectAltName>(),
+        content.subject().common_name(),
+    ) else {
+        return false;
+    };
+    let (common, host) = (common.value().to_lowercase(), name.to_str().to_lowercase());
+    match (common.strip_prefix("*."), name) {
+        (Some(domain), ServerName::DnsName(_)) => {
+            host.split_once('.').is_some_and(|(_, rest)| rest == domain)
+        }
+        _ => common == host,
+    }
+}
+
+/// Checks a signature that was made with the key of a certificate, by one of these algorithms.
+fn signs(
+    certificate: &CertificateDer<'_>,
+    algorithms: &[&dyn SignatureVerificationAlgorithm],
+    message: &[u8],
+    signature: &[u8],
+) -> Result<(), Error> {
+    let key = public_key(certificate)?;
+    let key = RawPublicKeyEntity::try_from(&key).map_err(|_| CertificateError::BadEncoding)?;
+    let mut algorithms = algorithms.iter();
+    match algorithms.any(|one| key.verify_signature(*one, message, signature).is_ok()) {
+        true => Ok(()),
+        false => Err(CertificateError::BadSignature.into()),
+    }
+}
+
+pub(super) fn public_key(
+    der: &CertificateDer<'_>,
+) -> Result<SubjectPublicKeyInfoDer<'static>, Error> {
+    let certificate = parsed(der)?;
+    let key = certificate.tbs_certificate().subject_public_key_info();
+    Ok(key
+        .to_der()
+        .map_err(|_| CertificateError::BadEncoding)?
+        .into())
+}
+
+fn parsed(der: &CertificateDer<'_>) -> Result<Certificate, Error> {
+    Certificate::from_der(der).map_err(|_| CertificateError::BadEncoding.into())
+}

@@ -1,0 +1,228 @@
+//! Splits an address into its parts, without knowing the store: a URL, or keywords like `host=db port=5432`.
+//!
+//! Errors repeat nothing of the text: in an address that cannot be read, any part may be a password.
+//!
+//! Reference: <https://www.postgresql.org/docs/current/libpq-connect.html#LIBPQ-CONNSTRING>.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use std::collections::BTreeMap;
+use std::net::Ipv6Addr;
+use url::form_urlencoded;
+
+/// The parts of an address, without their escapes.
+#[derive(Clone, Default)]
+pub struct Url {
+    /// In lower case, and without the `jdbc:` of Java. Empty for keywords.
+    pub scheme: String,
+    pub user: Option<String>,
+    /// `None` unless a colon follows the user.
+    pub password: Option<String>,
+    /// Each host, or the path of a socket, with its port.
+    pub hosts: Vec<(String, Option<u16>)>,
+    /// What follows the hosts, without its first `/`.
+    pub path: Option<String>,
+    pub options: Vec<(String, String)>,
+    /// What follows a `#`.
+    pub fragment: Option<String>,
+}
+
+impl Url {
+    /// `None` if the text is neither a URL nor keywords.
+    pub(super) fn parse(text: &str) -> Option<Result<Self, String>> {
+        let text = text.trim();
+        let first = text.split('=').next().unwrap_or_default();
+        if text.contains('=') && is_name(first.trim_end()) {
+            let options = keywords(text).ok_or_else(|| "has a keyword without a value".to_owned());
+            return Some(options.map(|options| Self {
+                options,
+                ..Self::default()
+            }));
+        }
+        let (scheme, rest) = text.split_once("://")?;
+        let scheme = scheme.to_lowercase();
+        let scheme = scheme.strip_prefix("jdbc:").unwrap_or(&scheme);
+        let url = Self {
+            scheme: scheme.to_owned(),
+            ..Self::default()
+        };
+        Some(url.with(rest).map_err(str::to_owned))
+    }
+
+    fn with(mut self, rest: &str) -> Result<Self, &'static str> {
+        // People do not escape passwords, so the user's part ends at the last `@` before the options.
+        let rest = match rest[..options_begin(rest)].rfind('@') {
+            Some(at) => {
+                let (user, password) = match rest[..at].split_once(':') {
+                    Some((user, password)) => (user, Some(password)),
+                    None => (&rest[..at], None),
+                };
+                self.user = Some(decoded(user)).filter(|user| !user.is_empty());
+                self.password = password.map(decoded);
+                &rest[at + 1..]
+            }
+            None => rest,
+        };
+        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+        if place.contains('=') {
+            return Err(
+                "has an option without a `?` before it, or a `=` that must be written as %3D",
+            );
+        }
+        let (hosts, path) = place.split_at(place.find(['/', '#']).unwrap_or(place.len()));
+        if !hosts.is_empty() {
+            self.hosts = hosts.split(',').map(host).collect::<Result<_, _>>()?;
+        }
+        let path = url::Url::parse(&format!("x://x{path}")).map_err(|_| NO_HOST)?;
+        self.fragment = path.fragment().map(decoded);
+        let path = path.path().trim_end_matches('/').strip_prefix('/');
+        self.path = path.map(decoded);
+        // Only forms in browsers write a space as `+`.
+        let query = query.replace('+', "%2B");
+        let options = form_urlencoded::parse(query.as_bytes());
+        self.options = options.into_owned().collect();
+        Ok(self)
+    }
+
+    /// The options by their names, which are in lower case and have no `-` or `_`. Refuses those that are not among `known`.
+    pub fn settings(&self, known: &[&[&str]]) -> Result<BTreeMap<String, String>, String> {
+        let has_secret = self.options.iter().any(|(name, _)| is_secret(name));
+        let settings = self.options.iter().map(|(name, value)| {
+            let plain = plain(name);
+            if known.iter().any(|names| names.contains(&&*plain)) {
+                Ok((plain, value.clone()))
+            } else if is_name(name) && (!has_secret || is_secret(name)) {
+                Err(format!("has the unsupported option {name}"))
+            } else {
+                Err("has an unsupported option, or a `&` that must be written as %26".to_owned())
+            }
+        });
+        settings.collect()
+    }
+
+    /// The address as it can be typed again, without passwords.
+    pub(super) fn repeated(&self, with_user: bool) -> String {
+        let options = self.options.iter().filter(|(name, _)| !is_secret(name));
+        if self.scheme.is_empty() {
+            let quoted = |value: &str| match value.is_empty() || value.contains([' ', '\'', '\\']) {
+                true => format!("'{}'", value.replace('\\', "\\\\").replace('\'', "\\'")),
+                false => value.to_owned(),
+            };
+            let words = options.map(|(name, value)| format!("{name}={}", quoted(value)));
+            return words.collect::<Vec<_>>().join(" ");
+        }
+        let encoded = |text: &str| utf8_percent_encode(text, ESCAPED).to_string();
+        let with_slashes = |text: &str| encoded(text).replace("%2F", "/");
+        let hosts = self.hosts.iter().map(|(host, port)| {
+            let host = match host.starts_with('/') {
+                true => encoded(host),
+                false => host.clone(),
+            };
+            port.map_or(host.clone(), |port| format!("{host}:{port}"))
+        });
+        let options = options.map(|(name, value)| format!("{name}={}", with_slashes(value)));
+        let options = options.collect::<Vec<_>>().join("&");
+        let user = self.user.as_deref().filter(|_| with_user);
+        [
+            Some(format!("{}://", self.scheme)),
+            user.map(|user| encoded(user) + "@"),
+            Some(hosts.collect::<Vec<_>>().join(",")),
+            (self.path.as_deref()).map(|path| format!("/{}", with_slashes(path))),
+            (self.fragment.as_deref()).map(|fragment| format!("#{}", encoded(fragment))),
+            (!options.is_empty()).then(|| format!("?{options}")),
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
+    }
+}
+
+/// Reads a host and its port, like `db`, `db:5432` or `[::1]:5432`.
+pub fn host(text: &str) -> Result<(String, Option<u16>), &'static str> {
+    if let Some((host, port)) = text.rsplit_once(':')
+        && host.parse::<Ipv6Addr>().is_ok()
+    {
+        let port = port.parse().ok().filter(|port| *port > 0);
+        return Ok((host.to_owned(), Some(port.ok_or(NO_PORT)?)));
+    }
+    match url::Url::parse(&format!("x://{text}")) {
+        Ok(url) if url.port() == Some(0) => Err(NO_PORT),
+        Ok(url) => Ok((decoded(url.host_str().ok_or(NO_HOST)?), url.port())),
+        Err(url::ParseError::InvalidPort) if text.matches(':').count() == 1 => Err(NO_PORT),
+        Err(_) => Err(NO_HOST),
+    }
+}
+
+/// The name of an option in lower case, without `-` and `_`: clients of one store differ in nothing else.
+pub fn plain(name: &str) -> String {
+    name.to_lowercase().replace(['-', '_'], "")
+}
+
+/// Whether a word of the command line may hold a password.
+pub fn may_hold_password(word: &str) -> bool {
+    let who = word.rsplit_once('@').map_or("", |(who, _)| who);
+    let mut options = word.split(['?', '&', ';', ',', ' ']);
+    who.contains(':')
+        || word.contains("://")
+        || options.any(|option| {
+            let name = option.split_once('=').map(|(name, _)| name);
+            name.is_some_and(|name| !name.starts_with('-') && is_secret(name))
+        })
+}
+
+fn is_secret(name: &str) -> bool {
+    let name = plain(name);
+    ["password", "passwd", "pwd"]
+        .iter()
+        .any(|end| name.ends_with(end))
+}
+
+fn is_name(text: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    text.starts_with(|first: char| first.is_ascii_alphabetic()) && text.chars().all(is_allowed)
+}
+
+/// Where the options begin: at the first `?` that has hosts before it and a name after it. Any other belongs to a password.
+fn options_begin(rest: &str) -> usize {
+    let mut marks = rest.match_indices('?').map(|(place, _)| place);
+    let begin = marks.find(|place| {
+        let before = rest[..*place].rsplit('@').next().unwrap_or_default();
+        let hosts = before.split('/').next().unwrap_or_default();
+        let name = rest[place + 1..].split_once('=');
+        name.is_some_and(|(name, _)| is_name(name))
+            && (hosts.is_empty() || hosts.split(',').all(|one| host(one).is_ok()))
+    });
+    begin.unwrap_or(rest.len())
+}
+
+/// Reads `name = value` pairs. A value may stand in single quotes, and a backslash escapes the next letter.
+fn keywords(mut text: &str) -> Option<Vec<(String, String)>> {
+    let mut options = Vec::new();
+    while !text.is_empty() {
+        let (name, rest) = text.split_once('=')?;
+        let rest = rest.trim_start();
+        let quoted = rest.strip_prefix('\'');
+        let (mut letters, mut value) = (quoted.unwrap_or(rest).chars(), String::new());
+        loop {
+            match letters.next() {
+                Some('\\') => value.extend(letters.next()),
+                Some('\'') if quoted.is_some() => break,
+                Some(letter) if letter.is_whitespace() && quoted.is_none() => break,
+                Some(letter) => value.push(letter),
+                None if quoted.is_some() => return None,
+                None => break,
+            }
+        }
+        options.push((name.trim().to_owned(), value));
+        text = letters.as_str().trim_start();
+    }
+    Some(options)
+}
+
+/// Replaces `%40` by `@`, and so on.
+fn decoded(text: &str) -> String {
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
+}
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+pub(super) const NO_HOST: &str = "is not a host with a port";
+const NO_PORT: &str = "has no valid port";

@@ -1,0 +1,189 @@
+//! `tidemark measure` on Redis as people run it: with databases, users, sentinels, balancers, and as a cluster.
+
+use super::measuring::of;
+use super::servers::{RedisServer, balancer};
+use super::{free_port, until};
+use rustix::process::Signal;
+
+/// If this fails, a replica that gets no writes hides among the others, also behind one address.
+#[test]
+fn a_replica_that_stands_still_is_named() {
+    let Some(primary) = RedisServer::start("") else {
+        return;
+    };
+    let (good, stuck) = (primary.replica(""), primary.replica(""));
+    stuck.ask("CLIENT PAUSE 600000 WRITE");
+    let still = format!("127.0.0.1:{} stands still", stuck.port);
+    of(&[primary.url(), good.url(), stuck.url()], "--wait 2s")
+        .says(10, &[&still, "No wait after a write"]);
+    let readers = format!(
+        "redis://127.0.0.1:{}",
+        balancer(vec![good.port, stuck.port])
+    );
+    let still = format!("(127.0.0.1:{}) stands still", stuck.port);
+    let ended =
+        of(&[primary.url(), readers], "--wait 2s --rate 5").says(10, &[&still, "is a balancer"]);
+    assert!(ended.replicas()[0]["trouble"].is_null(), "{}", ended.said);
+    let other = RedisServer::start("").unwrap();
+    of(&[other.url(), good.url()], "").says(
+        6,
+        &[&format!(
+            "no replica of this primary: it follows 127.0.0.1:{}",
+            primary.port
+        )],
+    );
+}
+
+/// If this fails, an address means something else than to `redis-cli`, or a user is replaced by `default`.
+#[test]
+fn what_redis_cli_takes_is_taken() {
+    let users = "user default on >secret ~* +@all\nuser open on nopass ~tidemark-* +get +set +del\nuser idle on nopass ~* +get";
+    let Some(server) = RedisServer::start(&format!("unixsocket redis.sock\n{users}")) else {
+        return;
+    };
+    let at = |login: &str| server.url().replace("//", &format!("//{login}@"));
+    let socket = server.folder.path().join("redis.sock");
+    for url in [
+        at(":secret") + "/0",
+        at("default:secret") + "/3",
+        server.url() + "?password=secret",
+        format!("unix://:secret@{}?db=2", socket.display()),
+    ] {
+        of(&[url], "").passes();
+    }
+    of(&[server.url()], "")
+        .env("REDISCLI_AUTH", "secret")
+        .passes();
+    assert!(
+        !of(&[at("secret")], "")
+            .measures(&[])
+            .said
+            .contains("secret")
+    );
+    of(&[at("open")], "").measures(&[&at("open")]);
+    of(&[at("idle")], "").says(6, &["NOPERM"]);
+    of(&[server.url()], "").says(6, &["the login was refused: NOAUTH"]);
+    of(&[at(":secret") + "/99"], "").says(6, &["out of range"]);
+    of(&[at(":secret")], "--table beats").says(6, &["redis has no tables"]);
+    let measuring = of(&[at(":secret") + "/3"], "--for 100s").begin();
+    until("the database has keys", || {
+        server.ask("-a secret -n 3 DBSIZE") != "0"
+    });
+    measuring.signal(Signal::KILL);
+    measuring.end();
+    of(&[at(":secret") + "/3"], "").measures(&["Removed what"]);
+    assert_eq!(server.ask("-a secret -n 3 DBSIZE"), "0");
+}
+
+/// If this fails, a sentinel's address is not understood, or keys stay on a replica that was promoted.
+#[test]
+fn a_sentinel_stands_for_its_servers() {
+    let Some(mut primary) = RedisServer::start("") else {
+        return;
+    };
+    let replica = primary.replica("");
+    let watch = |name: &str, port| format!("sentinel monitor {name} 127.0.0.1 {port} 2\n");
+    let sentinel =
+        RedisServer::start(&(watch("shop", primary.port) + &watch("other", free_port()))).unwrap();
+    until("it knows the replica", || {
+        sentinel
+            .ask("SENTINEL REPLICAS shop")
+            .contains(&replica.port.to_string())
+    });
+    of(&[sentinel.url()], "").says(6, &["is a sentinel that watches", "?master="]);
+    of(&[sentinel.url() + "?master=shop"], "")
+        .measures(&[&format!("127.0.0.1:{} showed", replica.port)]);
+    let both = format!(
+        "redis+sentinel://127.0.0.1:{},127.0.0.1:{}/shop/0",
+        free_port(),
+        sentinel.port
+    );
+    let measuring = of(&[both], "--for 100s").begin();
+    until("keys arrive", || {
+        replica.ask("DBSIZE").parse::<u32>().unwrap() > 10
+    });
+    primary.server.0.kill().unwrap();
+    replica.ask("REPLICAOF NO ONE");
+    measuring.signal(Signal::INT);
+    measuring.says(130, &[]);
+    assert_eq!(replica.ask("DBSIZE"), "0");
+}
+
+/// If this fails, keys go to another shard, a replica refuses to be read, or a shard is left out.
+#[test]
+fn every_shard_of_a_cluster_is_measured() {
+    let buses = [(); 4].map(|()| free_port());
+    let start = |bus: &u16| RedisServer::start(&format!("cluster-enabled yes\ncluster-port {bus}"));
+    let Some(nodes) = buses.iter().map(start).collect::<Option<Vec<_>>>() else {
+        return;
+    };
+    nodes[0].ask("CLUSTER ADDSLOTSRANGE 0 99");
+    nodes[1].ask("CLUSTER ADDSLOTSRANGE 100 16383");
+    for node in &nodes[1..] {
+        node.ask(&format!(
+            "CLUSTER MEET 127.0.0.1 {} {}",
+            nodes[0].port, buses[0]
+        ));
+    }
+    for (primary, replica) in nodes.iter().zip(&nodes[2..]) {
+        let order = format!("CLUSTER REPLICATE {}", primary.ask("CLUSTER MYID"));
+        until("it replicates", || replica.ask(&order) == "OK");
+        until("it follows", || {
+            replica.ask("INFO").contains("link_status:up")
+        });
+    }
+    let is_whole = |node: &RedisServer| {
+        node.ask("CLUSTER INFO").contains("state:ok")
+            && node.ask("CLUSTER NODES").matches("slave").count() == 2
+    };
+    until("the cluster is up", || nodes.iter().all(is_whole));
+    assert_eq!(
+        of(&[nodes[0].url(), nodes[2].url()], "")
+            .measures(&[])
+            .replicas()
+            .len(),
+        1
+    );
+    let all = of(&[nodes[3].url()], "")
+        .measures(&["covers all 2 shards"])
+        .replicas();
+    assert!(
+        all.len() == 2 && all.iter().all(|row| row["lag"].is_object()),
+        "{all:?}"
+    );
+    of(&[nodes[0].url(), nodes[3].url()], "")
+        .says(6, &["is no replica of a primary that is listed"]);
+    assert_eq!([0, 1].map(|place| nodes[place].ask("DBSIZE")), ["0", "0"]);
+}
+
+/// If this fails, old metrics go on saying that a store is up, or long ages are refused in the words of a plan.
+#[test]
+fn metrics_say_that_a_store_is_down() {
+    let nowhere = [format!("redis://127.0.0.1:{}", free_port())];
+    let measuring =
+        of(&nowhere, "--metrics m.prom --every 1m --ages 30s").file("m.prom", "tidemark_up 1\n");
+    let ended = measuring.says(6, &["cannot be written to"]);
+    let metrics = std::fs::read_to_string(ended.home.path().join("m.prom")).unwrap();
+    assert!(metrics.contains("\ntidemark_up 0\n"), "{metrics}");
+}
+
+/// If this fails, a slow store gets the full rate, and most of it fails.
+#[test]
+fn a_slow_store_gets_fewer_probes() {
+    let Some(server) = RedisServer::start("") else {
+        return;
+    };
+    let (_proxy, port) = super::slow_link(server.port);
+    let ended = of(
+        &[format!("redis://127.0.0.1:{port}")],
+        "--for 3s --rate 200 --connections 2",
+    )
+    .end();
+    assert!(
+        ended.said.contains("the measurement slowed down"),
+        "{}",
+        ended.said
+    );
+    assert_eq!(ended.replicas()[0]["connections"], 2);
+    assert_eq!(server.ask("DBSIZE"), "0");
+}

@@ -1,0 +1,286 @@
+//! What `tidemark measure` found out about each replica, as in `servers.json`, and how that is said to people.
+
+use crate::table::{Table, marked};
+use serde::{Deserialize, Serialize};
+use tidemark_stats::words::{count, counted, milliseconds, none, number, seconds};
+
+/// The servers of a measurement.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Servers {
+    /// One for each shard.
+    pub primaries: Vec<Server>,
+    pub replicas: Vec<Replica>,
+    /// What the store's own figure is, if it has one.
+    pub own_figure: Option<String>,
+    /// The greatest age at which probes read their writes.
+    pub ages_ms: f64,
+    /// How many probes were left out because the store was slow.
+    pub left_out: u64,
+    pub notes: Vec<String>,
+}
+
+/// A server, and what the measurement has asked of it. Servers behind one address have the same counts.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Server {
+    /// The address that it answered at.
+    pub address: String,
+    /// The address, and what the server calls itself if several answered there.
+    pub name: String,
+    pub version: String,
+    /// The most connections that were open at once.
+    pub connections: usize,
+    /// The writes of a primary, or the reads of a replica.
+    pub operations: u64,
+    /// Their rate while probes were made.
+    pub per_second: f64,
+    pub failed: u64,
+    /// The server's words for the failures, the most frequent first.
+    pub errors: Vec<Failure>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Failure {
+    pub message: String,
+    pub count: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Replica {
+    #[serde(flatten)]
+    pub server: Server,
+    /// `None` if no write could be followed.
+    pub lag: Option<Lag>,
+    /// Writes whose lag is not known, because reads failed meanwhile.
+    pub unjudged: u64,
+    /// The median of the store's own figure.
+    pub own: Option<Own>,
+    /// Why it has not shown every write.
+    pub trouble: Option<Trouble>,
+}
+
+/// The time from the acknowledgement of a write to the start of the first read that returned it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Lag {
+    /// How many writes were followed.
+    pub writes: u64,
+    pub p50: Time,
+    pub p99: Time,
+    pub max: Time,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Time {
+    pub ms: f64,
+    /// Whether the true time is longer, because some writes were not seen to arrive.
+    pub is_lower_bound: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Own {
+    pub value: f64,
+    /// `seconds`, `bytes` or `revisions`.
+    pub unit: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Trouble {
+    pub kind: TroubleKind,
+    /// Continues a sentence that begins with the replica's name.
+    pub words: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TroubleKind {
+    StandsStill,
+    /// It follows another primary.
+    Foreign,
+    Unreachable,
+    /// It applies writes, but later than the measurement waits.
+    Behind,
+}
+
+impl Servers {
+    /// The replica with the greatest lag at p99, and that lag.
+    pub fn slowest(&self) -> Option<(&Replica, &Lag)> {
+        let lags = self.replicas.iter();
+        let lags = lags.filter_map(|replica| Some((replica, replica.lag.as_ref()?)));
+        lags.max_by(|one, other| one.1.p99.ms.total_cmp(&other.1.p99.ms))
+    }
+
+    /// After how long every replica showed 99% of the writes; `None` if that is not known of one.
+    pub fn wait_ms(&self) -> Option<f64> {
+        let is_known = |replica: &Replica| {
+            replica.trouble.is_none()
+                && (replica.lag.as_ref()).is_some_and(|lag| !lag.p99.is_lower_bound)
+        };
+        let (_, lag) = self.slowest()?;
+        self.replicas.iter().all(is_known).then_some(lag.p99.ms)
+    }
+
+    /// How long to wait after a write, and which replica is the cause.
+    pub fn verdict(&self) -> Vec<String> {
+        let troubles = self.replicas.iter().filter_map(|replica| {
+            let words = &replica.trouble.as_ref()?.words;
+            Some(format!(
+                "{} {}.",
+                replica.server.name,
+                words.trim_end_matches('.')
+            ))
+        });
+        let troubles: Vec<_> = troubles.collect();
+        if !troubles.is_empty() {
+            return [
+                vec!["No wait after a write is known to be enough.".to_owned()],
+                troubles,
+            ]
+            .concat();
+        }
+        let Some((slowest, Lag { p99, max, .. })) = self.slowest() else {
+            return vec!["No write could be followed, so the lag is not known.".to_owned()];
+        };
+        let (name, is_alone) = (&slowest.server.name, self.replicas.len() == 1);
+        let who = if is_alone { name } else { "every replica" };
+        let first = match self.wait_ms() {
+            None => format!(
+                "Wait more than {} after a write: some writes could not be followed to every replica.",
+                time(p99.ms)
+            ),
+            Some(0.0) => format!(
+                "There is no need to wait after a write: {who} showed 99% of the writes at once."
+            ),
+            Some(ms) => format!(
+                "Wait {} after a write: by then, {who} showed 99% of the writes.",
+                time(ms)
+            ),
+        };
+        let cause = (!is_alone && p99.ms > 0.0)
+            .then(|| format!("The slowest is {name}, which took up to {}.", bounded(*max)));
+        [first].into_iter().chain(cause).collect()
+    }
+
+    pub fn table(&self) -> Table {
+        let row = |replica: &Replica| {
+            let Replica {
+                server, lag, own, ..
+            } = replica;
+            let lag =
+                |part: fn(&Lag) -> Time| lag.as_ref().map_or_else(none, |lag| bounded(part(lag)));
+            let own = own
+                .as_ref()
+                .map_or_else(none, |Own { value, unit }| match &**unit {
+                    "seconds" if *value == 0.0 => seconds(0.0),
+                    "seconds" => time(value * 1e3),
+                    unit => counted(*value as u64, unit),
+                });
+            let cells = [
+                server.name.clone(),
+                lag(|lag| lag.p50),
+                lag(|lag| lag.p99),
+                lag(|lag| lag.max),
+                count(server.failed),
+                own,
+            ];
+            (replica.trouble.is_some() || server.failed > 0, cells)
+        };
+        let heads = [
+            "replica",
+            "lag p50",
+            "p99",
+            "max",
+            "failed reads",
+            "own figure",
+        ];
+        marked(heads, self.replicas.iter().map(row))
+    }
+
+    /// What failed, in the servers' own words.
+    pub fn failures(&self) -> Vec<String> {
+        let primaries = self.primaries.iter().map(|server| (server, "writes"));
+        let all = primaries.chain(self.addresses().map(|server| (server, "reads")));
+        let failures = all.flat_map(|(server, kind)| {
+            let errors = server.errors.iter().take(MOST_ERRORS);
+            errors.map(move |error| {
+                format!(
+                    "{} failed at {}: {}",
+                    counted(error.count, kind),
+                    server.address,
+                    error.message
+                )
+            })
+        });
+        failures.collect()
+    }
+
+    /// What else people must know to trust the figures.
+    pub fn remarks(&self) -> Vec<String> {
+        let unjudged = self.replicas.iter().filter(|replica| replica.unjudged > 0);
+        let unjudged = unjudged.map(|Replica { server, unjudged, .. }| {
+            format!("The lag of {} at {} is not known, because no read of them was answered in time.", counted(*unjudged, "writes"), server.name)
+        });
+        let balanced = self.addresses().filter_map(|Server { address, connections, .. }| {
+            let behind = self.replicas.iter().filter(|it| it.server.address == *address).count();
+            (behind > 1).then(|| format!("{address} is a balancer: {behind} servers answered on {connections} connections, and there may be more."))
+        });
+        let slowed = (self.left_out > 0).then(|| {
+            format!(
+                "The store was slow, so the measurement slowed down: it left out {}.",
+                counted(self.left_out, "probes")
+            )
+        });
+        unjudged
+            .chain(balanced)
+            .chain(slowed)
+            .chain(self.notes.iter().cloned())
+            .collect()
+    }
+
+    /// The load that the measurement has put on the store, and the servers' versions.
+    pub fn load(&self) -> String {
+        let rate = |server: &Server| server.per_second;
+        let writes = self.primaries.iter().map(rate).fold(0.0, f64::max);
+        let reads = self.addresses().map(rate).fold(0.0, f64::max);
+        let all = || {
+            self.primaries
+                .iter()
+                .chain(self.replicas.iter().map(|it| &it.server))
+        };
+        let connections = all().map(|server| server.connections).max().unwrap_or(0);
+        let mut versions: Vec<_> = all()
+            .map(|it| &*it.version)
+            .filter(|it| !it.is_empty())
+            .collect();
+        versions.sort_unstable();
+        versions.dedup();
+        let of = if versions.is_empty() { "" } else { " of " };
+        format!(
+            "at most {} writes/s, {} reads/s and {} for a server{of}{}",
+            number(writes.round()),
+            number(reads.round()),
+            counted(connections as u64, "connections"),
+            versions.join(" and ")
+        )
+    }
+
+    /// One server for each address that was read.
+    fn addresses(&self) -> impl Iterator<Item = &Server> {
+        let same = |one: &Replica, other: &Replica| one.server.address == other.server.address;
+        self.replicas.chunk_by(same).map(|all| &all[0].server)
+    }
+}
+
+fn time(ms: f64) -> String {
+    match ms >= 999.5 {
+        true => seconds(ms / 1e3),
+        false => milliseconds(ms),
+    }
+}
+
+fn bounded(Time { ms, is_lower_bound }: Time) -> String {
+    let more = if is_lower_bound { "over " } else { "" };
+    format!("{more}{}", time(ms))
+}
+
+/// What [`Lag`] means.
+pub const LAG: &str = "time from a write's acknowledgement to the first read that returned it";
+const MOST_ERRORS: usize = 3;
