@@ -99,9 +99,12 @@ impl Group {
                 (self.commit, self.applied) = (0, 0);
                 return Ok((Verdict::NeedsSnapshot, 0));
             }
-            // Skip the rest of the conflicting term, so that the leader need not go back entry by entry.
+            // Skip the rest of the conflicting term, so that the leader need not go back entry by entry. Going back behind what
+            // matches would undo the leader's progress, again and again if the network keeps reordering the same batch.
             Some(term) => {
-                let floor = self.commit.clamp(base, index - 1);
+                let agreed = Some(self.agreed).filter(|(term, _)| *term == append.term);
+                let known = agreed.map_or(0, |(_, index)| index).max(self.commit);
+                let floor = known.clamp(base, index - 1);
                 let is_other = |index: &u64| self.journal.term_at(*index) != Some(term);
                 let before = (floor..index).rev().find(is_other);
                 return Ok((Verdict::Differs, before.unwrap_or(floor)));
@@ -121,6 +124,7 @@ impl Group {
             self.journal.append(storage, entry)?;
         }
         self.commit = self.commit.max(append.commit.min(index));
+        self.agreed = self.agreed.max((append.term, index));
         Ok((Verdict::Matches, index))
     }
 

@@ -34,6 +34,8 @@ pub(super) struct Group {
     ///
     /// Invariant: `journal.base_index() <= applied`, so only applied entries are compacted.
     pub(super) applied: u64,
+    /// A term, and the last index up to which the log is known to match that of its leader.
+    pub(super) agreed: (u64, u64),
     /// When to start an election.
     pub(super) election_due: Duration,
     /// The leader that it last heard, and until when it may refuse others. After a restart, that leader is unknown.
@@ -110,6 +112,7 @@ impl Group {
             applied: journal.base_index(),
             election_due: now + shared.patience(),
             promise: (None, Duration::ZERO),
+            agreed: (0, 0),
             receiving: None,
             leftovers: None,
             journal,
