@@ -160,6 +160,9 @@ impl Administrator {
             }
         };
         self.roll = reply.number;
+        if asked.is_some() {
+            current.refused.clear();
+        }
         if !reply.change.is_empty() {
             // This change is under way, or another one that comes first.
             self.give_up(now);

@@ -175,18 +175,23 @@ impl Moving {
             self.page_end = keys.last().cloned();
             keys
         };
-        let pause =
-            Duration::from_secs(1).mul_f64(keys.len() as f64 / f64::from(options.rate.max(1)));
-        self.due = context.now.elapsed + pause;
+        let pause = |keys: usize, rate: u32| {
+            Duration::from_secs(1).mul_f64(keys as f64 / f64::from(rate.max(1)))
+        };
+        let scanning = pause(keys.len(), options.rate.max(SCANNED_PER_SECOND));
+        let mut offered = 0;
         let mut pages: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
         for key in keys {
             if planted!("hand-over-loses-a-range") && place(&key) > u64::MAX / 2 {
                 continue;
             }
-            for node in targets(context, &key) {
+            let targets = targets(context, &key);
+            offered += usize::from(!targets.is_empty());
+            for node in targets {
                 pages.entry(node).or_default().push(key.clone());
             }
         }
+        self.due = context.now.elapsed + scanning.max(pause(offered, options.rate));
         if pages.is_empty() {
             self.behind = self.page_end.take().or(self.behind.take());
         }
@@ -296,3 +301,6 @@ fn remember(context: &mut Context<'_>, cursor: Option<&Bytes>) {
 }
 
 const CURSOR: &[u8] = b"handover";
+
+/// How fast a node looks through keys that stay where they are, at least.
+const SCANNED_PER_SECOND: u32 = 100_000;

@@ -28,10 +28,24 @@ pub(super) fn changes(trial: &Trial<'_>) -> Record {
             record.skipped = Some(FORGOTTEN);
             continue;
         }
+        if !is_complete && !has_time_to_move(trial) {
+            record.skipped = Some(THROTTLED);
+            continue;
+        }
         record.add(|| (!is_complete).then(|| format!("{}: {}", change.name, change.about)));
     }
     record.skipped = record.skipped.filter(|_| record.broken.is_none());
     record
+}
+
+/// Whether `handover.rate` lets a node offer every key several times in the quiet phase.
+fn has_time_to_move(trial: &Trial<'_>) -> bool {
+    let keys = trial.events.iter().filter_map(|event| match event {
+        Event::Invoked(write) => Some(&write.key),
+        _ => None,
+    });
+    let (keys, plan) = (keys.collect::<BTreeSet<_>>().len() as f64, trial.plan);
+    4.0 * keys <= f64::from(plan.handover.rate) * plan.settle.0.as_secs_f64()
 }
 
 /// Whether at some time every node that knew of a change had lost its data. The cluster then returns to its first members.
@@ -68,4 +82,5 @@ fn forgets_members(trial: &Trial<'_>) -> bool {
         })
 }
 
+const THROTTLED: &str = "handover.rate is too low to move all keys before the run ends";
 const FORGOTTEN: &str = "every node that knew of an earlier change lost its data, so the cluster returned to its first members";

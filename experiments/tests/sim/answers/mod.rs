@@ -121,6 +121,16 @@ fn a_change_is_not_judged_if_the_one_before_is_forgotten() {
     assert!(run.text.contains("its first members"), "{}", run.text);
 }
 
+/// If this fails, nodes that have nothing to offer hold up a change, or the store is blamed for the rate that the plan has set.
+#[test]
+fn only_offered_keys_count_towards_the_rate_of_a_handover() {
+    let run = Run::of("sim/answers/nothing-to-offer", &[]);
+    assert_eq!(run.code, Some(0), "{}", run.text);
+    let run = Run::of("sim/answers/nothing-to-offer", &["--set", "handover.batch=1"]);
+    assert_eq!(run.code, Some(10), "{}", run.text);
+    assert!(run.text.contains("handover.rate is too low"), "{}", run.text);
+}
+
 struct Run {
     out: TempDir,
     code: Option<i32>,
