@@ -19,6 +19,7 @@ use tidemark_metrics::oracle::Oracle;
 use tidemark_plan::plan::Plan;
 use tidemark_proto::event::Detail;
 use tidemark_stats::literal;
+use tidemark_support::limited::{OF_RESULTS, read_at_most};
 
 /// The content of `manifest.json`: everything needed to repeat the run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -140,8 +141,9 @@ impl RunDir {
     }
 
     pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<T> {
-        let text = self.read(name)?;
-        serde_json::from_str(&text).with_context(|| self.path.join(name).display().to_string())
+        let path = self.path.join(name);
+        let bytes = read_at_most(&path, OF_RESULTS).with_context(|| path.display().to_string())?;
+        serde_json::from_slice(&bytes).with_context(|| path.display().to_string())
     }
 
     pub fn read(&self, name: &str) -> anyhow::Result<String> {

@@ -3,7 +3,6 @@
 use super::update;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
-use std::io::Read as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_live::hand::answer::{Length, decode};
@@ -13,6 +12,7 @@ use tidemark_proto::event::{Kind, Outcome};
 use tidemark_proto::id::OperationId;
 use tidemark_proto::span::Span;
 use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::limited::{read_at_most, take_at_most};
 use tidemark_support::terminal::{escaped, print};
 
 #[derive(clap::Args)]
@@ -137,8 +137,9 @@ pub(super) fn get(arguments: Get) -> anyhow::Result<ExitCode> {
 pub(super) fn put(arguments: Put) -> anyhow::Result<ExitCode> {
     let value = match (&arguments.file, arguments.value) {
         (Some(file), _) if file.as_os_str() == "-" => read_stdin()?.into(),
-        (Some(file), _) => std::fs::read(file)
-            .with_context(|| file.display().to_string())?
+        (Some(file), _) => read_at_most(file, LONGEST_VALUE)
+            .with_context(|| file.display().to_string())
+            .class(Class::File)?
             .into(),
         (None, value) => Bytes::from(value.unwrap_or_default()),
     };
@@ -245,9 +246,8 @@ fn context(argument: Option<&str>) -> anyhow::Result<Option<Bytes>> {
 }
 
 fn read_stdin() -> anyhow::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    std::io::stdin()
-        .read_to_end(&mut bytes)
-        .context("standard input")?;
-    Ok(bytes)
+    let bytes = take_at_most(std::io::stdin(), LONGEST_VALUE);
+    bytes.context("standard input").class(Class::File)
 }
+
+const LONGEST_VALUE: u64 = 512 << 20;

@@ -10,6 +10,8 @@ pub mod bundle;
 pub mod diagnostic;
 #[doc(hidden)]
 pub mod exit;
+#[doc(hidden)]
+pub mod limited;
 pub mod name;
 #[doc(hidden)]
 pub mod program;

@@ -114,6 +114,23 @@ fn a_file_beyond_the_limit_is_refused() {
     big.set_len(1 << 30).unwrap();
     folder.says("predict --latency file:big", 2, "the limit for latencies");
     folder.says("netfuzz run big", 4, "the limit for rules");
+    folder.says("put cart --file big", 4, "longer than 512 MiB");
+    let big = folder.0.path().join("big");
+    let option = format!("measure postgres://127.0.0.1:1?passfile={}", big.display());
+    folder.says(&option, 2, "longer than 4 MiB");
+    folder.says(
+        "run quickstart --backend sim --set duration=3s --set fault=[] --out results",
+        0,
+        "",
+    );
+    for (file, limit) in [
+        ("ops.csv", "the limit for a row"),
+        ("manifest.json", "longer than 512 MiB"),
+    ] {
+        fs::rename(&big, folder.0.path().join("results/latest").join(file)).unwrap();
+        fs::File::create(&big).unwrap().set_len(1 << 30).unwrap();
+        folder.says("observe results/latest", 4, limit);
+    }
 }
 
 struct Folder(TempDir);

@@ -7,6 +7,7 @@ use tidemark_support::bundle::{plan_names, plans};
 use tidemark_support::diagnostic::error::meant;
 use tidemark_support::diagnostic::source::{Source, SourceKind};
 use tidemark_support::diagnostic::{NoPlan, source};
+use tidemark_support::limited::{OF_RESULTS, read_at_most};
 
 /// The names of the built-in plans, each with its question.
 pub fn builtin() -> impl Iterator<Item = (&'static str, String)> {
@@ -70,7 +71,7 @@ pub(super) fn read(plan: &str) -> Result<(String, Source), NoPlan> {
 
 /// The name and the text of the plan that left these results, with every default of that time.
 fn recorded(manifest: &Path) -> std::io::Result<(String, String)> {
-    let manifest: Value = serde_json::from_slice(&std::fs::read(manifest)?)?;
+    let manifest: Value = serde_json::from_slice(&read_at_most(manifest, OF_RESULTS)?)?;
     // A sweep keeps its name inside, and its back-ends in the plan.
     let name = manifest
         .get("name")

@@ -1,8 +1,8 @@
 //! What the clients of a store take from their surroundings: environment variables and small files.
 
-use std::fs::File;
-use std::io::{ErrorKind, Read as _};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use tidemark_support::limited::read_at_most;
 
 /// The value of an environment variable, unless it is empty.
 pub fn variable(name: &str) -> Option<String> {
@@ -16,19 +16,16 @@ pub fn in_home(path: &str) -> Option<PathBuf> {
 
 /// The lines of a file of settings that are not empty; `None` if it does not exist, or belongs to somebody else.
 pub fn lines(path: &Path) -> Result<Option<Vec<String>>, String> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(MOST_BYTES + 1).read_to_end(&mut bytes));
-    let path = path.display();
-    match read.map_err(|error| (error.kind(), error)) {
+    let bytes = match read_at_most(path, MOST_BYTES).map_err(|error| (error.kind(), error)) {
+        Ok(bytes) => bytes,
         Err((ErrorKind::NotFound | ErrorKind::PermissionDenied, _)) => return Ok(None),
-        Err((_, error)) => return Err(format!("needs {path}, which cannot be read: {error}")),
-        Ok(length) if length as u64 > MOST_BYTES => {
+        Err((_, error)) => {
             return Err(format!(
-                "needs {path}, which is longer than {MOST_BYTES} bytes, the limit for settings"
+                "needs {}, which cannot be read: {error}",
+                path.display()
             ));
         }
-        Ok(_) => {}
-    }
+    };
     let units = |unit: fn([u8; 2]) -> u16| {
         let pairs = bytes[2..].chunks_exact(2);
         let units: Vec<_> = pairs.map(|pair| unit([pair[0], pair[1]])).collect();
@@ -70,4 +67,4 @@ pub fn switch(name: &str, value: &str) -> Result<bool, String> {
     }
 }
 
-const MOST_BYTES: u64 = 4_000_000;
+const MOST_BYTES: u64 = 4 << 20;

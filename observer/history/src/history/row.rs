@@ -54,7 +54,11 @@ impl<'a> Rows<'a> {
                 .has_headers(false)
                 .flexible(true)
                 .buffer_capacity(BUFFER)
-                .from_reader(LastByte { input, last: b'\n' }),
+                .from_reader(LastByte {
+                    input,
+                    last: b'\n',
+                    line: 0,
+                }),
             record: ByteRecord::new(),
             ahead: ByteRecord::new(),
             is_ahead: true,
@@ -325,6 +329,8 @@ impl Keys {
 struct LastByte<'a> {
     input: Box<dyn Read + 'a>,
     last: u8,
+    /// How many bytes of the last line were read.
+    line: usize,
 }
 
 impl Read for LastByte<'_> {
@@ -333,10 +339,19 @@ impl Read for LastByte<'_> {
         if let Some(last) = buffer[..count].last() {
             self.last = *last;
         }
+        let after_end = buffer[..count].iter().rev().position(|byte| *byte == b'\n');
+        self.line = after_end.unwrap_or(self.line + count);
+        if self.line > LONGEST_LINE {
+            let mib = LONGEST_LINE >> 20;
+            return Err(io::Error::other(format!(
+                "the line is longer than {mib} MiB, the limit for a row"
+            )));
+        }
         Ok(count)
     }
 }
 
 /// How much of a file is read at a time, in bytes.
 const BUFFER: usize = 1 << 18;
+const LONGEST_LINE: usize = 64 << 20;
 const KEYS_KEPT: usize = 1 << 12;

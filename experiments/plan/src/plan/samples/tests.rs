@@ -12,6 +12,17 @@ fn told(bytes: &[u8], column: Option<&str>) -> Result<String, String> {
     Ok(column.told().replace('\u{a0}', " "))
 }
 
+/// If this fails, one spoilt cell has another column read in place of its own.
+#[test]
+fn a_spoilt_cell_is_named_by_its_line() {
+    let spoilt = told(b"host,rtt_ms\na,1.5\nb,oops\nc,2.5\n", None).unwrap_err();
+    assert!(spoilt.contains('3') && spoilt.contains("oops"), "{spoilt}");
+    let two = told(b"rtt_ms,wait_ms\n1.5,7\noops,8\n2.5,9\n", None).unwrap_err();
+    assert!(two.contains("choose one of"), "{two}");
+    let dashed = told(b"host,rtt_ms\n-,-\na,1.5\nc,2.5\n", None);
+    assert_eq!(dashed, told(b"host,rtt_ms\na,1.5\nc,2.5\n", None));
+}
+
 /// If this fails, a tool's output is refused or misread.
 #[test]
 fn files_are_read_as_their_tools_mean_them() {

@@ -11,17 +11,16 @@ fn layout(text: &str) -> Result<Option<Layout>, TableError> {
     let Some(sheet) = Sheet::of(text)? else {
         return Ok(None);
     };
-    let (mut are_numbers, mut rows) = (vec![true; sheet.names.len()], 0);
+    // Most cells decide, so that a spoilt one is refused with its line, and no other column is read in its place.
+    let (mut leads, mut rows) = (vec![0; sheet.names.len()], 0);
     sheet.each(&mut |_, row| {
         rows += 1;
-        for (is_one, cell) in are_numbers
-            .iter_mut()
-            .zip(row)
-            .filter(|_| rows <= LOOKED_AT)
-        {
-            *is_one &= is_missing(cell) || is_number(cell);
+        let cells = leads.iter_mut().zip(row);
+        for (lead, cell) in cells.filter(|(_, cell)| rows <= LOOKED_AT && !is_missing(cell)) {
+            *lead += if is_number(cell) { 1 } else { -1 };
         }
     })?;
+    let are_numbers = leads.into_iter().map(|lead| lead >= 0);
     if rows == 1 && sheet.percentiles().count() > 1 {
         let mut layout = Layout::of(sheet.names.iter().cloned().chain([ACROSS.to_owned()]));
         layout.likely.push(sheet.names.len());

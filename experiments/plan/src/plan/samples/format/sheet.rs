@@ -64,7 +64,11 @@ impl<'a> Sheet<'a> {
                 }
             };
         } else if let Some((next, _)) = lines.nth(1) {
-            let units = fields(whole(next), separator);
+            let mut units = fields(whole(next), separator);
+            let dashes = units
+                .iter_mut()
+                .filter(|it| ["-", "–", "—"].contains(&it.as_str()));
+            dashes.for_each(String::clear);
             if units.len() == names.len() && units.iter().all(|it| it.is_empty() || is_unit(it)) {
                 before = next;
                 for (name, unit) in names.iter_mut().zip(&units).filter(|it| !it.1.is_empty()) {
