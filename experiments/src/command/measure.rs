@@ -82,6 +82,9 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
             it.login.options.clone(),
         )
     };
+    // The addresses of an application for writing and for reading may list the same hosts.
+    let mut listed = BTreeSet::new();
+    servers.retain(|server| !server.is_listed() || listed.insert(place(server)));
     if let Some(twice) = servers.iter().find(|server| !places.insert(place(server))) {
         let twice = anyhow!("{twice} is listed twice; list the primary first, then its replicas");
         return Err(twice).class(Class::Usage);

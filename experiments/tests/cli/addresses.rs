@@ -30,6 +30,10 @@ fn an_address_has_defaults_and_hides_its_password() {
         ),
         ("redis://host/3", "redis://host:6379/3"),
         ("https://host", "etcd://host:2379"),
+        (
+            "mysql://host/shop?ssl&password=p@ss",
+            "mysql://host:3306/shop",
+        ),
     ] {
         let address: Address = text.parse().unwrap();
         assert_eq!(format!("{address} {address:?}"), format!("{shown} {shown}"));
@@ -37,6 +41,8 @@ fn an_address_has_defaults_and_hides_its_password() {
     for (text, wants_tls) in [
         ("redis://host", false),
         ("rediss://host", true),
+        ("redis+tls://host", true),
+        ("postgres://host/shop?ssl=verify-full", true),
         ("postgres://host/shop?sslmode=prefer", false),
         ("postgres://host/shop?sslmode=verify-full", true),
         ("mysql://host/shop?ssl-mode=REQUIRED", true),
@@ -58,6 +64,8 @@ fn a_wrong_address_is_refused_without_its_password() {
         ("host=db password='s3cr3t", "without a value"),
         ("me:s3cr3t@tcp(host)/shop", "does not begin"),
         ("s3cr3t", "does not begin"),
+        ("etcd+https://me:s3cr3t@host", "does not begin"),
+        ("postgres://me:12?s3cr3t=c@host", "unsupported option"),
         ("redis://me:s3cr3t@host:x", "has no valid port"),
         ("redis://me:s3cr3t", "has no valid port"),
         ("redis://me:s3cr3t:6379", "is not a host"),

@@ -96,8 +96,18 @@ pub enum TroubleKind {
     /// It follows another primary.
     Foreign,
     Unreachable,
+    /// The primary has changed, and the replica lacks its last writes.
+    FailedOver,
     /// It applies writes, but later than the measurement waits.
     Behind,
+}
+
+impl Replica {
+    /// Whether it was seen to show every write.
+    pub fn is_following(&self) -> bool {
+        let is_exact = self.lag.as_ref().is_some_and(|lag| !lag.max.is_lower_bound);
+        self.trouble.is_none() && self.unjudged == 0 && is_exact
+    }
 }
 
 impl Servers {
@@ -111,8 +121,9 @@ impl Servers {
     /// After how long every replica showed 99% of the writes; `None` if that is not known of one.
     pub fn wait_ms(&self) -> Option<f64> {
         let is_known = |replica: &Replica| {
-            replica.trouble.is_none()
-                && (replica.lag.as_ref()).is_some_and(|lag| !lag.p99.is_lower_bound)
+            let is_enough =
+                |lag: &Lag| !lag.p99.is_lower_bound && 100 * replica.unjudged <= lag.writes;
+            replica.trouble.is_none() && replica.lag.as_ref().is_some_and(is_enough)
         };
         let (_, lag) = self.slowest()?;
         self.replicas.iter().all(is_known).then_some(lag.p99.ms)
@@ -142,10 +153,7 @@ impl Servers {
         let (name, is_alone) = (&slowest.server.name, self.replicas.len() == 1);
         let who = if is_alone { name } else { "every replica" };
         let first = match self.wait_ms() {
-            None => format!(
-                "Wait more than {} after a write: some writes could not be followed to every replica.",
-                time(p99.ms)
-            ),
+            None => "No wait after a write is known to be enough: some writes could not be followed to every replica.".to_owned(),
             Some(0.0) => format!(
                 "There is no need to wait after a write: {who} showed 99% of the writes at once."
             ),

@@ -14,6 +14,8 @@ impl Inspected for Etcd {
         unit: "revisions",
     });
 
+    const IS_SYMMETRIC: bool = true;
+
     async fn facts(&self, over: Over) -> Result<Facts, Refusal> {
         let channel = match over {
             Over::New => self.dial(),

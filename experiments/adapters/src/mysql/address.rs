@@ -45,7 +45,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         .get("connecttimeout")
         .and_then(|it| it.parse::<u32>().ok());
     let mut security = security(&own)?;
-    if !OF_TLS.iter().any(|name| own.contains_key(*name)) {
+    if url.scheme != "mysqls" && !OF_TLS.iter().any(|name| own.contains_key(*name)) {
         security = self::security(&filed)?;
     }
     let file = |name| get(name).map(PathBuf::from);
@@ -251,6 +251,12 @@ const WITHOUT_EFFECT: &[&str] = &[
     "reconnect",
     "autoreconnect",
     "compress",
+    "sockettimeout",
+    "rewritebatchedstatements",
+    "cacheprepstmts",
+    "useserverprepstmts",
+    "allowmultiqueries",
+    "zerodatetimebehavior",
     "getserverpublickey",
     "allowpublickeyretrieval",
     "enablecleartextplugin",

@@ -187,7 +187,15 @@ impl MySql {
         let number = |name| about.number::<u64>(name);
         let free = number("max_connections").zip(number("Threads_connected"));
         let free = free.map(|(most, used)| most.saturating_sub(used));
-        let free_for_user = number("most").and_then(|most| most.checked_sub(1));
+        let mut free_for_user = number("most").filter(|most| *most > 0);
+        if let Some(free) = &mut free_for_user {
+            let open = connection
+                .rows(OWN_CONNECTIONS)
+                .await?
+                .pop()
+                .unwrap_or_default();
+            *free = free.saturating_sub(open.number("n").unwrap_or(1));
+        }
         let place = about.text("hostname").zip(about.text("port"));
         let mut facts = Facts {
             identity: about.text("identity").unwrap_or_default().into(),
@@ -211,8 +219,9 @@ impl MySql {
             // MariaDB tells this much to everybody.
             None if about.is("Slave_running", "ON") => facts.role = Role::Replica,
             None if about.is("Slaves_running", "0") => {
-                facts.stopped = Some("it is no replica, or its replication is stopped".to_owned())
+                facts.stopped = Some("it is no replica, or its replication is stopped".to_owned());
             }
+            None if about.text("Slaves_running").is_some() => facts.role = Role::Detached,
             None => {}
         }
         Ok(facts)
@@ -284,9 +293,12 @@ impl MySql {
         columns.sort_by_key(|column| !column.is("Key", "PRI"));
         let fits = |column: &Row| {
             let kind = column.text("Type").unwrap_or_default();
-            ["varbinary", "varchar", "blob", "text"]
-                .iter()
-                .any(|fit| kind.contains(fit))
+            let length = kind
+                .split(['(', ')'])
+                .nth(1)
+                .and_then(|it| it.parse::<u32>().ok());
+            let kinds = ["varbinary", "varchar", "blob", "text"];
+            kinds.iter().any(|fit| kind.contains(fit)) && length.is_none_or(|length| length >= 100)
         };
         match &columns[..] {
             [key, value]
@@ -297,7 +309,7 @@ impl MySql {
                 Ok(())
             }
             _ => refused(format!(
-                "the table {name} is not for measurements; it must have only two columns of text or bytes, like {COLUMNS}"
+                "the table {name} is not for measurements; it must have only two columns, each for 100 letters or bytes, like {COLUMNS}"
             )),
         }
     }
@@ -328,6 +340,11 @@ fn follow(facts: &mut Facts, channels: &[Row]) {
     };
     if channels.iter().any(|channel| runs(channel, "IO")) {
         facts.role = Role::Replica;
+    } else if channels
+        .iter()
+        .any(|it| runs(it, "SQL") || get(it, "Slave_IO_Running").as_deref() != Some("No"))
+    {
+        facts.role = Role::Detached;
     }
     let source = |channel| {
         Some(Source {
@@ -372,6 +389,7 @@ const IDENTITY: &str = "CONCAT(@@server_id, ' ', @@hostname, ' ', @@port)";
 const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'server_id', 'hostname', 'port', 'read_only', \
     'innodb_read_only', 'max_connections', 'group_replication_group_name', 'aurora_version')";
 const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Slave_running', 'Slaves_running', 'wsrep_cluster_state_uuid')";
+const OWN_CONNECTIONS: &str = "SELECT COUNT(*) AS n FROM information_schema.PROCESSLIST WHERE USER = SUBSTRING_INDEX(USER(), '@', 1)";
 const STATUS_HIDDEN: &str = "The user may not ask for the status of replication, so the servers' roles were checked only in part. \
     Grant REPLICATION CLIENT (in MariaDB, SLAVE MONITOR) for that, and for the store's own figure.";
 /// Error codes of MySQL and MariaDB.

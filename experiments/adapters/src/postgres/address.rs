@@ -73,7 +73,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
             user: Some(user),
             password,
             database: Some(database),
-            security: security(&get, url.scheme == "postgress")?,
+            security: security(&get)?,
             within: seconds
                 .filter(|it| *it > 0)
                 .map(|it| Duration::from_secs(it.into())),
@@ -107,6 +107,7 @@ fn settings(url: &Url) -> Result<Settings, String> {
         ("user", url.user.clone()),
         ("password", url.password.clone().filter(|it| !it.is_empty())),
         ("dbname", url.path.clone()),
+        ("sslmode", implied_mode(url, settings.get("ssl"))),
     ];
     let fill = |settings: &mut Settings, name: &str, value: Option<String>| {
         if let Some(value) = value {
@@ -133,6 +134,19 @@ fn settings(url: &Url) -> Result<Settings, String> {
     Ok(settings)
 }
 
+/// The mode that the scheme or the option `ssl` asks for. In Java, `ssl=true` checks more than in `psql`.
+fn implied_mode(url: &Url, ssl: Option<&String>) -> Option<String> {
+    let mode = match ssl.map(|ssl| switch("ssl", ssl).map_err(|_| ssl)) {
+        _ if url.scheme == "postgress" => "verify-full",
+        Some(Ok(true)) if url.is_java => "verify-full",
+        Some(Ok(true)) => "require",
+        Some(Ok(false)) => "disable",
+        Some(Err(mode)) => mode,
+        None => return None,
+    };
+    Some(mode.to_owned())
+}
+
 fn service(name: &str) -> Result<Vec<(String, String)>, String> {
     let own = variable("PGSERVICEFILE").map(PathBuf::from);
     let shared = variable("PGSYSCONFDIR").unwrap_or_else(|| "/etc/postgresql-common".to_owned());
@@ -152,7 +166,7 @@ fn service(name: &str) -> Result<Vec<(String, String)>, String> {
     ))
 }
 
-fn security(get: &impl Fn(&str) -> Option<String>, has_s: bool) -> Result<Security, String> {
+fn security(get: &impl Fn(&str) -> Option<String>) -> Result<Security, String> {
     let file = |name, usual: &str| {
         let usual = || {
             in_home(".postgresql")
@@ -163,15 +177,9 @@ fn security(get: &impl Fn(&str) -> Option<String>, has_s: bool) -> Result<Securi
     };
     let is_system = get("sslrootcert").as_deref() == Some("system");
     let ca = file("sslrootcert", "root.crt").filter(|_| !is_system);
-    let ssl = get("ssl").map(|ssl| {
-        switch("ssl", &ssl).or_else(|_| Mode::named(&ssl).map(|it| it >= Mode::Require))
-    });
-    let ssl = ssl
-        .transpose()?
-        .map(|is_on| if is_on { Mode::Require } else { Mode::Disable });
     let named = get("sslmode").map(|mode| Mode::named(&mode)).transpose()?;
-    let mode = match named.or(ssl) {
-        None if is_system || has_s => Some(Mode::VerifyFull),
+    let mode = match named {
+        None if is_system => Some(Mode::VerifyFull),
         Some(Mode::Require) if is_system || ca.is_some() => Some(Mode::VerifyCa),
         mode => mode,
     };
@@ -272,6 +280,12 @@ const WITHOUT_EFFECT: &[&str] = &[
     "pgbouncer",
     "connectionlimit",
     "pooltimeout",
+    "maxprotocolversion",
+    "tcpkeepalive",
+    "sockettimeout",
+    "preparethreshold",
+    "rewritebatchedinserts",
+    "stringtype",
 ];
 /// Ignoring these would be less safe than the user has asked for.
 const OTHER_LOGINS: [(&str, &str); 7] = [

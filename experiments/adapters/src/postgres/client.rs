@@ -27,6 +27,8 @@ pub(super) struct Table {
     /// The names of the key and the value, if the owner has made the table.
     pub(super) columns: OnceLock<[String; 2]>,
     pub(super) is_owners: bool,
+    /// Whether a write adds a row. Overwriting leaves dead rows, and removing those cancels long queries on standbys.
+    pub(super) appends: bool,
     pub(super) mark: Mark,
     /// The users that read it on standbys.
     pub(super) readers: Mutex<BTreeSet<String>>,
@@ -40,9 +42,10 @@ impl Server for Postgres {
     async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
         let (table, [k, v]) = (self.table.quoted(), self.table.columns());
         let (key, value) = (literal(key), literal(&value));
-        let write = format!(
-            "INSERT INTO {table} ({k}, {v}) VALUES ({key}, {value}) ON CONFLICT ({k}) DO UPDATE SET {v} = EXCLUDED.{v}"
-        );
+        let mut write = format!("INSERT INTO {table} ({k}, {v}) VALUES ({key}, {value})");
+        if !self.table.appends {
+            write += &format!(" ON CONFLICT ({k}) DO UPDATE SET {v} = EXCLUDED.{v}");
+        }
         self.rows(&write).await.map(drop)
     }
 
@@ -81,14 +84,14 @@ impl Postgres {
     pub(super) async fn find(&self, key: &[u8], identity: &str) -> Result<Looked, Refusal> {
         let (table, [k, v]) = (self.table.quoted(), self.table.columns());
         let mut connection = self.connection(Over::Any).await?;
-        let key = literal(key);
+        let (key, newest) = (literal(key), self.table.newest());
         let mut row = Row::default();
         // A server writes every error to its log, so the table is only read once it is there.
         for _ in 0..2 {
             let had_table = connection.has_table;
             let found = match had_table {
                 true => format!(
-                    "(SELECT encode({v}::bytea, 'hex') FROM {table} WHERE {k} = {key}) AS value"
+                    "(SELECT encode({v}::bytea, 'hex') FROM {table} WHERE {k} = {key} {newest}) AS value"
                 ),
                 false => self.table.exists(),
             };
@@ -133,18 +136,23 @@ impl Postgres {
     }
 
     /// Asks what some users may not know, and some versions do not have. Then there are no rows.
-    pub(super) async fn if_told(&self, connection: &Connection, select: &'static str) -> Vec<Row> {
+    pub(super) async fn if_told(
+        &self,
+        connection: &Connection,
+        select: &'static str,
+    ) -> Result<Vec<Row>, Refusal> {
         let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         if refused().contains(select) {
-            return Vec::new();
+            return Ok(Vec::new());
         }
-        connection.rows(select).await.unwrap_or_else(|error| {
+        connection.rows(select).await.or_else(|error| {
             // Errors of syntax, names and rights, and features that are not supported.
             let class = error.code().and_then(|code| code.code().get(..2));
-            if matches!(class, Some("42" | "0A")) {
-                refused().insert(select);
+            if !matches!(class, Some("42" | "0A")) {
+                return Err(refusal(error));
             }
-            Vec::new()
+            refused().insert(select);
+            Ok(Vec::new())
         })
     }
 
@@ -191,7 +199,17 @@ impl Table {
     }
 
     pub(super) fn create(&self) -> String {
-        format!("CREATE TABLE IF NOT EXISTS {} {COLUMNS}", self.quoted())
+        let columns = if self.appends { APPENDED } else { COLUMNS };
+        format!("CREATE TABLE IF NOT EXISTS {} {columns}", self.quoted())
+    }
+
+    /// The end of a query that picks the newest row of a key.
+    pub(super) fn newest(&self) -> &'static str {
+        if self.appends {
+            "ORDER BY number DESC LIMIT 1"
+        } else {
+            ""
+        }
     }
 }
 
@@ -219,3 +237,5 @@ pub(super) fn unhex(digits: &[u8]) -> Bytes {
 }
 
 pub(super) const COLUMNS: &str = "(key bytea PRIMARY KEY, value bytea NOT NULL)";
+const APPENDED: &str = "(key bytea, value bytea NOT NULL, number bigint GENERATED ALWAYS AS IDENTITY, PRIMARY KEY (key, number)) \
+    WITH (autovacuum_enabled = false)";

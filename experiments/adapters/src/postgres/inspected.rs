@@ -1,6 +1,6 @@
 //! What a measurement asks Postgres about itself, and how it creates and removes its rows.
 
-use super::client::{Postgres, Table, literal, quoted, unhex};
+use super::client::{Postgres, Table, literal, quoted, text, unhex};
 use super::connection::refusal;
 use super::rights::WOULD_GET_THE_TABLE;
 use crate::sql::{Row, names, refused};
@@ -26,6 +26,7 @@ pub(super) async fn inspect(
     let table = Arc::new(Table {
         schema: schema.map(Into::into).unwrap_or_default(),
         is_owners: name.is_some(),
+        appends: name.is_none(),
         name: name.unwrap_or_else(|| setup.mark.table()),
         mark: setup.mark,
         ..Table::default()
@@ -44,7 +45,7 @@ impl Inspected for Postgres {
         let connection = self.connection(over).await?;
         let about = format!("SELECT {IDENTITY} AS identity, {ABOUT}");
         let about = connection.first(&about).await.map_err(refusal)?;
-        let all = async |select| self.if_told(&connection, select).await;
+        let all = async |select| self.if_told(&connection, select).await.unwrap_or_default();
         let one = async |select| all(select).await.into_iter().next().unwrap_or_default();
         let seconds = |row: &Row, column| {
             Duration::try_from_secs_f64(row.number::<f64>(column)?.max(0.0)).ok()
@@ -166,10 +167,10 @@ impl Inspected for Postgres {
     }
 
     async fn leftovers(&self) -> Result<Vec<Leftover>, Refusal> {
-        let [k, v] = self.table.columns();
+        let ([k, v], newest) = (self.table.columns(), self.table.newest());
         let beats = async |table: String| {
             let select = format!(
-                "SELECT encode({k}::bytea, 'escape') AS key, encode({v}::bytea, 'hex') AS value FROM {table} WHERE {k} LIKE 'tidemark-%:beat'"
+                "SELECT encode({k}::bytea, 'escape') AS key, encode({v}::bytea, 'hex') AS value FROM {table} WHERE {k} LIKE 'tidemark-%:beat' {newest}"
             );
             self.rows(&select).await
         };
@@ -196,6 +197,16 @@ impl Inspected for Postgres {
             }
         }
         Ok(left)
+    }
+
+    /// A standby stops replaying until it can lock a table that was dropped, and then ends the session that is in its way.
+    async fn is_in_use(&self, mark: Mark) -> bool {
+        let locks = format!(
+            "SELECT pid FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE relation = to_regclass({}) AND datname = current_database() \
+             AND application_name <> current_setting('application_name')",
+            text(&self.table.beside(&mark.table()))
+        );
+        !self.table.is_owners && self.rows(&locks).await.is_ok_and(|rows| !rows.is_empty())
     }
 
     async fn sweep(&self, mark: Mark) -> Result<(), Refusal> {

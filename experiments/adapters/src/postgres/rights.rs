@@ -18,7 +18,7 @@ impl Postgres {
         )).await?;
         let name = &table.name;
         match (
-            about.is("is_standby", "t") || !self.has_subscriptions().await,
+            about.is("is_standby", "t") || self.optional(SUBSCRIBED).await?.is_empty(),
             table.is_owners,
         ) {
             (true, false) => {
@@ -81,7 +81,7 @@ impl Postgres {
         let schema = self.table.schema.get_or_init(|| schema);
         if let Some(slot) = self
             .optional(DECODED)
-            .await
+            .await?
             .first()
             .and_then(|row| row.text("slot_name"))
         {
@@ -89,8 +89,8 @@ impl Postgres {
                 "the logical replication slot {slot:?} {WOULD_GET_THE_TABLE}"
             ));
         }
-        let mut publications = self.optional(OF_ALL_TABLES).await;
-        let of_schemas = self.optional(OF_SCHEMAS).await.into_iter();
+        let mut publications = self.optional(OF_ALL_TABLES).await?;
+        let of_schemas = self.optional(OF_SCHEMAS).await?.into_iter();
         publications.extend(of_schemas.filter(|row| row.is("nspname", schema)));
         match publications.first().and_then(|row| row.text("pubname")) {
             Some(name) => refused(format!("the publication {name:?} {WOULD_GET_THE_TABLE}")),
@@ -101,7 +101,7 @@ impl Postgres {
     async fn may_use_table(&self, subscribers: usize) -> Result<(), Refusal> {
         let (name, oid) = (&self.table.name, self.table.oid());
         let columns = self.rows(&format!(
-            "SELECT nspname, attname, atttypid IN ('bytea'::regtype, 'text'::regtype, 'varchar'::regtype) AS fits, relpersistence, \
+            "SELECT nspname, attname, atttypid IN ('bytea'::regtype, 'text'::regtype, 'varchar'::regtype) AND atttypmod NOT BETWEEN 0 AND 103 AS fits, relpersistence, \
              EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indnatts = 1 AND indkey[0] = attnum) AS is_key, \
              (SELECT string_agg(r, ', ') FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) r WHERE NOT has_table_privilege(c.oid, r)) AS lacks, \
              (SELECT min(pubname::text) FROM pg_publication_tables WHERE schemaname = nspname AND tablename = relname) AS publication, \
@@ -123,7 +123,7 @@ impl Postgres {
             }
             _ => {
                 return refused(format!(
-                    "the table {name} is not for measurements; it must have only two columns of text or bytes, like {COLUMNS}"
+                    "the table {name} is not for measurements; it must have only two columns, each for 100 letters or bytes, like {COLUMNS}"
                 ));
             }
         };
@@ -167,14 +167,8 @@ impl Postgres {
             .collect())
     }
 
-    async fn has_subscriptions(&self) -> bool {
-        !self.optional(SUBSCRIBED).await.is_empty()
-    }
-
-    async fn optional(&self, select: &'static str) -> Vec<Row> {
-        let Ok(connection) = self.connection(Over::Any).await else {
-            return Vec::new();
-        };
+    async fn optional(&self, select: &'static str) -> Result<Vec<Row>, Refusal> {
+        let connection = self.connection(Over::Any).await?;
         let rows = self.if_told(&connection, select).await;
         self.idle.put(connection);
         rows

@@ -26,7 +26,9 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     let is_insecure = url.fragment.as_deref() == Some("insecure")
         || is(&["insecure"])? == Some(true)
         || get(&["sslcertreqs"]).is_some_and(|wanted| wanted.to_lowercase().ends_with("none"));
-    let has_s = url.scheme.starts_with("rediss") || url.scheme.starts_with("valkeys");
+    let has_s = ["rediss", "valkeys", "+ssl", "+tls"]
+        .iter()
+        .any(|it| url.scheme.contains(it));
     let file = |names| get(names).map(PathBuf::from);
     let ca = file(&["cacert", "sslcacerts"]);
     let mode = match is(&["ssl", "tls"])?.or((has_s || ca.is_some()).then_some(true)) {
@@ -83,6 +85,8 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
 pub(super) const SCHEMES: &[&str] = &[
     "redis",
     "rediss",
+    "redis+ssl",
+    "redis+tls",
     "valkey",
     "valkeys",
     "unix",

@@ -15,29 +15,42 @@ pub(super) async fn inspect(
     mut setup: Setup,
 ) -> anyhow::Result<Vec<Arc<dyn Followed>>> {
     let first = addresses.first().context("there is no server")?;
-    let is_sentinel = first.option("sentinel").is_some();
+    let is_sentinel = !first.login.options.is_empty();
     // What goes wrong here is told by the check of the servers.
-    let info = match is_sentinel {
-        true => Info::new(),
-        false => ask(first, &[b"INFO"])
-            .await
-            .map(Answer::info)
-            .unwrap_or_default(),
-    };
+    let mut info = Info::new();
+    for address in [&for_sentinel(first), first]
+        .into_iter()
+        .filter(|_| !is_sentinel)
+    {
+        if info.is_empty() {
+            info = ask(address, &[b"INFO"])
+                .await
+                .map(Answer::info)
+                .unwrap_or_default();
+        }
+    }
     let mode = info.get("redis_mode").or(info.get("server_mode"));
     let shards = match mode.map(String::as_str) {
-        Some("cluster") => shards(&addresses, &mut setup.notes).await?,
-        Some("sentinel") => vec![watched(&addresses, &mut setup.notes).await?],
-        _ if is_sentinel => vec![watched(&addresses, &mut setup.notes).await?],
+        Some("cluster") => shards(&addresses, &mut setup.down).await?,
+        Some("sentinel") => vec![watched(&addresses, &mut setup.down).await?],
+        _ if is_sentinel => vec![watched(&addresses, &mut setup.down).await?],
         _ => vec![addresses],
     };
     let (mut all, expiry) = (Vec::new(), setup.expiry);
     for shard in shards {
         let dial = |address| Ok(Redis::measured(address, expiry));
         all.push(store::inspect(shard, &setup, dial).await?);
-        setup.notes.clear();
+        setup.down.clear();
     }
     Ok(all)
+}
+
+/// The login in an address is that of the servers. A sentinel may need none, or its own.
+fn for_sentinel(address: &Address) -> Address {
+    let mut own = address.clone();
+    (own.login.user, own.login.is_user_doubtful) = (None, false);
+    own.login.password = Password::given(address.option("sentinelpassword").map(str::to_owned));
+    own
 }
 
 /// Asks a server that only tells where the others are.
@@ -51,17 +64,13 @@ async fn ask(address: &Address, words: &[&[u8]]) -> anyhow::Result<Answer> {
 }
 
 /// The primary and the replicas that the first sentinel knows that answers.
-async fn watched(sentinels: &[Address], notes: &mut Vec<String>) -> anyhow::Result<Vec<Address>> {
+async fn watched(sentinels: &[Address], down: &mut Vec<String>) -> anyhow::Result<Vec<Address>> {
     let mut last = anyhow!("there is no sentinel");
     for address in sentinels {
-        // The login in the address is that of the servers. A sentinel may need none, or its own.
-        let mut own = address.clone();
-        (own.login.user, own.login.is_user_doubtful) = (None, false);
-        own.login.password = Password::given(address.option("sentinelpassword").map(str::to_owned));
-        for sentinel in [&own, address] {
+        for sentinel in [&for_sentinel(address), address] {
             match ask(sentinel, &[b"SENTINEL", b"MASTERS"]).await {
                 Ok(primaries) => {
-                    return of_sentinel(sentinel, address, records(primaries), notes).await;
+                    return of_sentinel(sentinel, address, records(primaries), down).await;
                 }
                 Err(error) => last = error,
             }
@@ -77,7 +86,7 @@ async fn of_sentinel(
     sentinel: &Address,
     address: &Address,
     primaries: Vec<Info>,
-    notes: &mut Vec<String>,
+    down: &mut Vec<String>,
 ) -> anyhow::Result<Vec<Address>> {
     let get = |server: &Info, name: &str| server.get(name).cloned().unwrap_or_default();
     let wanted = address.option("master");
@@ -99,10 +108,10 @@ async fn of_sentinel(
             get(server, "port").parse().unwrap_or_default(),
         )
     };
-    let (down, up): (Vec<_>, Vec<_>) = replicas
+    let (gone, up): (Vec<_>, Vec<_>) = replicas
         .iter()
         .partition(|it| get(it, "flags").contains("down"));
-    notes.extend(down.into_iter().map(|it| left_out(&at(it))));
+    down.extend(gone.into_iter().map(|it| at(it).place()));
     let mut up: Vec<_> = up.into_iter().map(at).collect();
     up.sort_by_key(Address::place);
     Ok([vec![at(primary)], up].concat())
@@ -118,7 +127,7 @@ fn records(answer: Answer) -> Vec<Info> {
 }
 
 /// Each primary of a cluster with its replicas: those that are listed, or all if no replica is.
-async fn shards(listed: &[Address], notes: &mut Vec<String>) -> anyhow::Result<Vec<Vec<Address>>> {
+async fn shards(listed: &[Address], down: &mut Vec<String>) -> anyhow::Result<Vec<Vec<Address>>> {
     let mut known = Vec::new();
     for address in listed {
         let Ok(nodes) = ask(address, &[b"CLUSTER", b"NODES"]).await else {
@@ -147,7 +156,7 @@ async fn shards(listed: &[Address], notes: &mut Vec<String>) -> anyhow::Result<V
             let (host, port) = place.context("the cluster names a node without an address")?;
             let address = listed[0].beside(host, port.parse()?);
             match node.is("fail") {
-                true => notes.push(left_out(&address)),
+                true => down.push(address.place()),
                 false => nodes.push((node, address)),
             }
         }
@@ -225,13 +234,6 @@ fn slot(tag: &str) -> u16 {
     let shift = |crc: u16, _| (crc << 1) ^ if crc >> 15 == 1 { 0x1021 } else { 0 };
     let add = |crc: u16, byte: u8| (0..8).fold(crc ^ (u16::from(byte) << 8), shift);
     tag.bytes().fold(0, add) % 16_384
-}
-
-fn left_out(address: &Address) -> String {
-    format!(
-        "{} was not measured: the store says that it is down.",
-        address.place()
-    )
 }
 
 const ANSWERED_WITHIN: Duration = Duration::from_secs(5);

@@ -29,6 +29,12 @@ pub(super) fn text(measuring: &Measuring, shards: &[Arc<dyn Followed>]) -> Strin
                 about.join("; ")
             ));
         }
+        lines.extend(
+            survey
+                .down
+                .iter()
+                .map(|place| format!("leave out  {place}, which is down")),
+        );
         let (rate, length) = (number(writes(measuring, place)), measuring.length);
         lines.push(format!(
             "\nIt would write {rate} times a second for {length}, to {}.",
@@ -57,6 +63,7 @@ pub(super) fn json(measuring: &Measuring, shards: &[Arc<dyn Followed>]) -> Strin
             "writes": survey.intent,
             "writes_per_second": writes(measuring, place),
             "other_measurements": others,
+            "down": survey.down,
             "notes": survey.notes,
         })
     });
@@ -74,7 +81,7 @@ fn about(facts: &Facts) -> String {
         Role::Primary => "primary",
         Role::Replica => "replica",
         Role::Subscriber => "logical subscriber",
-        Role::Any => "server",
+        Role::Detached | Role::Any => "server",
     };
     let parts = [
         Some(format!("{} {role}", facts.version).trim().to_owned()),

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_proto::clock::Clock;
-use tidemark_report::replicas::{Failure, Own, Replica, Server};
+use tidemark_report::replicas::{Failure, Own, Replica, Server, Trouble, TroubleKind};
 use tidemark_store::store::{Calls, Facts, Followed, Role, Sight};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -128,7 +128,9 @@ impl Following {
                 let is_unique =
                     |name: &String| names.iter().flatten().filter(|it| *it == name).count() == 1;
                 if names.len() > 1 {
-                    let name = trail.facts.name.clone().filter(is_unique);
+                    let is_primary = trail.facts.identity == survey.servers[0].behind[0].identity;
+                    let name = is_primary.then(|| "the primary".to_owned());
+                    let name = name.or(trail.facts.name.clone().filter(is_unique));
                     server.name += &format!(" ({})", name.unwrap_or(format!("server {place}")));
                 }
                 trail.own.sort_by(f64::total_cmp);
@@ -148,6 +150,18 @@ impl Following {
                 });
             }
         }
+        replicas.extend(survey.down.iter().map(|place| Replica {
+            server: Server {
+                address: place.clone(),
+                name: place.clone(),
+                ..Server::default()
+            },
+            trouble: Some(Trouble {
+                kind: TroubleKind::Unreachable,
+                words: "is down, and was not measured".to_owned(),
+            }),
+            ..Replica::default()
+        }));
         let primary = self.server(
             0,
             &survey.servers[0].behind[0],
@@ -199,25 +213,48 @@ impl Shared {
     async fn read(self: Arc<Self>, place: usize) {
         let ((server, trails), mut beats) = (&self.addresses[place], self.beats.subscribe());
         loop {
-            let sight = self.store.look(*server, self.clock).await;
+            let is_answered = self.round(*server, trails).await;
             let pause = {
-                let (beats, mut trails) = (beats.borrow_and_update(), locked(trails));
-                match &sight {
-                    Ok(sight) => saw(&mut trails, &beats, sight),
-                    Err(_) => trails.iter_mut().for_each(Trail::failed),
-                }
+                let (beats, trails) = (beats.borrow_and_update(), locked(trails));
                 let awaited = trails.iter().filter_map(|trail| trail.awaited(&beats));
                 let youngest = awaited.map(|beat| beat.acknowledged).max();
-                // The connections take turns, so each server behind a balancer gets only a part of the reads.
-                let parts = 2 * trails.len().max(1) as u32 - 1;
-                youngest.map(|at| pause(self.clock.elapsed().saturating_sub(at)) / parts)
+                youngest.map(|at| pause(self.clock.elapsed().saturating_sub(at)))
             };
             match pause {
-                _ if sight.is_err() => sleep(AFTER_FAILURE).await,
+                _ if !is_answered => sleep(AFTER_FAILURE).await,
                 Some(Duration::ZERO) => {}
                 pause => drop(timeout(pause.unwrap_or(LONGEST_REST), beats.changed()).await),
             }
         }
+    }
+
+    /// Reads until every server behind an address has answered that has a heartbeat to show. Returns `false` if none has.
+    async fn round(&self, server: usize, trails: &Mutex<Vec<Trail>>) -> bool {
+        let (begun, mut is_answered) = (self.clock.elapsed(), false);
+        let tries = if locked(trails).len() > 1 {
+            READS_A_ROUND
+        } else {
+            1
+        };
+        for left in (0..tries).rev() {
+            let sight = self.store.look(server, self.clock).await;
+            let (beats, mut trails) = (self.beats.borrow(), locked(trails));
+            if let Ok(sight) = &sight {
+                saw(&mut trails, &beats, sight);
+                is_answered = true;
+            }
+            let is_missed = |trail: &&mut Trail| {
+                !trail.has_answered_since(begun)
+                    && (trail.awaited(&beats).is_some() || !is_answered)
+            };
+            let mut missed = trails.iter_mut().filter(is_missed).peekable();
+            if missed.peek().is_none() {
+                break;
+            } else if left == 0 {
+                missed.for_each(Trail::failed);
+            }
+        }
+        is_answered
     }
 
     async fn ask(self: Arc<Self>, server: usize) {
@@ -233,6 +270,17 @@ impl Shared {
             let Some(mut facts) = self.store.facts(server).await else {
                 continue;
             };
+            let before = &self.store.survey().servers[0].behind[0];
+            if server == 0
+                && (facts.role == Role::Replica && before.role != Role::Replica
+                    || facts.read_only.is_some())
+            {
+                for (_, trails) in &self.addresses {
+                    locked(trails)
+                        .iter_mut()
+                        .for_each(|trail| trail.has_failed_over = true);
+                }
+            }
             let Some((_, trails)) = self.addresses.iter().find(|(number, _)| *number == server)
             else {
                 continue;
@@ -293,6 +341,8 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 pub(super) const BEATS_PER_SECOND: f64 = 10.0;
+/// Behind a balancer, the connections take turns. This many reads use each of them.
+const READS_A_ROUND: usize = 12;
 const AFTER_FAILURE: Duration = Duration::from_millis(100);
 const LONGEST_REST: Duration = Duration::from_secs(1);
 const ASK_EVERY: Duration = Duration::from_millis(970);

@@ -116,10 +116,7 @@ pub(super) fn text(figures: &Figures, servers: &Servers) -> String {
     gauge(
         "replica_following",
         "Whether a replica showed every write.",
-        each(
-            &|it| Some(u8::from(it.trouble.is_none() && it.lag.is_some()).into()),
-            "",
-        ),
+        each(&|it| Some(u8::from(it.is_following()).into()), ""),
     );
     gauge(
         "replica_failed_ratio",

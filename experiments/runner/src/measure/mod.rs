@@ -91,7 +91,7 @@ impl Measuring {
         let mut has_measured = false;
         while !progress.is_stopped() {
             let begun = Clock::start();
-            if let Err(error) = self.run_on(terms, out, how) {
+            if let Err(error) = self.run_unless(progress, terms, out, how) {
                 let is_judged = matches!(Class::of(&error), Class::Missed | Class::Untold);
                 if !is_judged && !has_measured || self.denied().is_some() {
                     return Err(error);
@@ -113,6 +113,17 @@ impl Measuring {
 
     /// Like [`Measuring::run`], on these terms.
     pub fn run_on(&self, terms: &Terms, out: &Path, how: Say) -> anyhow::Result<Milestone> {
+        self.run_unless(&Progress::default(), terms, out, how)
+    }
+
+    /// Measures, unless `outer` is stopped during the checks.
+    fn run_unless(
+        &self,
+        outer: &Progress,
+        terms: &Terms,
+        out: &Path,
+        how: Say,
+    ) -> anyhow::Result<Milestone> {
         let down = |error| self.publish(&metrics::down()).and(Err(error));
         let runtime = runtime()?;
         let shards = match self.inspect(terms, &runtime) {
@@ -123,8 +134,25 @@ impl Measuring {
         let places: Vec<_> = (0..survey.servers.len())
             .map(|it| survey.name(it))
             .collect();
-        let sweep = Draft::inner("measure", PLAN, &self.sets(&places))?.sweep("real")?;
+        let mut sets = self.sets(&places);
+        if shards.len() > 1 {
+            sets.push(
+                "question=\"How long until a write to a shard can be read from its replicas?\""
+                    .to_owned(),
+            );
+        }
+        let sweep = Draft::inner("measure", PLAN, &sets)?.sweep("real")?;
         let notes = shards.iter().flat_map(|shard| shard.survey().notes.clone());
+        let alone = shards
+            .iter()
+            .map(|shard| shard.survey())
+            .filter(|it| it.servers.len() == 1);
+        let notes = notes.chain(alone.map(|it| {
+            format!(
+                "No replica of {} was measured, so it was read itself.",
+                it.name(0)
+            )
+        }));
         let sharded = (shards.len() > 1).then(|| {
             format!("The lag covers all {} shards. Stale reads, latency and goals cover only that of {}.", shards.len(), places[0])
         });
@@ -139,6 +167,9 @@ impl Measuring {
             .with_context(|| out.display().to_string())
             .class(Class::File)?;
         let progress = stopped_by_ctrlc()?;
+        if outer.is_stopped() {
+            return Ok(Milestone::Interrupted);
+        }
         let running = Running {
             runtime,
             shards,
@@ -151,12 +182,12 @@ impl Measuring {
         let begun = Folder::create(out, &sweep.name, RUNNING, plan, goals, self.replay(terms));
         let begun = begun.class(Class::File)?;
         let folder = begun.0.clone();
+        let mut cleaned = Ok(());
         let ended = run_one(
             &mut |run, folder, _| {
-                running
-                    .run(run, folder, terms.patience(), &mut servers)
-                    .class(Class::Cluster)
-                    .map(Into::into)
+                let ended;
+                (ended, cleaned) = running.run(run, folder, terms.patience(), &mut servers)?;
+                Ok(ended.into())
             },
             begun,
             out,
@@ -170,6 +201,11 @@ impl Measuring {
             |_| metrics::down(),
             |figures| metrics::text(&figures, &servers),
         ))?;
+        let ended = match (cleaned, ended) {
+            (Ok(()), ended) => ended,
+            (Err(left), Ok(_)) => Err(left).class(Class::Cluster),
+            (Err(left), Err(error)) => Err(anyhow!("{error:#}; {left:#}")).class(Class::Cluster),
+        };
         match (self.denied(), ended) {
             (Some(denied), Err(error)) => Err(anyhow!("{error:#}; {denied}")).class(Class::Cluster),
             (Some(denied), Ok(_)) => Err(anyhow!(denied)).class(Class::Cluster),
@@ -309,21 +345,39 @@ impl Terms {
     }
 }
 
-/// Fails unless every replica has shown the writes.
+/// Fails unless the lag of every replica is known.
 fn followed(servers: &Servers) -> anyhow::Result<()> {
     for replica in &servers.replicas {
         let name = &replica.server.name;
         if let Some(trouble) = &replica.trouble {
             let class = match trouble.kind {
                 TroubleKind::Foreign => Class::Cluster,
-                TroubleKind::StandsStill | TroubleKind::Unreachable | TroubleKind::Behind => {
-                    Class::Untold
-                }
+                TroubleKind::StandsStill
+                | TroubleKind::Unreachable
+                | TroubleKind::FailedOver
+                | TroubleKind::Behind => Class::Untold,
             };
             return Err(anyhow!("{name} {}", trouble.words)).class(class);
         }
     }
-    Ok(())
+    if let Some(primary) = servers
+        .primaries
+        .iter()
+        .skip(1)
+        .find(|it| 100 * it.failed > it.operations)
+    {
+        let failed = anyhow!(
+            "the measurement is incomplete: more than 1% of its writes to {} failed",
+            primary.name
+        );
+        return Err(failed).class(Class::Untold);
+    }
+    let untold = "too few writes could be followed to tell the lag of every replica";
+    servers
+        .wait_ms()
+        .map(drop)
+        .context(untold)
+        .class(Class::Untold)
 }
 
 const PLAN: &str = include_str!("plan.toml");

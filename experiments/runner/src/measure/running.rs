@@ -4,7 +4,6 @@
 
 use super::follow::Following;
 use super::trail::Patience;
-use anyhow::Context as _;
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -34,14 +33,14 @@ impl Running {
         shards.try_for_each(|shard| self.runtime.block_on(shard.prepare()))
     }
 
-    /// Measures, and adds what it finds out about the servers to `servers`.
+    /// Measures, and adds what it finds out about the servers to `servers`. Returns how it ended, and whether it has cleaned up.
     pub(super) fn run(
         &self,
         run: &Run,
         folder: &Folder,
         patience: Patience,
         servers: &mut Servers,
-    ) -> anyhow::Result<Milestone> {
+    ) -> anyhow::Result<(Milestone, anyhow::Result<()>)> {
         let mut recorder = Recorder::create(folder)?;
         recorder.flush_often();
         let recorder = Arc::new(Mutex::new(Some(recorder)));
@@ -88,10 +87,7 @@ impl Running {
             .take();
         recorder.map_or(Ok(()), Recorder::close)?;
         folder.write_servers(servers)?;
-        cleaned.context(
-            "what the measurement wrote could not be removed; the next measurement will do that",
-        )?;
-        Ok(ended)
+        Ok((ended, cleaned))
     }
 
     /// Waits for the end of the load, or until the run is to stop.

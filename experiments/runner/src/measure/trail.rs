@@ -21,6 +21,8 @@ pub(super) struct Trail {
     pub(super) facts: Facts,
     /// Whether it gets its writes from none of the listed servers.
     pub(super) is_stranger: bool,
+    /// Whether the primary has changed. Writes that it had acknowledged may be lost then.
+    pub(super) has_failed_over: bool,
     /// The place of the first heartbeat that it has not shown.
     next: usize,
     /// The greatest number that it has shown.
@@ -62,6 +64,10 @@ impl Trail {
         beats.get(self.next).copied()
     }
 
+    pub(super) fn has_answered_since(&self, time: Duration) -> bool {
+        self.read >= time
+    }
+
     pub(super) fn has_failed(&self) -> bool {
         self.has_failed
     }
@@ -80,7 +86,7 @@ impl Trail {
                 self.give_up(beat);
                 continue;
             }
-            let is_at_once = at_least.is_zero() && at_most < AT_ONCE;
+            let is_at_once = at_least.is_zero() && at_most < CLOSE_ENOUGH;
             self.times.push(time(
                 if is_at_once { Duration::ZERO } else { at_most },
                 false,
@@ -132,6 +138,10 @@ impl Trail {
         {
             return trouble(TroubleKind::StandsStill, format!("stands still: {why}"));
         }
+        if self.has_failed_over && overdue.min(now.saturating_sub(self.advanced)) > SILENT_FOR {
+            let words = "has not shown the last writes before a failover, which may have lost them";
+            return trouble(TroubleKind::FailedOver, words.to_owned());
+        }
         let is_over = waited >= patience.at_most;
         let is_long = |time, limit| is_over || time > limit && !patience.is_asked_for;
         if self.is_stranger && self.shown.is_none() && is_long(overdue, STRANGER_FOR) {
@@ -167,6 +177,9 @@ impl Trail {
 
     /// Returns the lag, and of how many heartbeats it is not known. Of those that were not shown, it is known how long they took at least.
     pub(super) fn end(mut self, beats: &[Beat]) -> (Option<Lag>, u64) {
+        if self.has_failed_over {
+            self.read = Duration::ZERO;
+        }
         while let Some(beat) = self.awaited(beats) {
             self.give_up(beat);
         }
@@ -211,8 +224,9 @@ fn time(time: Duration, is_lower_bound: bool) -> Time {
     Time { ms, is_lower_bound }
 }
 
-/// A write that the first read returns within this time has no lag.
+/// Timers are too coarse for a shorter pause.
 const AT_ONCE: Duration = Duration::from_millis(1);
+/// A write that the first read returns within this time has no lag.
 const CLOSE_ENOUGH: Duration = Duration::from_millis(5);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 const SILENT_FOR: Duration = Duration::from_secs(5);

@@ -101,13 +101,16 @@ impl Address {
         }
         let url = Url::parse(text).ok_or_else(unknown)?;
         let url = Arc::new(url.map_err(|why| example(&why))?);
-        // SQLAlchemy adds the name of a driver, as in `mysql+pymysql`.
-        let names = [
-            &*url.scheme,
-            url.scheme.split('+').next().unwrap_or_default(),
-        ];
         let of = |name| dialects().iter().find(|it| it.schemes.contains(&name));
-        let dialect = names.into_iter().find_map(of).ok_or_else(unknown)?;
+        // SQLAlchemy adds the name of a driver, as in `mysql+pymysql`.
+        let is_driver = |(_, end): &(&str, &str)| !end.contains("ssl") && !end.contains("tls");
+        let driven = url
+            .scheme
+            .split_once('+')
+            .filter(is_driver)
+            .and_then(|(name, _)| of(name));
+        let driven = driven.filter(|dialect| dialect.system.has_databases);
+        let dialect = of(&url.scheme).or(driven).ok_or_else(unknown)?;
         let all = (dialect.read)(&url).map_err(refuse)?;
         if all.is_empty() {
             return Err(example(NO_HOST));
@@ -208,6 +211,11 @@ impl Address {
     #[doc(hidden)]
     pub fn host(&self) -> &str {
         self.host.trim_matches(['[', ']'])
+    }
+
+    #[doc(hidden)]
+    pub fn is_listed(&self) -> bool {
+        self.is_listed
     }
 
     #[doc(hidden)]

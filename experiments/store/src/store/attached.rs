@@ -3,11 +3,11 @@
 use super::facts::{Facts, Role};
 use super::followed::{Followed, Inspected, Over, Sight, Survey};
 use super::gate::{Errand, Gate, Usage};
-use super::mark::{BEAT, beat, read_beat};
+use super::mark::{BEAT, Mark, beat, read_beat};
 use super::register::late;
 use super::survey::{cannot, tried};
 use super::{Attached, Soon, Store};
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,6 +23,8 @@ pub(super) struct Servers<S>(Arc<Shared<S>>);
 struct Shared<S> {
     all: Vec<(S, Arc<Gate>)>,
     survey: Survey,
+    mark: Mark,
+    /// What its keys begin with.
     prefix: String,
     written: Mutex<BTreeSet<Bytes>>,
     /// Whether the primary has become a replica. Some replicas take writes all the same, which breaks their replication.
@@ -31,12 +33,17 @@ struct Shared<S> {
 
 impl<S: Inspected> Servers<S> {
     /// Each server comes with the number of connections that its check has opened.
-    pub(super) fn new(servers: Vec<(S, usize)>, survey: Survey, prefix: String) -> Self {
+    pub(super) fn new(
+        servers: Vec<(S, usize)>,
+        survey: Survey,
+        (mark, prefix): (Mark, String),
+    ) -> Self {
         let all = servers.into_iter().zip(&survey.servers);
         let all = all.map(|((server, opened), it)| (server, Gate::new(it.connections, opened)));
         Self(Arc::new(Shared {
             all: all.collect(),
             survey,
+            mark,
             prefix,
             written: Mutex::default(),
             is_demoted: AtomicBool::new(false),
@@ -51,7 +58,9 @@ impl<S: Inspected> Servers<S> {
     ) -> Soon<Result<T, Refusal>> {
         let (shared, call) = (Arc::clone(&self.0), call(Arc::clone(&self.0)));
         let call = async move {
-            if matches!(errand, Errand::Write) && shared.is_demoted.load(Ordering::Relaxed) {
+            if matches!(errand, Errand::Write | Errand::Beat)
+                && shared.is_demoted.load(Ordering::Relaxed)
+            {
                 return Err(Refusal::new(Code::FailedPrecondition, DEMOTED));
             }
             call.await
@@ -78,6 +87,19 @@ impl<S: Inspected> Shared<S> {
         now.read_only.is_some() || now.role == Role::Replica && before.role != Role::Replica
     }
 
+    /// Fails if somebody holds what a measurement wrote, at any server.
+    async fn is_free(&self, mark: Mark) -> anyhow::Result<()> {
+        for (number, (server, _)) in self.all.iter().enumerate() {
+            let is_in_use = timeout(ASKED_WITHIN, server.is_in_use(mark)).await == Ok(true);
+            ensure!(
+                !is_in_use,
+                "somebody at {} has a lock on its table, perhaps a backup",
+                self.survey.name(number)
+            );
+        }
+        Ok(())
+    }
+
     /// Cleans the primary, and each replica that has become one.
     async fn clean(&self) -> anyhow::Result<()> {
         for (_, gate) in &self.all {
@@ -87,11 +109,15 @@ impl<S: Inspected> Shared<S> {
         if keys.is_empty() {
             return Ok(());
         }
+        self.is_free(self.mark).await?;
         let servers = self.all.iter().zip(&self.survey.servers);
         let mut servers = servers.map(|((server, _), surveyed)| (server, surveyed));
         let (first, surveyed) = servers.next().expect("there is a server");
         let primary = match tried(&surveyed.address, first.facts(Over::Any)).await {
-            Ok(now) if self.is_no_longer_primary(&now) => Err(anyhow!(DEMOTED)),
+            Ok(now) if self.is_no_longer_primary(&now) => {
+                self.is_demoted.store(true, Ordering::Relaxed);
+                Err(anyhow!(DEMOTED))
+            }
             Ok(_) => Ok(first),
             Err(error) => Err(error),
         };
@@ -106,9 +132,13 @@ impl<S: Inspected> Shared<S> {
             Err(error) => Err(error),
         };
         for (server, surveyed) in servers.filter(|_| !is_there || S::PROMOTION_IS_FINAL) {
+            if S::IS_SYMMETRIC && cleaned.is_err() {
+                cleaned = tried(&surveyed.address, server.sweep(self.mark)).await;
+            }
             let now = timeout(ASKED_WITHIN, server.facts(Over::Any)).await;
             let is_promoted = matches!(now, Ok(Ok(now)) if now.role == Role::Primary)
-                && (surveyed.behind.iter()).all(|before| before.role == Role::Replica);
+                && (surveyed.behind.iter())
+                    .all(|before| matches!(before.role, Role::Replica | Role::Detached));
             if is_promoted {
                 let before = cleaned.or_else(|error| if is_there { Err(error) } else { Ok(()) });
                 cleaned = before.and(clean(server).await);
@@ -153,7 +183,11 @@ impl<S: Inspected> Store for Servers<S> {
 impl<S: Inspected> Attached for Servers<S> {
     fn clean(&self) -> Soon<anyhow::Result<()>> {
         let shared = Arc::clone(&self.0);
-        Box::pin(async move { shared.clean().await })
+        let left = format!(
+            "what {} wrote could not be removed, which the next measurement will do",
+            shared.mark
+        );
+        Box::pin(async move { shared.clean().await.context(left) })
     }
 }
 
@@ -182,13 +216,13 @@ impl<S: Inspected> Followed for Servers<S> {
 
     fn beat(&self, number: u64) -> Soon<Result<(), Refusal>> {
         let key = self.0.own(BEAT.as_bytes());
-        self.pass((0, Errand::Write, BEATEN_WITHIN), |shared| async move {
+        self.pass((0, Errand::Beat, BEATEN_WITHIN), |shared| async move {
             shared.all[0].0.write(&key, beat(number)).await
         })
     }
 
     fn look(&self, server: usize, clock: Clock) -> Soon<Result<Sight, Refusal>> {
-        self.pass((server, Errand::Read, ASKED_WITHIN), |shared| async move {
+        self.pass((server, Errand::Look, ASKED_WITHIN), |shared| async move {
             let (key, began) = (shared.prefix.clone() + BEAT, clock.elapsed());
             let (identity, value) = shared.all[server].0.look(key.as_bytes()).await?;
             let number = value.as_deref().and_then(read_beat);
@@ -229,7 +263,11 @@ impl<S: Inspected> Followed for Servers<S> {
             for left in now.unwrap_or_default() {
                 if before.contains(&left) && left.has_ended() {
                     let what = format!("an earlier measurement has left ({})", left.mark);
-                    notes.push(match tried(address, primary.sweep(left.mark)).await {
+                    let swept = match shared.is_free(left.mark).await {
+                        Ok(()) => tried(address, primary.sweep(left.mark)).await,
+                        held => held,
+                    };
+                    notes.push(match swept {
                         Ok(()) => format!("Removed what {what}."),
                         Err(error) => format!("Could not remove what {what}: {error}."),
                     });

@@ -41,6 +41,8 @@ pub struct Facts {
 pub enum Role {
     Primary,
     Replica,
+    /// It tries to follow a server that it does not reach. It is a replica, or a primary that nobody has stopped after a failover.
+    Detached,
     /// It takes writes of its own, and gets those of some tables from another server.
     Subscriber,
     /// It is one of equal servers, or its role is not known.
@@ -77,6 +79,13 @@ impl Facts {
         let is_mutual = |other: &&Self| self.follows(other) && other.follows(self);
         if self.role == Role::Replica && !others.iter().any(is_mutual) {
             return Some("it is a replica; list its primary first".to_owned());
+        }
+        let is_followed = others.iter().any(|other| other.follows(self));
+        let follows_another = others.iter().any(|other| !other.sources.is_empty());
+        let is_stopped_replica =
+            self.role == Role::Any && self.stopped.is_some() && self.position.is_some();
+        if !is_followed && (self.role == Role::Detached || is_stopped_replica && follows_another) {
+            return Some("it is set up as a replica, and no listed server is known to follow it; list the primary first".to_owned());
         }
         self.read_only.clone()
     }

@@ -37,8 +37,8 @@ pub struct Setup {
     pub schema: Option<String>,
     /// A table that the owner has made.
     pub table: Option<String>,
-    /// What people should know of how the servers were found.
-    pub notes: Vec<String>,
+    /// The servers that the store has named as down.
+    pub down: Vec<String>,
 }
 
 /// What the check of a primary and its replicas has found.
@@ -50,21 +50,26 @@ pub struct Survey {
     pub intent: String,
     /// What other measurements have in the store.
     pub leftovers: Vec<Leftover>,
+    /// The servers of a list or a cluster that are down, and so are not measured.
+    pub down: Vec<String>,
     /// What people should know besides.
     pub notes: Vec<String>,
 }
 
 impl Survey {
-    /// Names a server by its place, and by its database too if a pooler has several servers at that place.
+    /// Names a server by its place. If a pooler has several servers there, it adds the database, or else the server's number.
     pub fn name(&self, server: usize) -> String {
         let address = &self.servers[server].address;
-        let same = self
-            .servers
-            .iter()
-            .filter(|it| it.address.place() == address.place());
-        match &address.login.database {
-            Some(database) if same.count() > 1 => format!("{}/{database}", address.place()),
-            _ => address.place(),
+        let (place, database) = (address.place(), &address.login.database);
+        let same = || self.servers.iter().filter(|it| it.address.place() == place);
+        let is_unique = same()
+            .filter(|it| it.address.login.database == *database)
+            .count()
+            == 1;
+        match database {
+            _ if same().count() == 1 => place,
+            Some(database) if is_unique => format!("{place}/{database}"),
+            _ => format!("{place}#{}", server + 1),
         }
     }
 }
@@ -111,6 +116,9 @@ pub trait Inspected: Server {
     /// Whether a replica that was promoted never goes on with the log of its old primary. Only then can it be cleaned apart.
     const PROMOTION_IS_FINAL: bool = true;
 
+    /// Whether every server takes writes, so that another can clean up if the first one is gone.
+    const IS_SYMMETRIC: bool = false;
+
     /// Logs in if necessary, and asks the server about itself.
     fn facts(&self, over: Over) -> impl Future<Output = Result<Facts, Refusal>> + Send;
     /// Closes all idle connections but one.
@@ -135,7 +143,11 @@ pub trait Inspected: Server {
     fn leftovers(&self) -> impl Future<Output = Result<Vec<Leftover>, Refusal>> + Send {
         ready(Ok(Vec::new()))
     }
-    /// Removes what another measurement wrote.
+    /// Whether removing what a measurement wrote would hold up somebody who uses this server.
+    fn is_in_use(&self, _: Mark) -> impl Future<Output = bool> + Send {
+        ready(false)
+    }
+    /// Removes what a measurement wrote, without knowing its keys.
     fn sweep(&self, _: Mark) -> impl Future<Output = Result<(), Refusal>> + Send {
         ready(Ok(()))
     }

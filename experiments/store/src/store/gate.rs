@@ -15,6 +15,8 @@ pub(super) struct Gate {
     /// A call holds a permit until the server has answered, even after its timeout. A stalled server may keep a closed connection's
     /// seat, so replacing that connection would take more and more of them.
     permits: Semaphore,
+    /// One more for heartbeats, since their time in a queue would count as lag.
+    reserved: Semaphore,
     /// Calls in progress hold read locks. Cleaning waits for them, or a late write would bring its key back.
     calls: Arc<RwLock<()>>,
     /// Gives up the calls that are still unanswered when the measurement is over.
@@ -44,6 +46,10 @@ pub struct Calls {
 pub(super) enum Errand {
     Read,
     Write,
+    /// Reads the heartbeat.
+    Look,
+    /// Writes the heartbeat.
+    Beat,
     /// A question about the server itself. It is not counted.
     Ask,
 }
@@ -53,16 +59,19 @@ struct State {
     usage: Usage,
     /// When the server last answered.
     answered: Duration,
+    /// How many calls may pass at once by now.
+    allowed: usize,
 }
 
 impl Gate {
     /// `opened` connections were open at once during the check.
     pub(super) fn new(most: usize, opened: usize) -> Arc<Self> {
-        let mut state = State::default();
-        state.usage.connections = opened;
+        let (mut state, reserved) = (State::default(), usize::from(most > 1));
+        (state.usage.connections, state.allowed) = (opened, most.min(AT_FIRST));
         Arc::new(Self {
             most,
-            permits: Semaphore::new(most),
+            permits: Semaphore::new(most.min(AT_FIRST) - reserved),
+            reserved: Semaphore::new(reserved),
             calls: Arc::default(),
             ended: CancellationToken::new(),
             clock: Clock::start(),
@@ -85,11 +94,24 @@ impl Gate {
         let gate = Arc::clone(&self);
         let work = self.ended.clone().run_until_cancelled_owned(async move {
             let _in_progress = in_progress;
-            let Ok(_permit) = timeout(within / 2, gate.permits.acquire()).await else {
-                let busy = format!("it answered on none of its {} connections", gate.most);
+            let permit = async {
+                tokio::select! {
+                    biased;
+                    permit = gate.reserved.acquire(), if matches!(errand, Errand::Look | Errand::Beat) => permit,
+                    permit = gate.permits.acquire() => permit,
+                }
+            };
+            let (mut permit, asked) = (std::pin::pin!(permit), gate.clock.elapsed());
+            let mut taken = timeout(WIDENED_AFTER, &mut permit).await;
+            if taken.is_err() {
+                gate.widen(asked);
+                taken = timeout(within / 2, permit).await;
+            }
+            let Ok(_permit) = taken else {
+                let busy = "it answered on none of its connections";
                 return Err(Refusal::new(Code::ResourceExhausted, busy));
             };
-            let in_use = gate.most - gate.permits.available_permits();
+            let in_use = gate.in_use();
             let answer = call.await;
             let mut state = gate.state();
             state.usage.connections = state.usage.connections.max(in_use);
@@ -107,14 +129,15 @@ impl Gate {
     /// Whether the server answers, but so slowly that all connections are in use. A server that does not answer at all is not
     /// spared: calls to it fail without reaching it, and must be counted.
     pub(super) fn is_slow(&self) -> bool {
+        let state = self.state();
         self.permits.available_permits() == 0
-            && self.clock.elapsed() < self.state().answered + STALLED_AFTER
+            && state.allowed == self.most
+            && self.clock.elapsed() < state.answered + STALLED_AFTER
     }
 
     pub(super) fn usage(&self) -> Usage {
         let mut usage = self.state().usage.clone();
-        let in_use = self.most - self.permits.available_permits();
-        usage.connections = usage.connections.max(in_use);
+        usage.connections = usage.connections.max(self.in_use());
         usage
     }
 
@@ -127,11 +150,25 @@ impl Gate {
         }
     }
 
+    /// Allows one more connection if the server has answered since this time. More of them would not help one that stalls.
+    fn widen(&self, since: Duration) {
+        let mut state = self.state();
+        if state.allowed < self.most && state.answered > since {
+            state.allowed += 1;
+            self.permits.add_permits(1);
+        }
+    }
+
+    fn in_use(&self) -> usize {
+        let state = self.state();
+        state.allowed - self.permits.available_permits() - self.reserved.available_permits()
+    }
+
     fn count(&self, errand: Errand, refusal: Option<&Refusal>) {
         let usage = &mut self.state().usage;
         let calls = match errand {
-            Errand::Read => &mut usage.reads,
-            Errand::Write => &mut usage.writes,
+            Errand::Read | Errand::Look => &mut usage.reads,
+            Errand::Write | Errand::Beat => &mut usage.writes,
             Errand::Ask => return,
         };
         calls.count += 1;
@@ -149,5 +186,8 @@ impl Gate {
     }
 }
 
+/// A near server never needs more connections, and those behind a pooler may be scarce.
+const AT_FIRST: usize = 5;
+const WIDENED_AFTER: Duration = Duration::from_millis(20);
 const STALLED_AFTER: Duration = Duration::from_millis(500);
 const MOST_ERRORS: usize = 16;

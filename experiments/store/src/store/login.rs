@@ -80,7 +80,7 @@ impl Address {
     ) -> Result<C, Refusal> {
         let refuse = |why: String| Refusal::new(Code::FailedPrecondition, why);
         let denied = |why: &str| refuse(format!("the login was refused: {why}"));
-        let (place, password) = (self.place(), self.login.password.current());
+        let (place, password) = (self.place(), self.secret());
         let turn = Arc::clone(&self.logins.all().entry(place.clone()).or_default().turn);
         let _turn = match password {
             Some(_) => Some(turn.lock().await),
@@ -90,23 +90,37 @@ impl Address {
         if let Some((_, why)) = before.filter(|(refused, _)| Some(refused) == password.as_ref()) {
             return Err(denied(&why));
         }
-        attempt(password.clone()).await.map_err(|why| match why {
-            NoLogin::Denied(why) => {
-                let denial = password.map(|password| (password, why.clone()));
-                self.logins.all().entry(place).or_default().denial = denial;
-                denied(&why)
-            }
-            NoLogin::Failed(why) => refuse(why),
-        })
+        attempt(password.clone().filter(|_| !self.login.is_user_doubtful))
+            .await
+            .map_err(|why| match why {
+                NoLogin::Denied(why) => {
+                    if let Some(password) = password {
+                        self.logins.all().entry(place).or_default().denial =
+                            Some((password, why.clone()));
+                    }
+                    denied(&why)
+                }
+                NoLogin::Failed(why) => refuse(why),
+            })
     }
 
     /// The server that has refused the current password, and its words.
     pub fn denial(&self) -> Option<(String, String)> {
-        let password = self.login.password.current()?;
+        let password = self.secret()?;
         self.logins.all().iter().find_map(|(place, state)| {
             let (refused, why) = state.denial.as_ref()?;
             (*refused == password).then(|| (place.clone(), why.clone()))
         })
+    }
+
+    /// The current password, or the word that may be one.
+    fn secret(&self) -> Option<String> {
+        let word = self
+            .login
+            .user
+            .clone()
+            .filter(|_| self.login.is_user_doubtful);
+        word.or_else(|| self.login.password.current())
     }
 
     /// Notes that what stands for the user is no password.

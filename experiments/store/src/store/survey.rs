@@ -24,9 +24,22 @@ pub async fn inspect<S: Inspected>(
         "{} has no tables; leave out --schema and --table",
         system.scheme
     );
-    let mut all = Vec::new();
-    for (number, mut address) in addresses.into_iter().enumerate() {
-        address.is_spread = number > 0;
+    let (mut up, mut down, mut all) = (Vec::new(), setup.down.clone(), Vec::new());
+    // The store's own client passes over a host in a list that is down.
+    for address in &addresses {
+        match address.is_listed && address.dial_plainly().await.is_err() {
+            true => down.push(address.place()),
+            false => up.push(address.clone()),
+        }
+    }
+    let has_first = up
+        .first()
+        .is_some_and(|first| first.is_listed == addresses[0].is_listed);
+    for (number, mut address) in (if has_first { up } else { addresses })
+        .into_iter()
+        .enumerate()
+    {
+        address.is_spread = number > 0 && !address.is_listed;
         let server = dial(address.clone())?;
         let facts = tried(&address, server.facts(Over::New)).await;
         let mut facts = facts.with_context(|| cannot(number, &address))?;
@@ -54,7 +67,7 @@ pub async fn inspect<S: Inspected>(
     {
         all[..=primary].rotate_right(1);
     }
-    for (server, surveyed, opened) in all.iter_mut().skip(1) {
+    for (server, surveyed, opened) in &mut all {
         *opened = look_behind(server, surveyed).await;
     }
     let surveyed: Vec<_> = all.iter().map(|(_, surveyed, _)| surveyed).collect();
@@ -62,7 +75,7 @@ pub async fn inspect<S: Inspected>(
     let is_subscriber = |it: &&&Surveyed| it.behind[0].role == Role::Subscriber;
     let subscribers = surveyed[1..].iter().filter(is_subscriber).count();
     let prefix = setup.mark.prefix() + &surveyed[0].behind[0].key_tag;
-    let (key, mut notes) = (prefix.clone() + BEAT, setup.notes.clone());
+    let (key, mut notes) = (prefix.clone() + BEAT, Vec::new());
     // The primary comes last, because it relies on what subscribers have said.
     for (number, (server, Surveyed { address, .. }, _)) in all.iter().enumerate().rev() {
         let duty = match number {
@@ -85,9 +98,14 @@ pub async fn inspect<S: Inspected>(
         own_figure: S::OWN_FIGURE,
         intent,
         leftovers: leftovers.unwrap_or_default(),
+        down,
         notes,
     };
-    Ok(Arc::new(Servers::new(servers, survey, prefix)))
+    Ok(Arc::new(Servers::new(
+        servers,
+        survey,
+        (setup.mark, prefix),
+    )))
 }
 
 /// Checks the servers, and prepares the primary. Its keys expire after the given time.
@@ -118,8 +136,10 @@ fn connections(address: &Address, facts: &Facts) -> usize {
 async fn look_behind(server: &impl Inspected, surveyed: &mut Surveyed) -> usize {
     let mut opened = 1;
     while opened < surveyed.connections.min(TRIES + 2 * surveyed.behind.len()) {
-        // A pooler with few connections lets the others wait.
         let Ok(Ok(facts)) = timeout(ANOTHER_WITHIN, server.facts(Over::New)).await else {
+            // A pooler lets a client wait if it has no connection left. Others need them too.
+            surveyed.connections = opened.div_ceil(2);
+            server.narrow();
             break;
         };
         opened += 1;
@@ -137,7 +157,8 @@ async fn look_behind(server: &impl Inspected, surveyed: &mut Surveyed) -> usize 
 fn judge(servers: &[&Surveyed]) -> anyhow::Result<()> {
     let primary = &servers[0].behind[0];
     let others: Vec<_> = servers[1..].iter().flat_map(|it| &it.behind).collect();
-    if let Some(why) = primary.unfit_to_write(&others) {
+    let mut written = servers[0].behind.iter();
+    if let Some(why) = written.find_map(|facts| facts.unfit_to_write(&others)) {
         bail!("{}: {why}", cannot(0, &servers[0].address));
     }
     for (
@@ -149,11 +170,12 @@ fn judge(servers: &[&Surveyed]) -> anyhow::Result<()> {
     {
         // An address for readers may lead to the primary too.
         let is_primary = |it: &&Facts| !it.identity.is_empty() && it.identity == primary.identity;
-        let why = match behind.iter().all(|facts| is_primary(&facts)) {
-            true => Some("it leads to the primary itself, not to a replica".to_owned()),
-            false => (behind.iter().filter(|facts| !is_primary(facts)))
-                .find_map(|facts| facts.unfit_to_read(primary)),
-        };
+        let why =
+            match servers[0].behind.len() == 1 && behind.iter().all(|facts| is_primary(&facts)) {
+                true => Some("it leads to the primary itself, not to a replica".to_owned()),
+                false => (behind.iter().filter(|facts| !is_primary(facts)))
+                    .find_map(|facts| facts.unfit_to_read(primary)),
+            };
         if let Some(why) = why {
             bail!("{}: {why}", cannot(number, address));
         }

@@ -25,7 +25,7 @@ use tokio_rustls::rustls::{
 use tokio_util::either::Either;
 use webpki::RawPublicKeyEntity;
 use x509_cert::der::{Decode as _, Encode as _};
-use x509_cert::ext::pkix::SubjectAltName;
+use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
 use x509_cert::{Certificate, Version};
 
 #[derive(Debug)]
@@ -87,7 +87,9 @@ impl Trust {
         };
         let content = certificate.tbs_certificate();
         let has_signed = |authority: &CertificateDer<'_>| {
-            let issuer = parsed(authority).ok().filter(is_current)?;
+            let issuer = parsed(authority)
+                .ok()
+                .filter(|it| is_current(it) && !limits_names(it))?;
             (issuer.tbs_certificate().subject() == content.issuer()).then_some(())?;
             let (message, signature) = (content.to_der().ok()?, certificate.signature());
             signs(
@@ -125,7 +127,11 @@ impl ServerCertVerifier for Trust {
         if !self.is_vouched_for(certificate, named, now) {
             chained?;
         }
-        if self.checks_name && (named.is_empty() || !has_common_name(&parsed(certificate)?, name)) {
+        // The library applies an authority's limits only to alternative names.
+        let mut signers = named.iter().chain(intermediates);
+        let is_strict =
+            named.is_empty() || signers.any(|it| parsed(it).is_ok_and(|it| limits_names(&it)));
+        if self.checks_name && (is_strict || !has_common_name(&parsed(certificate)?, name)) {
             let modern = modern().map_err(|_| CertificateError::NotValidForName)?;
             verify_server_name(modern, name)?;
         }
@@ -194,6 +200,13 @@ fn has_common_name(certificate: &Certificate, name: &ServerName<'_>) -> bool {
         }
         _ => common == host,
     }
+}
+
+fn limits_names(authority: &Certificate) -> bool {
+    let limits = authority
+        .tbs_certificate()
+        .get_extension::<NameConstraints>();
+    !matches!(limits, Ok(None))
 }
 
 /// Checks a signature that was made with the key of a certificate, by one of these algorithms.

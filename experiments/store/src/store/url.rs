@@ -14,6 +14,7 @@ use url::form_urlencoded;
 pub struct Url {
     /// In lower case, and without the `jdbc:` of Java. Empty for keywords.
     pub scheme: String,
+    pub is_java: bool,
     pub user: Option<String>,
     /// `None` unless a colon follows the user.
     pub password: Option<String>,
@@ -40,9 +41,10 @@ impl Url {
         }
         let (scheme, rest) = text.split_once("://")?;
         let scheme = scheme.to_lowercase();
-        let scheme = scheme.strip_prefix("jdbc:").unwrap_or(&scheme);
+        let java = scheme.strip_prefix("jdbc:");
         let url = Self {
-            scheme: scheme.to_owned(),
+            scheme: java.unwrap_or(&scheme).to_owned(),
+            is_java: java.is_some(),
             ..Self::default()
         };
         Some(url.with(rest).map_err(str::to_owned))
@@ -85,7 +87,9 @@ impl Url {
 
     /// The options by their names, which are in lower case and have no `-` or `_`. Refuses those that are not among `known`.
     pub fn settings(&self, known: &[&[&str]]) -> Result<BTreeMap<String, String>, String> {
-        let has_secret = self.options.iter().any(|(name, _)| is_secret(name));
+        // An `@` may end a password that has a `?`.
+        let is_doubtful = |(name, value): &(String, String)| is_secret(name) || value.contains('@');
+        let has_secret = self.options.iter().any(is_doubtful);
         let settings = self.options.iter().map(|(name, value)| {
             let plain = plain(name);
             if known.iter().any(|names| names.contains(&&*plain)) {
@@ -123,6 +127,7 @@ impl Url {
         let options = options.collect::<Vec<_>>().join("&");
         let user = self.user.as_deref().filter(|_| with_user);
         [
+            self.is_java.then(|| "jdbc:".to_owned()),
             Some(format!("{}://", self.scheme)),
             user.map(|user| encoded(user) + "@"),
             Some(hosts.collect::<Vec<_>>().join(",")),
@@ -187,7 +192,7 @@ fn options_begin(rest: &str) -> usize {
     let begin = marks.find(|place| {
         let before = rest[..*place].rsplit('@').next().unwrap_or_default();
         let hosts = before.split('/').next().unwrap_or_default();
-        let name = rest[place + 1..].split_once('=');
+        let name = rest[place + 1..].split_once(['=', '&']);
         name.is_some_and(|(name, _)| is_name(name))
             && (hosts.is_empty() || hosts.split(',').all(|one| host(one).is_ok()))
     });

@@ -41,7 +41,7 @@ fn a_token_is_renewed() {
         ]);
         Server::start(etcd.current_dir(data.path()))
     };
-    let [_first, second, _third] = [0, 1, 2].map(start);
+    let [first, second, _third] = [0, 1, 2].map(start);
     let ask = |member: usize, words: &str| {
         let mut etcdctl = Command::new("etcdctl");
         output(
@@ -109,4 +109,12 @@ fn a_token_is_renewed() {
     measuring.signal(Signal::INT);
     measuring.says(130, &["Removed what", "etcd 3."]);
     assert_eq!(keys(), Ok(0));
+    let measuring = begin();
+    until("keys are written", || keys().is_ok_and(|keys| keys > 20));
+    drop(first);
+    let left = || ask(1, "--user root:right get tidemark- --prefix --keys-only");
+    until("the others have a leader", || left().is_ok());
+    measuring.signal(Signal::INT);
+    measuring.says(130, &[]);
+    assert_eq!(left().unwrap(), "");
 }

@@ -13,19 +13,14 @@ fn a_stall_takes_no_more_connections() {
     let Some(redis) = Redis::start() else { return };
     let out = TempDir::new().unwrap();
     let opened = || redis.number(0, "stats", "total_connections_received:");
-    let before = opened();
     // Writes go on for longer than the clients wait, so a connection that is given up would be replaced.
     let measuring = begin(&redis.urls(), &["--for", "6s", "--connections", "3"], &out);
-    let mut looks = 0;
-    until("keys are written", || {
-        looks += 1;
-        redis.keys() > 10
-    });
+    until("keys are written", || redis.keys() > 10);
+    let before = opened();
     redis.ask(0, &["CLIENT", "PAUSE", "3000", "WRITE"]);
     let (code, said) = ended(measuring);
-    // Besides the test's own, one connection asks whether the server is a sentinel.
-    let own = looks + 3;
-    assert!(opened() - before - own <= 3, "{said}");
+    let own = 2;
+    assert!(opened() - before - own < 3, "{said}");
     assert!(code == Some(10) && said.contains("writes failed"), "{said}");
     assert_eq!(redis.keys(), 0);
 }

@@ -156,6 +156,10 @@ fn mariadb_is_measured_with_unusual_defaults_and_after_a_switchover() {
     killed.end();
     of(&urls("root"), "").measures(&["Removed what"]);
     assert_eq!(primary.sql("SHOW TABLES FROM shop"), "beats");
+    replica.sql("STOP SLAVE IO_THREAD");
+    for (login, options) in [("root", ""), ("app", "--table beats")] {
+        of(&[replica.url(login)], options).says(6, &["it is set up as a replica"]);
+    }
     replica.sql("STOP SLAVE SQL_THREAD");
     of(&urls("root"), "").says(6, &["stands still: its applier is stopped"]);
 }

@@ -198,7 +198,7 @@ fn what_psql_takes_is_taken() {
         .passes();
     of(
         &[format!(
-            "jdbc:postgresql://app:p:a/s?s#@localhost:{port}/postgres?ssl=true"
+            "jdbc:postgresql://app:p:a/s?s#@localhost:{port}/postgres?ssl=true&sslrootcert={root}"
         )],
         "",
     )
@@ -232,7 +232,8 @@ fn standbys_are_measured_behind_a_pooler_and_a_balancer() {
         balancer(standbys.iter().map(|it| it.port).collect()),
     );
     let settings = format!(
-        "[databases]\nmain = host=127.0.0.1 port={} dbname=postgres user=postgres\ncopy = host=127.0.0.1 port={} dbname=postgres user=postgres\n\
+        "[databases]\nmain = host=127.0.0.1 port={0} dbname=postgres user=postgres\ncopy = host=127.0.0.1 port={1} dbname=postgres user=postgres\n\
+         scarce = host=127.0.0.1 port={0} dbname=postgres user=postgres pool_mode=session pool_size=4\n\
          [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 2\nunix_socket_dir =\n",
         primary.port, standbys[0].port
     );
@@ -246,6 +247,13 @@ fn standbys_are_measured_behind_a_pooler_and_a_balancer() {
     for _ in 0..2 {
         of(&pooled, "").measures(&[&format!("127.0.0.1:{port}/copy showed")]);
     }
+    let scarce = of(&[format!("postgres://127.0.0.1:{port}/scarce")], "")
+        .passes()
+        .said;
+    assert!(
+        scarce.contains("at most 2 connections") || scarce.contains("at most 1 connection"),
+        "{scarce}"
+    );
     let urls = [
         primary.url("postgres"),
         format!("postgres://reader@127.0.0.1:{readers}"),
@@ -256,10 +264,12 @@ fn standbys_are_measured_behind_a_pooler_and_a_balancer() {
     );
     of(&urls, "").measures(&["is a balancer: 2 servers", &slowest]);
     let list = format!(
-        "postgres://127.0.0.1:{},127.0.0.1:{}/?target_session_attrs=any",
-        standbys[0].port, primary.port
+        "postgres://127.0.0.1:{},127.0.0.1:{},127.0.0.1:{}/?target_session_attrs=any",
+        free_port(),
+        standbys[0].port,
+        primary.port
     );
-    let listed = of(&[list], "").passes();
+    let listed = of(&[&list, &list], "").passes();
     assert!(
         listed
             .said
@@ -344,6 +354,42 @@ fn what_a_killed_measurement_left_is_removed_but_a_suspended_one_is_spared() {
     suspended.signal(Signal::CONT);
     suspended.signal(Signal::TERM);
     suspended.says(130, &[]);
+    assert_eq!(primary.tables(), [""; 0]);
+}
+
+/// If this fails, a measurement makes a standby cancel a long query, or end a backup and stall until then.
+#[test]
+fn a_long_transaction_on_a_standby_is_left_alone() {
+    let Some(primary) = Postgres::primary("") else {
+        return;
+    };
+    let standby = primary.standby("max_standby_streaming_delay = 0");
+    let urls = [primary.url("postgres"), standby.url("postgres")];
+    let measuring = of(&urls, "--for 100s --rate 100").begin();
+    until("the table arrives", || !standby.tables().is_empty());
+    let table = standby.tables().remove(0);
+    let rows = || {
+        standby
+            .sql(&format!("SELECT count(*) FROM {table}"))
+            .parse::<u32>()
+            .unwrap()
+    };
+    let hold = format!(
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM {table}; SELECT pg_sleep(600)"
+    );
+    let _backup = Server::start(Command::new("psql").args(["-Xc", &hold, &urls[1]]));
+    let sleepers = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    let is_holding = || standby.sql(&format!("SELECT count(*) {sleepers}")) == "1";
+    until("it holds its lock", is_holding);
+    let before = rows();
+    until("many more rows arrive", || rows() > before + 600);
+    measuring.signal(Signal::INT);
+    measuring.says(6, &["could not be removed", "perhaps a backup"]);
+    assert!(is_holding());
+    standby.sql(&format!(
+        "SELECT pg_terminate_backend(pid, 60000) {sleepers}"
+    ));
+    of(&urls, "").measures(&["Removed what"]);
     assert_eq!(primary.tables(), [""; 0]);
 }
 

@@ -24,6 +24,11 @@ fn a_replica_that_stands_still_is_named() {
     let ended =
         of(&[primary.url(), readers], "--wait 2s --rate 5").says(10, &[&still, "is a balancer"]);
     assert!(ended.replicas()[0]["trouble"].is_null(), "{}", ended.said);
+    let either = format!(
+        "redis://127.0.0.1:{}",
+        balancer(vec![primary.port, good.port])
+    );
+    of(&[either], "").says(6, &["it is a replica"]);
     let other = RedisServer::start("").unwrap();
     of(&[other.url(), good.url()], "").says(
         6,
@@ -91,8 +96,14 @@ fn a_sentinel_stands_for_its_servers() {
             .contains(&replica.port.to_string())
     });
     of(&[sentinel.url()], "").says(6, &["is a sentinel that watches", "?master="]);
-    of(&[sentinel.url() + "?master=shop"], "")
-        .measures(&[&format!("127.0.0.1:{} showed", replica.port)]);
+    primary.ask("ACL SETUSER me on >mine ~* +@all");
+    replica.ask("ACL SETUSER me on >mine ~* +@all");
+    of(&[sentinel.url().replace("//", "//me:mine@")], "").says(6, &["is a sentinel that watches"]);
+    of(
+        &[sentinel.url().replace("//", "//me:mine@") + "?master=shop"],
+        "",
+    )
+    .measures(&[&format!("127.0.0.1:{} showed", replica.port)]);
     let both = format!(
         "redis+sentinel://127.0.0.1:{},127.0.0.1:{}/shop/0",
         free_port(),
@@ -107,6 +118,33 @@ fn a_sentinel_stands_for_its_servers() {
     measuring.signal(Signal::INT);
     measuring.says(130, &[]);
     assert_eq!(replica.ask("DBSIZE"), "0");
+}
+
+/// If this fails, a replica is awaited for minutes, and blamed for writes that a failover has lost.
+#[test]
+fn writes_that_a_failover_has_lost_are_not_awaited() {
+    let Some(old) = RedisServer::start("") else {
+        return;
+    };
+    let (new, other) = (old.replica(""), old.replica(""));
+    let measuring = of(&[old.url(), new.url(), other.url()], "--for 15s").begin();
+    let keys = |server: &RedisServer| server.ask("DBSIZE").parse::<u32>().unwrap();
+    until("keys arrive", || keys(&other) > 30);
+    new.ask("REPLICAOF NO ONE");
+    let follow = format!("REPLICAOF 127.0.0.1 {}", new.port);
+    other.ask(&follow);
+    until("the old primary takes more writes", || {
+        keys(&old) > keys(&new) + 20
+    });
+    old.ask(&follow);
+    measuring.says(
+        10,
+        &[
+            "it has become a primary",
+            "before a failover, which may have lost them",
+        ],
+    );
+    assert_eq!(keys(&new), 0);
 }
 
 /// If this fails, keys go to another shard, a replica refuses to be read, or a shard is left out.

@@ -126,9 +126,16 @@ fn a_change_is_not_judged_if_the_one_before_is_forgotten() {
 fn only_offered_keys_count_towards_the_rate_of_a_handover() {
     let run = Run::of("sim/answers/nothing-to-offer", &[]);
     assert_eq!(run.code, Some(0), "{}", run.text);
-    let run = Run::of("sim/answers/nothing-to-offer", &["--set", "handover.batch=1"]);
+    let run = Run::of(
+        "sim/answers/nothing-to-offer",
+        &["--set", "handover.batch=1"],
+    );
     assert_eq!(run.code, Some(10), "{}", run.text);
-    assert!(run.text.contains("handover.rate is too low"), "{}", run.text);
+    assert!(
+        run.text.contains("handover.rate is too low"),
+        "{}",
+        run.text
+    );
 }
 
 struct Run {
