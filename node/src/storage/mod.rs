@@ -89,7 +89,11 @@ pub trait Storage: Send {
             let keys = self.keys(0..=u64::MAX, last.as_ref(), PAGE);
             for key in &keys {
                 if below(&mut chance, ROTTEN) == 0 {
-                    self.damage(key, chance.next_u64());
+                    let bit = chance.next_u64();
+                    // Flipping the same bit again would mend it.
+                    if self.load(key).is_ok() {
+                        self.damage(key, bit);
+                    }
                 }
             }
             last = keys.last().cloned();
