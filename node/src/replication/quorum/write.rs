@@ -35,6 +35,8 @@ pub(super) struct Write {
     unable: SmallVec<[NodeId; 5]>,
     /// The latest of their refusals.
     refusal: Option<Refusal>,
+    /// Whether a target was replaced. It may have stored the write, whatever the others say.
+    has_former_target: bool,
     votes: Votes,
     /// When the write stops waiting for more acknowledgements than are required.
     patient_until: Duration,
@@ -177,6 +179,7 @@ impl Write {
             acknowledged: SmallVec::new(),
             unable: SmallVec::new(),
             refusal: None,
+            has_former_target: false,
             votes: Votes::default(),
             patient_until: Duration::ZERO,
             method,
@@ -259,7 +262,7 @@ impl Write {
         let code = match self.acknowledged.len() {
             _ if self.header.reach_without(&self.unable).reach(&need) => return,
             0 if !is_nowhere => return,
-            0 => refusal.code,
+            0 if !self.has_former_target => refusal.code,
             _ => Code::Unavailable,
         };
         let refusal = Refusal::new(code, refusal.message.clone());
@@ -319,6 +322,7 @@ impl Write {
         route: &Route,
     ) {
         if let Some(place) = self.header.replace(down, route) {
+            self.has_former_target = true;
             self.store(context, number, place);
         }
     }
@@ -337,7 +341,7 @@ impl Write {
 
     /// Keeps a hint for every replica that has not acknowledged, unless the client was told that the write did not happen.
     pub(super) fn keep_hints(self, context: &mut Context<'_>) {
-        if self.unable.len() == self.header.targets.len() {
+        if self.unable.len() == self.header.targets.len() && !self.has_former_target {
             return;
         }
         let Header { operation, key, .. } = &self.header;
