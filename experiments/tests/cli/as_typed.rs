@@ -123,6 +123,8 @@ fn a_file_beyond_the_limit_is_refused() {
         0,
         "",
     );
+    folder.write("results/latest/ops.csv", "[[[[");
+    folder.says("observe results/latest", 4, "its columns are not");
     for (file, limit) in [
         ("ops.csv", "the limit for a row"),
         ("manifest.json", "longer than 512 MiB"),

@@ -86,12 +86,13 @@ impl Connection {
     /// Learns which server this is, and lets a replica in a cluster answer reads.
     pub(super) async fn introduce(&mut self) -> Result<(), NoLogin> {
         let answer = self.ask(&[b"INFO"]).await.map_err(failed)?;
-        if let Answer::Error(why) = &answer
-            && why.starts_with("NOAUTH")
-        {
-            return Err(NoLogin::Denied(format!(
-                "{why} Give the password in the address or in REDISCLI_AUTH"
-            )));
+        match &answer {
+            Answer::Error(why) if why.starts_with("NOAUTH") => {
+                let advice = "Give the password in the address or in REDISCLI_AUTH";
+                return Err(NoLogin::Denied(format!("{why} {advice}")));
+            }
+            Answer::Error(why) if why.contains("max number of clients") => return Err(failed(why)),
+            _ => {}
         }
         let info = answer.info();
         self.identity = info.get("run_id").map_or("", String::as_str).into();

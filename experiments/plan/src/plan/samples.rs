@@ -31,7 +31,13 @@ pub struct TableError {
 
 impl TableError {
     fn new(line: u64, reason: impl Display) -> Self {
-        let reason = reason.to_string();
+        let mut reason = reason.to_string();
+        // It may quote a line of any length.
+        if reason.len() > 2 * QUOTED {
+            let ends =
+                [QUOTED, reason.len() - QUOTED].map(|place| reason.floor_char_boundary(place));
+            reason.replace_range(ends[0]..ends[1], " … ");
+        }
         Self { line, reason }
     }
 }
@@ -173,3 +179,5 @@ const UNIT: &str = "unit";
 
 #[cfg(test)]
 mod tests;
+/// How many bytes of each end of a long message are kept.
+const QUOTED: usize = 300;

@@ -29,6 +29,8 @@ pub struct Address {
     pub(super) is_listed: bool,
     /// Whether connections go in turn to all IP addresses of its name.
     pub(super) is_spread: bool,
+    /// Whether others use its server too.
+    pub(super) is_measured: bool,
 }
 
 /// What a client needs besides host and port.
@@ -61,6 +63,7 @@ impl Address {
             logins: Logins::default(),
             is_listed: false,
             is_spread: false,
+            is_measured: false,
         }
     }
 

@@ -4,7 +4,9 @@ use super::Address;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tidemark_node::request::{Code, Refusal};
+use tidemark_proto::clock::Clock;
 
 /// Where a password comes from.
 #[derive(Clone, Default)]
@@ -56,6 +58,8 @@ struct State {
     turn: Arc<tokio::sync::Mutex<()>>,
     /// The password that was refused last, and the server's words.
     denial: Option<(String, String)>,
+    /// Since when, and why, the last attempt has failed for another reason.
+    failure: Option<(Clock, String)>,
 }
 
 impl Logins {
@@ -90,6 +94,13 @@ impl Address {
         if let Some((_, why)) = before.filter(|(refused, _)| Some(refused) == password.as_ref()) {
             return Err(denied(&why));
         }
+        // A server that is starting or full would get hundreds of logins a second.
+        let failure = self.logins.all()[&place].failure.clone();
+        if let Some((_, why)) =
+            failure.filter(|(since, _)| self.is_measured && since.elapsed() < AFTER_FAILURE)
+        {
+            return Err(refuse(why));
+        }
         attempt(password.clone().filter(|_| !self.login.is_user_doubtful))
             .await
             .map_err(|why| match why {
@@ -100,7 +111,11 @@ impl Address {
                     }
                     denied(&why)
                 }
-                NoLogin::Failed(why) => refuse(why),
+                NoLogin::Failed(why) => {
+                    self.logins.all().entry(place).or_default().failure =
+                        Some((Clock::start(), why.clone()));
+                    refuse(why)
+                }
             })
     }
 
@@ -129,3 +144,5 @@ impl Address {
         is_confirmed.store(true, Ordering::Relaxed);
     }
 }
+
+const AFTER_FAILURE: Duration = Duration::from_millis(250);

@@ -40,6 +40,7 @@ pub async fn inspect<S: Inspected>(
         .enumerate()
     {
         address.is_spread = number > 0 && !address.is_listed;
+        address.is_measured = true;
         let server = dial(address.clone())?;
         let facts = tried(&address, server.facts(Over::New)).await;
         let mut facts = facts.with_context(|| cannot(number, &address))?;

@@ -4,6 +4,8 @@ use super::measuring::of;
 use super::servers::{RedisServer, balancer};
 use super::{free_port, until};
 use rustix::process::Signal;
+use std::io::Write as _;
+use std::net::TcpStream;
 
 /// If this fails, a replica that gets no writes hides among the others, also behind one address.
 #[test]
@@ -203,6 +205,32 @@ fn metrics_say_that_a_store_is_down() {
     let ended = measuring.says(6, &["cannot be written to"]);
     let metrics = std::fs::read_to_string(ended.home.path().join("m.prom")).unwrap();
     assert!(metrics.contains("\ntidemark_up 0\n"), "{metrics}");
+}
+
+/// If this fails, a server that is full gets a login for every operation.
+#[test]
+fn a_server_that_takes_no_connections_is_rarely_asked() {
+    let Some(server) = RedisServer::start("") else {
+        return;
+    };
+    let refused = |info: &str| -> u32 {
+        let mut lines = info.lines();
+        let count = lines.find_map(|line| line.strip_prefix("rejected_connections:"));
+        count.unwrap().trim().parse().unwrap()
+    };
+    let measuring = of(&[server.url()], "--for 4s --rate 200").begin();
+    until("keys are written", || server.ask("DBSIZE") != "0");
+    let mut own = TcpStream::connect(("127.0.0.1", server.port)).unwrap();
+    own.write_all(b"CONFIG SET maxclients 1\r\nCLIENT KILL TYPE normal\r\n")
+        .unwrap();
+    let ended = measuring.says(6, &["max number of clients", "could not be removed"]);
+    own.write_all(b"INFO stats\r\nQUIT\r\n").unwrap();
+    let refused = refused(&std::io::read_to_string(own).unwrap());
+    let failed = ended.replicas()[0]["failed"].as_u64().unwrap();
+    assert!(
+        refused > 0 && refused < 300,
+        "{refused} logins for {failed} reads"
+    );
 }
 
 /// If this fails, a slow store gets the full rate, and most of it fails.

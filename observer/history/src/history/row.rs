@@ -74,7 +74,14 @@ impl<'a> Rows<'a> {
             rows.columns = earlier;
         }
         let (header, names) = (rows.record.iter(), rows.columns.iter());
-        if has_header && header.ne(names.map(|name| name.as_bytes())) {
+        let is_ours = match has_header {
+            true => header.eq(names.map(|name| name.as_bytes())),
+            // A run that was killed may have written only a part of it.
+            false => header
+                .zip(names)
+                .all(|(part, name)| name.as_bytes().starts_with(part)),
+        };
+        if !is_ours {
             return Err(HistoryError {
                 file,
                 line: 1,
