@@ -28,6 +28,10 @@ pub(super) fn changes(trial: &Trial<'_>) -> Record {
             record.skipped = Some(FORGOTTEN);
             continue;
         }
+        if !is_complete && stays_split(trial) {
+            record.skipped = Some(SPLIT);
+            continue;
+        }
         if !is_complete && !has_time_to_move(trial) {
             record.skipped = Some(THROTTLED);
             continue;
@@ -36,6 +40,20 @@ pub(super) fn changes(trial: &Trial<'_>) -> Record {
     }
     record.skipped = record.skipped.filter(|_| record.broken.is_none());
     record
+}
+
+/// Whether nodes stop trying to reach those that they have forgotten, and one still believes another to be down at the end.
+fn stays_split(trial: &Trial<'_>) -> bool {
+    let mut down = BTreeSet::new();
+    for event in &trial.events {
+        match event {
+            Event::Upkeep(it) if it.chore == Chore::BelievesDown => down.insert((it.node, it.peer)),
+            Event::Upkeep(it) if it.chore == Chore::BelievesUp => down.remove(&(it.node, it.peer)),
+            _ => false,
+        };
+    }
+    let forgets = trial.plan.membership.options.get("forget_when_isolated");
+    forgets.is_some_and(|it| *it == true) && !down.is_empty()
 }
 
 /// Whether `handover.rate` lets a node offer every key several times in the quiet phase.
@@ -82,5 +100,7 @@ fn forgets_members(trial: &Trial<'_>) -> bool {
         })
 }
 
+const SPLIT: &str =
+    "with forget_when_isolated, nodes that were cut off from each other never meet again";
 const THROTTLED: &str = "handover.rate is too low to move all keys before the run ends";
 const FORGOTTEN: &str = "every node that knew of an earlier change lost its data, so the cluster returned to its first members";
