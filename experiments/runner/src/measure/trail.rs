@@ -317,7 +317,8 @@ mod tests {
                 Ok(newest(now))
             }
         });
-        assert_eq!((lag.unwrap().max.ms, unjudged, trouble), (0.0, 40, None));
+        // Those of the outage, and the one during the pause after it.
+        assert_eq!((lag.unwrap().max.ms, unjudged, trouble), (0.0, 41, None));
     }
 
     /// If this fails, the writes that a replica has not shown are left out, and it looks fine.
