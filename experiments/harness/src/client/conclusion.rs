@@ -17,6 +17,13 @@ impl Clients {
         reply: Reply,
         wants: &mut Vec<Want>,
     ) {
+        // In a history, an operation that returns at the time when its client begins a later one was over first. This one was not.
+        let id = flight.operation.id;
+        let latest = self.session(id.issuer()).latest;
+        if latest.is_some_and(|(at, later)| at == now && later.sequence() > id.sequence()) {
+            let task = Task::Conclude(flight, Box::new(reply));
+            return self.plan(now + Duration::from_nanos(1), task);
+        }
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => {
                 self.succeed(now, *flight, answer, wants);

@@ -83,6 +83,8 @@ pub struct Clients {
 #[derive(Default)]
 struct Session {
     operations: u64,
+    /// The operation that began last, and when.
+    latest: Option<(Duration, OperationId)>,
     /// The last context received for each key, if the client has to remember it.
     seen: BTreeMap<Bytes, Seen>,
 }
@@ -100,6 +102,7 @@ enum Task {
     },
     Step(Box<Deed>),
     Retry(Box<Flight>),
+    Conclude(Box<Flight>, Box<Reply>),
 }
 
 impl Clients {
@@ -208,7 +211,7 @@ impl Clients {
     pub fn abandon(&mut self, now: Duration, wants: &mut Vec<Want>) {
         let tasks = std::mem::take(&mut self.tasks).into_values();
         let waiting = tasks.filter_map(|task| match task {
-            Task::Retry(flight) => Some(flight),
+            Task::Retry(flight) | Task::Conclude(flight, _) => Some(flight),
             Task::Preload(_) | Task::ProbeWrite { .. } | Task::ProbeRead { .. } | Task::Step(_) => {
                 None
             }
@@ -325,6 +328,7 @@ impl Clients {
             }
             Task::Step(deed) => self.step(now, intended, *deed, wants),
             Task::Retry(flight) => self.send(now, flight, wants),
+            Task::Conclude(flight, reply) => self.conclude(now, flight, *reply, wants),
         }
     }
 
@@ -389,7 +393,8 @@ impl Clients {
     }
 
     fn begin(&mut self, mut flight: Flight, wants: &mut Vec<Want>) {
-        let invoked = flight.operation.invoked;
+        let (invoked, id) = (flight.operation.invoked, flight.operation.id);
+        self.session(id.issuer()).latest = Some((invoked, id));
         if flight.operation.kind != Kind::Get {
             flight.request.may_repeat = self.options.retries > 0 && !flight.is_update();
             wants.push(Want::Note(Event::Invoked(Box::new(flight.invocation()))));
