@@ -8,7 +8,10 @@ pub use crate::limits::Limits;
 use crate::negative;
 use crate::partitioner::{self, Partitioner, Roster};
 use crate::replication;
-use crate::replication::log::{LogOptions, Placement};
+use crate::replication::log::{AllLogOptions, FollowerReads, LogOptions, Placement};
+use crate::replication::quorum::QuorumOptions;
+use crate::replication::stream::StreamOptions;
+use crate::sites::{BySite, Quotas, per_site};
 use crate::storage::{self, Storage, modelled};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
@@ -17,7 +20,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use tidemark_proto::event::Detail;
 use tidemark_proto::id::NodeId;
-use tidemark_proto::registry::{Entry, OptionError, Options, Promise, UnknownKind, find, parse};
+use tidemark_proto::registry::{Entry, OptionError, Options, Promise, UnknownKind, find};
 
 /// A strategy, chosen by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,14 +36,45 @@ impl Choice {
     /// The N of a replication strategy: how many nodes hold a key. `None` if its options do not set it.
     #[must_use]
     pub fn replicas(&self) -> Option<usize> {
-        let n = self.options.get("n")?.as_u64()?;
-        usize::try_from(n).ok()
+        let n = self.options.get("n")?;
+        match per_site(n) {
+            Some(sites) => (sites.iter()).try_fold(0_usize, |sum, (_, n)| sum.checked_add(*n)),
+            None => usize::try_from(n.as_u64()?).ok(),
+        }
+    }
+
+    /// The options of a replication strategy with quorums; `None` for any other.
+    #[doc(hidden)]
+    pub fn quorums(&self) -> Option<QuorumOptions> {
+        QuorumOptions::parse(&self.options).ok()
+    }
+
+    /// The options of a replication strategy whose nodes stream their writes to the other sites; `None` for any other.
+    #[doc(hidden)]
+    pub fn stream(&self) -> Option<StreamOptions> {
+        StreamOptions::of(&self.kind, &self.options)?.ok()
+    }
+
+    /// What the followers of a log check before they answer a read; `None` if the strategy keeps no log.
+    #[doc(hidden)]
+    pub fn follower_reads(&self) -> Option<FollowerReads> {
+        self.log_options().map(|options| options.more)
+    }
+
+    /// Whether the replies of a replication strategy carry session tokens.
+    #[doc(hidden)]
+    pub fn has_sessions(&self) -> bool {
+        self.kind == StreamOptions::CAUSAL || self.options.contains_key("session")
     }
 
     /// The options of a replication strategy that keeps a log; `None` for any other.
     #[must_use]
     pub fn log(&self) -> Option<LogOptions> {
-        self.has_log().then(|| parse(&self.options).ok()).flatten()
+        self.log_options().map(|options| options.base)
+    }
+
+    fn log_options(&self) -> Option<AllLogOptions> {
+        (self.has_log()).then(|| AllLogOptions::parse(&self.options).ok())?
     }
 
     fn has_log(&self) -> bool {
@@ -133,6 +167,8 @@ pub(crate) struct Layout {
     partitioner: Choice,
     /// The replication strategy, if it keeps a log.
     log: Option<Choice>,
+    /// The replicas of each site, if they are placed by site.
+    quotas: Option<Quotas>,
 }
 
 impl Layout {
@@ -144,6 +180,7 @@ impl Layout {
                 .replication
                 .has_log()
                 .then(|| config.replication.clone()),
+            quotas: Quotas::of(&config.replication.options),
         }
     }
 
@@ -152,8 +189,17 @@ impl Layout {
             return Ok(Box::new(Placement::new(&log, roster.nodes())));
         }
         let choice = &self.partitioner;
-        build("partitioner", partitioner::ENTRIES, choice, |build| {
+        let ring = build("partitioner", partitioner::ENTRIES, choice, |build| {
             build(&choice.options, self.seed, roster)
+        })?;
+        let nodes = roster.nodes().len();
+        Ok(match self.quotas.clone() {
+            Some(quotas) => Box::new(BySite {
+                ring,
+                quotas,
+                nodes,
+            }),
+            None => ring,
         })
     }
 

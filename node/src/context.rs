@@ -5,7 +5,7 @@ use crate::durability::Sync;
 use crate::input::Output;
 use crate::limits::Limits;
 use crate::news::{FinishedRead, News};
-use crate::request::{Code, Refusal, Reply, Ticket};
+use crate::request::{Code, Refusal, Reply, Terms, Ticket};
 use crate::roll::{ROLL, Roll};
 use crate::shelf::hints::Overflow;
 use crate::shelf::{Shelf, Written};
@@ -16,7 +16,7 @@ pub use crate::versioning::{bytes_of, digest};
 use crate::view::{Belief, View};
 use bytes::Bytes;
 use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_proto::event::{Detail, Event, Stored};
 use tidemark_proto::id::{NodeId, OperationId};
@@ -49,6 +49,12 @@ pub struct Context<'a> {
     pub(crate) outputs: &'a mut Vec<Output>,
     /// News that the strategies have not received yet.
     pub(crate) news: &'a mut VecDeque<News>,
+    /// The terms of the request that is being handled.
+    pub(crate) terms: Terms,
+    /// The session tokens of replies that have not left yet.
+    pub(crate) tokens: &'a mut BTreeMap<Ticket, Bytes>,
+    /// For how long an outage gets hints from coordinators; `None` if there is no limit.
+    pub(crate) hint_window: Option<Duration>,
     /// Whether a read must repair stale replicas before it replies.
     pub blocks_reads: bool,
     /// Whether deleted keys leave a tombstone.
@@ -81,6 +87,14 @@ impl Context<'_> {
             | Reply::Watched(_) => Answered::Ok,
         });
         self.outputs.push(Output::Reply(ticket, reply));
+    }
+
+    /// Answers a client, with the token for its session's next request. An empty token is none.
+    pub(crate) fn reply_in_session(&mut self, ticket: Ticket, reply: Reply, token: Bytes) {
+        if !token.is_empty() {
+            self.tokens.insert(ticket, token);
+        }
+        self.reply(ticket, reply);
     }
 
     /// Records that something was refused or ignored.

@@ -25,15 +25,21 @@ pub(crate) fn message(
             if !context.accepts(versions, operation) {
                 return;
             }
-            let replica = store.hint_for.map(|bits| node(context, bits));
-            let held = match replica {
-                Some(Some(replica)) => context.stand_in(replica, key, versions, operation),
-                Some(None) => {
+            let stand_in = |context: &mut Context<'_>, bits| match node(context, bits) {
+                Some(replica) => context.stand_in(replica, key, versions, operation),
+                None => {
                     context.refuse(operation, STRANGER);
                     Err(Refusal::new(Code::InvalidArgument, STRANGER))
                 }
+            };
+            let held = match store.hint_for {
+                Some(bits) => stand_in(context, bits),
                 None => context.hold(key, versions, operation, Method::Store),
             };
+            for bits in store.also_for.iter().filter(|_| held.is_ok()) {
+                // The write is stored already. A further hint over the limit is reported and dropped.
+                let _ = stand_in(context, *bits);
+            }
             let durable = store.durable && context.is_durable();
             let held = held.map(|()| durable);
             acknowledge(context, from, store.request, operation, held);

@@ -18,6 +18,7 @@ pub mod handover;
 mod hash;
 mod holding;
 pub mod input;
+pub mod level;
 pub mod limits;
 pub mod membership;
 #[doc(hidden)]
@@ -35,7 +36,11 @@ pub mod roll;
 pub mod seat;
 #[cfg(feature = "server")]
 pub mod server;
+#[doc(hidden)]
+pub mod session;
 pub mod shelf;
+#[doc(hidden)]
+pub mod sites;
 pub mod storage;
 pub mod versioning;
 pub mod view;

@@ -1,6 +1,10 @@
 //! The combined promises of a cluster's strategies: a promise holds only if the promises that it depends on hold too.
 
 use crate::config::{Choice, Config};
+use crate::level::Level;
+use crate::replication::log::Mode;
+use crate::replication::quorum::FailedWrite;
+use crate::sites::Quotas;
 use crate::{deletion, membership, partitioner, repair, replication, storage, versioning};
 use std::collections::BTreeSet;
 use tidemark_proto::registry::{Entry, Promise};
@@ -18,7 +22,13 @@ pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
         promises.retain(|promise| log.is_linearizable() || !of_reads.contains(promise));
         return promises;
     }
-    promises.extend(of(partitioner::ENTRIES, &config.partitioner));
+    let is_by_site = Quotas::of(&config.replication.options).is_some();
+    let of_ring = of(partitioner::ENTRIES, &config.partitioner);
+    promises.extend(of_ring.filter(|promise| !is_by_site || *promise == Promise::PlacesEveryKey));
+    // Streams order and repair their keys themselves.
+    if config.replication.stream().is_some() {
+        return promises;
+    }
     promises.extend(of(versioning::ENTRIES, &config.versioning));
     promises.extend(of(deletion::ENTRIES, &config.deletion));
     for choice in &config.repair {
@@ -37,6 +47,93 @@ pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
         }
         promises = kept;
     }
+}
+
+/// What a consistency level guarantees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum LevelPromise {
+    /// Local quorums overlap within a site.
+    FreshWithinSite,
+    /// A local quorum overlaps with a write that waited for every site.
+    FreshInEverySite,
+    /// Read your writes, monotonic reads, monotonic writes and writes follow reads, for each key.
+    Session,
+    /// Causal consistency across keys, with one order of all writes.
+    Causal,
+    /// Bounded staleness.
+    Bounded,
+}
+
+impl LevelPromise {
+    /// The promise and its conditions in words.
+    #[must_use]
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::FreshWithinSite => {
+                "at local-quorum, a read misses no write that was coordinated in its site, unless a replica loses its storage"
+            }
+            Self::FreshInEverySite => {
+                "after writes at each-quorum, reads at local-quorum are never stale, unless a replica loses its storage"
+            }
+            Self::Session => {
+                "for each key in its token, a session reads its own writes and never goes back, and its writes follow its reads and each other"
+            }
+            Self::Causal => {
+                "no session sees an effect before its cause, and all agree on the order of writes, unless a node loses its storage"
+            }
+            Self::Bounded => {
+                "a read misses no write that completed more than max_staleness before it, if clocks agree and no node loses its storage"
+            }
+        }
+    }
+}
+
+/// The promises of a cluster's consistency levels. `deletes` is as for [`promises`].
+#[must_use]
+pub fn level_promises(config: &Config, deletes: bool) -> BTreeSet<LevelPromise> {
+    let choice = &config.replication;
+    let mut made = Vec::new();
+    if let Some(stream) = choice.stream() {
+        made = vec![
+            (LevelPromise::Causal, stream.bound.is_none()),
+            (LevelPromise::Bounded, stream.bound.is_some()),
+        ];
+    } else if let Some((log, reads)) = choice.log().zip(choice.follower_reads()) {
+        let waits = log.collections.iter().all(|it| it.mode == Mode::Consensus);
+        made = vec![
+            (LevelPromise::Session, waits && reads.session.is_some()),
+            (
+                LevelPromise::Bounded,
+                waits && reads.max_staleness.is_some(),
+            ),
+        ];
+    } else if let Some(options) = choice.quorums() {
+        let others = promises(config, deletes);
+        let is_local = others.contains(&Promise::FreshWhenQuorumsOverlap)
+            && options.r == Some(Level::LocalQuorum);
+        // A tombstone that is collected, or a write that is rolled back, takes away what a session has seen.
+        let is_ordered = others.contains(&Promise::SupersedesWhatWasRead)
+            || others.contains(&Promise::NoSiblings)
+                && (!deletes || config.deletion.kind == deletion::DEFAULT);
+        let is_kept = options.quorums.failed_write != FailedWrite::RollBack;
+        made = vec![
+            (
+                LevelPromise::FreshWithinSite,
+                is_local && options.w == Some(Level::LocalQuorum),
+            ),
+            (
+                LevelPromise::FreshInEverySite,
+                is_local && options.w == Some(Level::EachQuorum),
+            ),
+            (
+                LevelPromise::Session,
+                choice.has_sessions() && is_ordered && is_kept,
+            ),
+        ];
+    }
+    let made = made.into_iter().filter(|(_, is_made)| *is_made);
+    made.map(|(promise, _)| promise).collect()
 }
 
 /// A strategy's promises, except those that its options break.

@@ -1,6 +1,8 @@
 //! The core of a node or gateway: it turns inputs into outputs, and leaves all I/O to its shell.
 
 mod batch;
+mod inventory;
+mod terms;
 
 use crate::admission::Admission;
 use crate::config::{Config, ConfigError, Layout, build, partitioner};
@@ -19,21 +21,23 @@ use crate::news::News;
 use crate::partitioner::{Change, Roster};
 use crate::repair::{self, Repair};
 use crate::replication::{self, Replication};
-use crate::request::{Code, Enrolled, Refusal, Reply};
+use crate::request::{Code, Enrolled, Refusal, Reply, Terms, Ticket};
 use crate::roll::{ROLL, Roll};
 use crate::seat::Seat;
+use crate::session;
 use crate::shelf::Shelf;
 use crate::shelf::forest::Forest;
 use crate::shelf::hints::Hints;
+use crate::sites::{Quotas, Sites};
 use crate::storage::{Kept, Storage};
-use crate::versioning::{self, digest, operations};
+use crate::versioning;
 use crate::view::View;
 use bytes::Bytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use tidemark_proto::event::{Detail, Event, Stored};
-use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_proto::message::{Message, Method};
+use tidemark_proto::event::{Detail, Event};
+use tidemark_proto::id::NodeId;
+use tidemark_proto::message::Message;
 use tidemark_proto::registry::OptionError;
 use tidemark_proto::skew::SteadyClock;
 use tidemark_proto::time::Now;
@@ -69,6 +73,11 @@ pub struct Replica {
     news: VecDeque<News>,
     /// The earliest timeout of any strategy, on the node's clock.
     alarm: Option<Duration>,
+    /// The terms of the next input.
+    terms: Terms,
+    /// The session tokens of replies that have not left yet.
+    tokens: BTreeMap<Ticket, Bytes>,
+    hint_window: Option<Duration>,
     blocks_reads: bool,
     keeps_tombstones: bool,
     may_leave_behind: usize,
@@ -127,6 +136,7 @@ impl Replica {
         })?;
         replication.start(&config.nodes);
         let versioning = replication.versioning().unwrap_or(chosen);
+        session::check(config, &*versioning)?;
         let replicas = replication.replicas();
         let mover = match replication.has_moved(&view) {
             Some(_) => Mover::Strategy,
@@ -159,6 +169,9 @@ impl Replica {
             replication,
             deletion,
             blocks_reads: repairs.iter().any(|repair| repair.blocks_reads()),
+            hint_window: repairs.iter().find_map(|repair| repair.hint_window()),
+            terms: Terms::default(),
+            tokens: BTreeMap::new(),
             repairs,
             durability: shelf.storage.durability(),
             shelf,
@@ -202,6 +215,7 @@ impl Replica {
         };
         let admits = self.admission.admit(waited);
         if !admits {
+            self.terms = Terms::default();
             let message = format!("{} is overloaded, and would answer too late", self.id);
             out.push(Output::Note(Event::Refused {
                 at: now,
@@ -240,6 +254,9 @@ impl Replica {
             in_flight: 0,
             outputs: out,
             news: &mut self.news,
+            terms: std::mem::take(&mut self.terms),
+            tokens: &mut self.tokens,
+            hint_window: self.hint_window,
             blocks_reads: self.blocks_reads,
             keeps_tombstones: self.keeps_tombstones,
             replicas: self.replicas,
@@ -299,6 +316,10 @@ impl Replica {
                     }
                 }
             },
+            Input::Enrol(ticket, Some(_)) if self.replication.has_fixed_members() => {
+                let refusal = Refusal::new(Code::FailedPrecondition, FIXED);
+                context.outputs.push(Output::Enrolled(ticket, Err(refusal)));
+            }
             Input::Enrol(ticket, change) => {
                 let enrolled = enrol(&mut context, &mut self.handover, change);
                 context.outputs.push(Output::Enrolled(ticket, enrolled));
@@ -396,33 +417,6 @@ impl Replica {
         &mut *self.shelf.storage
     }
 
-    /// One event per stored key. At startup, these tell the history which versions actually survived.
-    pub fn inventory(&self, at: Duration) -> impl Iterator<Item = Event> + '_ {
-        let mut page = Vec::new().into_iter();
-        let mut last: Option<Bytes> = None;
-        let keys = std::iter::from_fn(move || {
-            if page.len() == 0 {
-                let keys = self.shelf.storage.keys(0..=u64::MAX, last.as_ref(), PAGE);
-                page = keys.into_iter();
-            }
-            last = page.next();
-            last.clone()
-        });
-        keys.filter_map(move |key| {
-            let versions = self.shelf.storage.load(&key).ok()?;
-            let (node, operation, method) = (self.id, OperationId::NONE, Method::FetchReply);
-            Some(Event::Stored(Box::new(Stored {
-                at,
-                node,
-                operation,
-                method,
-                digest: digest(&versions),
-                versions: operations(&versions),
-                key,
-            })))
-        })
-    }
-
     /// This node's storage.
     #[must_use]
     pub fn storage(&self) -> &dyn Storage {
@@ -445,7 +439,13 @@ fn view(config: &Config, storage: &dyn Storage) -> Result<View, ConfigError> {
         config.gateways.clone(),
         Box::new(lists),
     );
-    view.map_err(|reason| match partitioner(config) {
+    let options = &config.replication.options;
+    let sited = |mut view: View| {
+        view.sites = Sites::of(options);
+        view.is_by_site = Quotas::of(options).is_some();
+        view
+    };
+    view.map(sited).map_err(|reason| match partitioner(config) {
         // This error says which option is wrong.
         Err(error) => error,
         Ok(_) => ConfigError::Options {
@@ -469,5 +469,4 @@ fn enrol(
     Ok(Box::new(handover.enrolled(context)))
 }
 
-/// How many keys an inventory reads from storage at a time.
-const PAGE: usize = 1_024;
+const FIXED: &str = "with this kind of replication, the members cannot change";

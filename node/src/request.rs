@@ -2,11 +2,14 @@
 
 mod changes;
 mod feed;
+mod terms;
 mod update;
 mod wire;
 
 pub use changes::{Change, Changes};
 pub use feed::{Scan, ScanFrom, ScanValues, Scanned, ScannedKey, Watch, Watched, WatchedChange};
+pub use terms::Terms;
+pub(crate) use terms::{Takes, token_in};
 pub use update::{
     Assign, Condition, End, Expiry, ListUpdate, MapUpdate, Outcome, SetUpdate, Update, Updated,
 };

@@ -6,6 +6,7 @@
 use crate::partitioner::recalled::Recalled;
 use crate::partitioner::{Partitioner, PreferenceList, Roster};
 use crate::roll::{Roll, UnderWay};
+use crate::sites::Sites;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_proto::id::NodeId;
@@ -29,6 +30,9 @@ pub struct View {
     after: Option<Arc<dyn Partitioner>>,
     /// The nodes that are suspected or believed to be down.
     doubted: BTreeMap<NodeId, Belief>,
+    pub(crate) sites: Sites,
+    /// Whether every site has its own number of replicas.
+    pub(crate) is_by_site: bool,
 }
 
 /// Builds a partitioner for the members of a roster.
@@ -68,6 +72,8 @@ impl View {
             gateways,
             build,
             doubted: BTreeMap::new(),
+            sites: Sites::default(),
+            is_by_site: false,
         };
         view.enrol(roll)?;
         Ok(view)

@@ -28,9 +28,17 @@ pub struct GetRequest {
     #[prost(bool, optional, tag = "8")]
     pub basic_quorum: ::core::option::Option<bool>,
     /// Returns what the asked node holds itself, without asking others. Cannot be combined with the five quorum settings
-    /// above.
+    /// above, nor with a level or a session.
     #[prost(bool, tag = "9")]
     pub local: bool,
+    /// The quorum by name, instead of `read_quorum`: "one", "quorum", "all", "local-one" or "local-quorum". A local level counts
+    /// only replicas in the coordinator's site.
+    #[prost(string, tag = "10")]
+    pub level: ::prost::alloc::string::String,
+    /// The token of this session's last reply. Empty: a new session. Tokens may be concatenated to join sessions.
+    /// INVALID_ARGUMENT: the cluster has no sessions, or the token comes from another.
+    #[prost(bytes = "bytes", tag = "11")]
+    pub session: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetReply {
@@ -57,6 +65,9 @@ pub struct GetReply {
     /// The operations whose versions the read met but left out, because they have expired or are empty collections.
     #[prost(fixed64, repeated, tag = "8")]
     pub lapsed: ::prost::alloc::vec::Vec<u64>,
+    /// The token for the session's next request. Empty if the cluster has no sessions.
+    #[prost(bytes = "bytes", tag = "9")]
+    pub session: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutRequest {
@@ -96,6 +107,16 @@ pub struct PutRequest {
     /// a retry changes nothing. Otherwise a retry is another write.
     #[prost(bool, tag = "12")]
     pub may_repeat: bool,
+    /// The quorum by name, instead of `write_quorum`: a level of Get, or "each-quorum" for a quorum in every site.
+    #[prost(string, tag = "13")]
+    pub level: ::prost::alloc::string::String,
+    /// As for Get.
+    #[prost(bytes = "bytes", tag = "14")]
+    pub session: ::prost::bytes::Bytes,
+    /// The write's timestamp, in nanoseconds since 1970. A retry repeats it. Absent: the time at which a node gets the request.
+    /// INVALID_ARGUMENT: the cluster does not order writes by the clocks of clients.
+    #[prost(uint64, optional, tag = "15")]
+    pub timestamp_unix_ns: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteRequest {
@@ -124,6 +145,12 @@ pub struct DeleteRequest {
     pub node_confirms: ::core::option::Option<u32>,
     #[prost(bool, tag = "10")]
     pub may_repeat: bool,
+    #[prost(string, tag = "11")]
+    pub level: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "12")]
+    pub session: ::prost::bytes::Bytes,
+    #[prost(uint64, optional, tag = "13")]
+    pub timestamp_unix_ns: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutReply {
@@ -141,6 +168,9 @@ pub struct PutReply {
     pub answered: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, tag = "5")]
     pub coordinator: ::prost::alloc::string::String,
+    /// As for Get.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub session: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateRequest {
@@ -161,6 +191,10 @@ pub struct UpdateRequest {
     pub durable_write: ::core::option::Option<u32>,
     #[prost(uint32, optional, tag = "8")]
     pub node_confirms: ::core::option::Option<u32>,
+    #[prost(string, tag = "9")]
+    pub level: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "10")]
+    pub session: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateReply {
@@ -1701,6 +1735,9 @@ pub struct Store {
     /// The version of the member list that the sender uses.
     #[prost(uint64, tag = "7")]
     pub roll: u64,
+    /// Further replicas that the receiver stands in for. It keeps a hint for each.
+    #[prost(uint32, repeated, tag = "8")]
+    pub also_for: ::prost::alloc::vec::Vec<u32>,
 }
 /// A: acknowledges a Store.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2139,6 +2176,28 @@ pub struct Notice {
     /// The write.
     #[prost(fixed64, tag = "4")]
     pub operation: u64,
+}
+/// What a session has read and written. Clients treat it as opaque. Two tokens, one after the other, are a token again.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SessionToken {
+    /// Each body is a SessionPart. The checksum is seeded, so that the token of another cluster is refused.
+    #[prost(message, repeated, tag = "1")]
+    pub parts: ::prost::alloc::vec::Vec<Envelope>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SessionPart {
+    #[prost(message, repeated, tag = "1")]
+    pub marks: ::prost::alloc::vec::Vec<SessionMark>,
+}
+/// A point that the session has reached. Only the replication strategy knows what the fields mean.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SessionMark {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub name: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub clock: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "3")]
+    pub number: u64,
 }
 /// Why a request was refused. The code is a gRPC status code.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6911,6 +6970,47 @@ pub struct Append {
     /// The leader has stepped down, and asks the receiver to start an election at once.
     #[prost(bool, tag = "8")]
     pub take_over: bool,
+    /// Every write that was committed before this time is within `commit`. Nanoseconds since 1970; 0 if reads need no bound.
+    #[prost(uint64, tag = "9")]
+    pub complete_at: u64,
+    /// Replaces all other fields in a cluster without leaders, where every node sends its own writes in order.
+    #[prost(message, optional, tag = "10")]
+    pub stream: ::core::option::Option<Stream>,
+}
+/// A stretch of a node's own writes, or news for the nodes of its own site; see `replication/stream/`. The receiver of a
+/// stretch acknowledges it with the `index` of an AppendReply.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Stream {
+    /// The writes have all numbers above `after` and up to `through` that concern the receiver.
+    #[prost(uint64, tag = "1")]
+    pub after: u64,
+    #[prost(uint64, tag = "2")]
+    pub through: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub writes: ::prost::alloc::vec::Vec<StreamWrite>,
+    /// The receiver has acknowledged everything up to this number.
+    #[prost(uint64, tag = "4")]
+    pub acknowledged: u64,
+    /// Every write that the sender completed before this time is within `through`. Nanoseconds since 1970; 0 if it does not say.
+    #[prost(uint64, tag = "5")]
+    pub complete_at: u64,
+    /// Within a site: for each node, the number up to which the sender has that node's writes.
+    #[prost(uint64, repeated, tag = "6")]
+    pub received: ::prost::alloc::vec::Vec<u64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StreamWrite {
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub clock: ::prost::bytes::Bytes,
+    /// Absent: a tombstone.
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    pub value: ::core::option::Option<::prost::bytes::Bytes>,
+    #[prost(fixed64, tag = "5")]
+    pub operation: u64,
 }
 /// Answers an Append or a Snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

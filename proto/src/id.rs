@@ -138,7 +138,7 @@ impl FromStr for NodeId {
 
 /// An operation of an issuer: `c3.17` is the 17th of client `c3`. A retry keeps the ID. IDs whose issuer is not a valid
 /// participant are written in hex: `0x1`.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OperationId(u64);
 
 impl OperationId {

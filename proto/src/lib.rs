@@ -9,6 +9,8 @@ pub mod codec;
 pub mod connection;
 mod detail;
 pub mod event;
+#[doc(hidden)]
+pub mod extended;
 pub mod frames;
 #[cfg(feature = "rpc")]
 #[doc(hidden)]

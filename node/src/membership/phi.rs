@@ -5,7 +5,8 @@
 //! deviations. That time is known in advance, so a timer can be set for it.
 //!
 //! Reference: Hayashibara, Défago, Yared, Katayama, The φ accrual failure detector, SRDS 2004, §4.2. Akka is the source of the
-//! assumed first interval (with a quarter of it as deviation) and the minimum deviation.
+//! assumed first interval (with a quarter of it as deviation) and the minimum deviation. Cassandra's `FailureDetector.java` is the source
+//! of the exponential model.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,27 @@ pub struct Phi {
     pub min_deviation: Span,
     /// The assumed length of the first interval.
     pub first_interval: Span,
+    /// How intervals are assumed to be distributed.
+    #[serde(skip_serializing_if = "Model::is_normal")]
+    pub model: Model,
+}
+
+/// How the intervals between heartbeats are assumed to be distributed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Model {
+    /// Normally, as in the paper. This is the default.
+    Normal,
+    /// Exponentially, as in Cassandra: a peer may be silent for 2.3 mean intervals per unit of the threshold.
+    Exponential,
+}
+
+impl Model {
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
+    fn is_normal(&self) -> bool {
+        *self == Self::Normal
+    }
 }
 
 impl Default for Phi {
@@ -39,6 +61,7 @@ impl Default for Phi {
             window: 100,
             min_deviation: Span(Duration::from_millis(100)),
             first_interval: Span(Duration::from_secs(1)),
+            model: Model::Normal,
         }
     }
 }
@@ -99,11 +122,16 @@ impl Intervals {
         }
     }
 
-    /// How long the peer may be silent: the mean interval plus `deviations` standard deviations.
+    /// How long the peer may be silent: the mean interval plus `deviations` standard deviations, in the normal model.
     #[must_use]
     pub fn patience(&self, deviations: f64, options: &Phi) -> Duration {
         let count = self.window.len() as f64;
         let mean = self.sum as f64 / count;
+        if options.model == Model::Exponential {
+            return Duration::from_nanos(
+                (mean * options.threshold * std::f64::consts::LN_10) as u64,
+            );
+        }
         // Use integers, so that the difference of two large numbers is exact.
         let squares = (self.window.len() as u128).saturating_mul(self.squares);
         let spread = squares.saturating_sub(self.sum.saturating_pow(2));

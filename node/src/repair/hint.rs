@@ -49,6 +49,10 @@ struct HintOptions {
     max_bytes: u64,
     /// How long a hint is kept. Too short: hints expire before the node returns. Too long: old hints resurrect deleted keys.
     max_age: Span,
+    /// A coordinator keeps no hints for writes that begin this long after the first write that the replica missed. Absent: no limit.
+    /// Too short: a replica that returns lacks writes; too long: more memory is used. It does not limit fallbacks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    window: Option<Span>,
     /// What happens to a hint when there is no room for it.
     overflow: Overflow,
     /// Hints delivered per second, to all nodes together. Too few: replicas stay out of sync longer; too many: a node that has
@@ -69,6 +73,7 @@ impl Default for HintOptions {
             max_hints: 100_000,
             max_bytes: 256 << 20,
             max_age: Span(Duration::from_secs(3 * 60 * 60)),
+            window: None,
             overflow: Overflow::Refuse,
             rate: 1_000,
             batch: 100,
@@ -159,6 +164,10 @@ impl Repair for HintRepair {
 
     fn next_timeout(&self, _shelf: &Shelf) -> Option<Duration> {
         self.due
+    }
+
+    fn hint_window(&self) -> Option<Duration> {
+        self.options.window.map(|window| window.0)
     }
 
     fn hint_limits(&self) -> Option<HintLimits> {

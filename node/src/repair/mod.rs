@@ -52,6 +52,11 @@ pub trait Repair: Send {
         None
     }
 
+    /// For how long an outage gets hints from coordinators; `None` if there is no limit.
+    fn hint_window(&self) -> Option<Duration> {
+        None
+    }
+
     /// The hash trees that the node must keep; `None` if this strategy compares none.
     fn trees(&self) -> Option<(Shape, LeafHash)> {
         None

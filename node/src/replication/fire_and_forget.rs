@@ -4,9 +4,9 @@
 //! may not be stored anywhere.
 
 use super::{Build, Replication};
-use crate::replication::quorum::{Coordinator, Quorums, Route};
+use crate::replication::quorum::{Coordinator, MissedWrite, QuorumOptions, Route};
 use crate::seat::Seat;
-use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
+use tidemark_proto::registry::{Entry, OptionError, Options};
 
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
@@ -15,23 +15,24 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     promises: &[],
     resolve: |options: &Options| {
         checked(options)?;
-        resolve::<Quorums>(options)
+        QuorumOptions::resolve(options)
     },
-    schema: schema::<Quorums>,
+    schema: QuorumOptions::schema,
     build,
 };
 
 fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
-    Ok(Box::new(Coordinator::new(
+    Ok(Box::new(Coordinator::with(
         seat,
         checked(options)?,
         Route::to_replicas,
     )))
 }
 
-fn checked(options: &Options) -> Result<Quorums, OptionError> {
-    let quorums: Quorums = parse(options)?;
-    quorums.check(0)?;
+fn checked(options: &Options) -> Result<QuorumOptions, OptionError> {
+    let options = QuorumOptions::parse(options)?;
+    options.check(0, false)?;
+    let quorums = &options.quorums;
     let waits_for = [
         ("w", quorums.w),
         ("primary_write", quorums.primary_write),
@@ -53,7 +54,11 @@ fn checked(options: &Options) -> Result<Quorums, OptionError> {
             false";
         return Err(OptionError::of("retarget", reason));
     }
-    Ok(quorums)
+    if options.further.missed_write == MissedWrite::Hint {
+        let reason = "missed_write is \"hint\", but this strategy never learns which replicas missed a write; leave it out";
+        return Err(OptionError::of("missed_write", reason));
+    }
+    Ok(options)
 }
 
 #[cfg(test)]

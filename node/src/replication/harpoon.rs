@@ -6,24 +6,24 @@
 //! Reference: Rasputin, a linearizable store in Rust. Departs from it: a candidate first asks whether it could win, so that a candidate
 //! that would lose neither raises the term nor ties up leases.
 
-use super::log::{Election, Log, LogOptions, PROMISES};
+use super::log::{AllLogOptions, Election, Log, PROMISES};
 use super::{Build, Replication};
 use crate::seat::Seat;
-use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
+use tidemark_proto::registry::{Entry, OptionError, Options, schema};
 
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "harpoon",
     about: "Raft's log, but the leader holds a lease: no candidate can depose it, and it abdicates when the lease runs out",
     promises: PROMISES,
-    resolve: resolve::<LogOptions>,
-    schema: schema::<LogOptions>,
+    resolve: AllLogOptions::resolve,
+    schema: schema::<AllLogOptions>,
     build,
 };
 
 fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
-    let options: LogOptions = parse(options)?;
-    if options.pre_vote {
+    let options = AllLogOptions::parse(options)?;
+    if options.base.pre_vote {
         let reason = "pre_vote is true, but only raft has this choice; leave it out";
         return Err(OptionError::of("pre_vote", reason));
     }

@@ -2,12 +2,20 @@
 
 mod admission;
 pub(crate) mod answer;
+mod bounded;
+mod causal;
+mod duplicates;
 mod fire_and_forget;
+mod flights;
 mod harpoon;
 pub mod log;
+mod outcomes;
 pub mod quorum;
 mod raft;
+mod requester;
 mod sloppy;
+#[doc(hidden)]
+pub mod stream;
 mod strict;
 
 use crate::context::Context;
@@ -36,6 +44,11 @@ pub trait Replication: Send {
     /// Whether the strategy has moved its keys for the current membership change; `None` if it does not move keys itself.
     fn has_moved(&self, _view: &View) -> Option<bool> {
         None
+    }
+
+    /// Whether the members can never change.
+    fn has_fixed_members(&self) -> bool {
+        false
     }
 
     /// Whether replies to clients must wait for this node's pending writes.
@@ -80,6 +93,8 @@ pub const ENTRIES: &[Entry<Build>] = &[
     strict::ENTRY,
     sloppy::ENTRY,
     fire_and_forget::ENTRY,
+    causal::ENTRY,
+    bounded::ENTRY,
     raft::ENTRY,
     harpoon::ENTRY,
 ];

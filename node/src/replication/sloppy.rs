@@ -2,28 +2,29 @@
 //! that it stands in for, and answers reads from its hints.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Each coordinator has its own beliefs about which nodes are healthy, so two
-//! coordinators may ask disjoint sets of nodes.
+//! coordinators may ask disjoint sets of nodes. If replicas are placed by site, a fallback in the replica's own site goes first.
 
 use super::{Build, Replication};
-use crate::replication::quorum::{Coordinator, Quorums, Route, Side, Target};
+use crate::replication::quorum::{Coordinator, QuorumOptions, Route, Side, Target};
 use crate::seat::Seat;
 use crate::view::View;
-use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
+use tidemark_proto::id::NodeId;
+use tidemark_proto::registry::{Entry, OptionError, Options};
 
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "sloppy",
     about: "uses the first N nodes that are up; a node that stands in for a replica keeps a hint for it",
     promises: &[],
-    resolve: resolve::<Quorums>,
-    schema: schema::<Quorums>,
+    resolve: QuorumOptions::resolve,
+    schema: QuorumOptions::schema,
     build,
 };
 
 fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
-    let quorums: Quorums = parse(options)?;
-    quorums.check(1)?;
-    Ok(Box::new(Coordinator::new(seat, quorums, route)))
+    let options = QuorumOptions::parse(options)?;
+    options.check(1, true)?;
+    Ok(Box::new(Coordinator::with(seat, options, route)))
 }
 
 fn route(view: &View, key: &[u8], n: usize) -> Route {
@@ -35,11 +36,16 @@ fn route(view: &View, key: &[u8], n: usize) -> Route {
     let all = view.preference(key, view.nodes().len());
     let up = replicas.iter().filter(is_up);
     let down = replicas.iter().filter(|node| !view.is_up(**node));
-    let fallbacks = all[replicas.len()..].iter().filter(is_up);
-    let stand_in = fallbacks.zip(down).map(|(node, replica)| Target {
-        node: *node,
-        stands_for: Some(*replica),
-        side: Side::Both,
+    let mut fallbacks: Vec<_> = all[replicas.len()..].iter().filter(is_up).collect();
+    let stand_in = down.map_while(|replica| {
+        let is_near = |node: &&NodeId| view.is_by_site && view.sites.are_together(**node, *replica);
+        let first = (!fallbacks.is_empty()).then_some(0);
+        let place = fallbacks.iter().position(is_near).or(first)?;
+        Some(Target {
+            node: *fallbacks.remove(place),
+            stands_for: Some(*replica),
+            side: Side::Both,
+        })
     });
     Route {
         targets: up.copied().map(Target::replica).chain(stand_in).collect(),

@@ -4,30 +4,30 @@
 //! replicated data, SOSP 1979.
 
 use super::{Build, Replication};
-use crate::replication::quorum::{Coordinator, Quorums, Route};
+use crate::replication::quorum::{Coordinator, QuorumOptions, Route};
 use crate::seat::Seat;
-use tidemark_proto::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
+use tidemark_proto::registry::{Entry, OptionError, Options, Promise};
 
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "strict",
     about: "reads wait for R and writes for W of a key's N replicas; no node stands in for one that is down",
     promises: &[Promise::FreshWhenQuorumsOverlap, Promise::KeepsAcknowledged],
-    resolve: resolve::<Quorums>,
-    schema: schema::<Quorums>,
+    resolve: QuorumOptions::resolve,
+    schema: QuorumOptions::schema,
     build,
 };
 
 fn build(options: &Options, seat: Seat) -> Result<Box<dyn Replication>, OptionError> {
-    let quorums: Quorums = parse(options)?;
-    quorums.check(1)?;
-    if quorums.retarget {
+    let options = QuorumOptions::parse(options)?;
+    options.check(1, false)?;
+    if options.quorums.retarget {
         let reason = "retarget is true, but strict has no fallbacks; choose sloppy, or write retarget = false";
         return Err(OptionError::of("retarget", reason));
     }
-    Ok(Box::new(Coordinator::new(
+    Ok(Box::new(Coordinator::with(
         seat,
-        quorums,
+        options,
         Route::to_replicas,
     )))
 }

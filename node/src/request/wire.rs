@@ -2,7 +2,7 @@
 
 use super::{
     Answer, AnsweredVersion, Call, Code, Enrolled, ReadNeeds, Refusal, Reply, Request, Siblings,
-    WriteNeeds,
+    Terms, WriteNeeds,
 };
 use bytes::Bytes;
 use prost::Message;
@@ -26,7 +26,12 @@ impl Request {
 
     /// Decodes a client's request for this method.
     pub fn decode(method: Method, message: Bytes) -> Result<Self, Refusal> {
-        let request: Self = match method {
+        Self::decode_with_terms(method, message).map(|(request, _)| request)
+    }
+
+    /// Decodes a client's request for this method, and its terms.
+    pub fn decode_with_terms(method: Method, message: Bytes) -> Result<(Self, Terms), Refusal> {
+        let call = match method {
             Method::Get => {
                 let get: wire::GetRequest = decoded(message)?;
                 let is_plain = get
@@ -38,20 +43,21 @@ impl Request {
                 if get.local && !is_plain {
                     return Err(Refusal::invalid(LOCAL));
                 }
-                get.into()
+                wire::forward::Call::Get(get)
             }
-            Method::Put => decoded::<wire::PutRequest>(message)?.into(),
-            Method::Delete => decoded::<wire::DeleteRequest>(message)?.into(),
-            Method::Update => decoded::<wire::UpdateRequest>(message)?.try_into()?,
-            Method::Changes => decoded::<wire::ChangesRequest>(message)?.into(),
-            Method::Scan => decoded::<wire::ScanRequest>(message)?.try_into()?,
+            Method::Put => wire::forward::Call::Put(decoded(message)?),
+            Method::Delete => wire::forward::Call::Delete(decoded(message)?),
+            Method::Update => wire::forward::Call::Update(decoded(message)?),
+            Method::Changes => wire::forward::Call::Changes(decoded(message)?),
+            Method::Scan => wire::forward::Call::Scan(decoded(message)?),
             other => {
                 let reason = format!("{} is not a method for clients", other.name());
                 return Err(Refusal::invalid(reason));
             }
         };
+        let (request, terms) = Terms::of(Some(call))?;
         if request.operation.is_known() {
-            return Ok(request);
+            return Ok((request, terms));
         }
         Err(Refusal::invalid(format!(
             "operation is {:#x}, but its upper 16 bits must identify a node or client; omit it, or use an ID like 0x8003000000000011 \
@@ -245,7 +251,7 @@ impl TryFrom<Request> for wire::forward::Call {
                 node_confirms: needs.nodes,
                 not_found_ok: needs.not_found_ok,
                 basic_quorum: needs.basic_quorum,
-                local: false,
+                ..wire::GetRequest::default()
             }),
             Call::Scan(scan) => Self::Scan(scan.into_wire(key, timeout_ms, operation)),
             Call::Watch(_) => return Err(Refusal::invalid(STREAMED)),
@@ -275,6 +281,7 @@ impl TryFrom<Request> for wire::forward::Call {
                 durable_write: needs.durable,
                 node_confirms: needs.nodes,
                 may_repeat,
+                ..wire::PutRequest::default()
             }),
             Call::Delete {
                 context,
@@ -291,6 +298,7 @@ impl TryFrom<Request> for wire::forward::Call {
                 durable_write: needs.durable,
                 node_confirms: needs.nodes,
                 may_repeat,
+                ..wire::DeleteRequest::default()
             }),
             Call::Update { update, needs } => Self::Update(wire::UpdateRequest {
                 key,
@@ -301,6 +309,7 @@ impl TryFrom<Request> for wire::forward::Call {
                 primary_write: needs.primaries,
                 durable_write: needs.durable,
                 node_confirms: needs.nodes,
+                ..wire::UpdateRequest::default()
             }),
             Call::Changes {
                 partition,
@@ -332,6 +341,7 @@ impl From<Answer> for wire::GetReply {
                 .coordinator
                 .map(|node| node.to_string())
                 .unwrap_or_default(),
+            session: Bytes::new(),
         }
     }
 }
@@ -347,6 +357,7 @@ impl From<Answer> for wire::PutReply {
                 .coordinator
                 .map(|node| node.to_string())
                 .unwrap_or_default(),
+            session: Bytes::new(),
         }
     }
 }

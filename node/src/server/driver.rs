@@ -12,8 +12,9 @@ use crate::durability::{BATCH, Due};
 use crate::input::{Input, Output};
 use crate::partitioner::Change;
 use crate::replica::Replica;
-use crate::request::{Code, Enrolled, Refusal, Reply, Request, Ticket};
+use crate::request::{Code, Enrolled, Refusal, Reply, Request, Terms, Ticket};
 use crate::storage::Failed;
+use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -79,6 +80,9 @@ pub(super) struct Inbox {
     reporter: Reporter,
 }
 
+/// A reply and its session token.
+pub(super) type Replied = (Reply, Bytes);
+
 /// The result of a membership request.
 type Told = Result<Box<Enrolled>, Refusal>;
 
@@ -90,7 +94,7 @@ struct Order {
 }
 
 enum Caller {
-    Client(oneshot::Sender<Reply>),
+    Client(oneshot::Sender<Replied>, Option<Box<Terms>>),
     /// Asks for the member list, or for a membership change.
     Administrator(oneshot::Sender<Told>),
 }
@@ -254,7 +258,12 @@ impl Driver {
         Ok(())
     }
 
-    fn carry_out(&mut self, began: Duration, order: Order) {
+    fn carry_out(&mut self, began: Duration, mut order: Order) {
+        if let Some((_, Caller::Client(_, terms))) = &mut order.caller
+            && let Some(terms) = terms.take()
+        {
+            self.replica.expect(*terms);
+        }
         self.waiting.extend(order.caller);
         self.input(began.saturating_sub(order.since), order.input);
     }
@@ -292,8 +301,9 @@ impl Driver {
                 Output::Note(event) => self.reporter.note(event),
                 Output::Send(to, message) => self.deliver(Delivery::Send(to, message)),
                 Output::Reply(ticket, reply) => {
-                    if let Some(Caller::Client(caller)) = self.waiting.remove(&ticket) {
-                        self.deliver(Delivery::Reply(caller, reply));
+                    let token = self.replica.token(ticket);
+                    if let Some(Caller::Client(caller, _)) = self.waiting.remove(&ticket) {
+                        self.deliver(Delivery::Reply(caller, (reply, token)));
                     }
                 }
                 Output::Enrolled(ticket, enrolled) => {
@@ -335,11 +345,18 @@ impl Drop for Driver {
 
 impl Inbox {
     /// Queues a client request and returns a receiver for the reply.
-    pub(super) fn ask(&self, request: Request) -> Result<oneshot::Receiver<Reply>, Refusal> {
+    pub(super) fn ask(
+        &self,
+        request: Request,
+        terms: Terms,
+    ) -> Result<oneshot::Receiver<Replied>, Refusal> {
         let operation = request.operation;
-        self.order(operation, Caller::Client, |ticket| {
-            Input::Request(ticket, request)
-        })
+        let terms = (terms != Terms::default()).then(|| Box::new(terms));
+        self.order(
+            operation,
+            |reply| Caller::Client(reply, terms),
+            |ticket| Input::Request(ticket, request),
+        )
     }
 
     /// Asks the driver for the member list, or for a membership change.

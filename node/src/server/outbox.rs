@@ -1,8 +1,8 @@
 //! Delivers the driver's replies to callers and its messages to links.
 
+use super::driver::Replied;
 use super::link::Links;
 use super::queue::Queue;
-use crate::request::Reply;
 use std::sync::Arc;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Message;
@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 /// An outgoing reply or message.
 pub(super) enum Delivery {
     /// A reply to a waiting caller.
-    Reply(oneshot::Sender<Reply>, Reply),
+    Reply(oneshot::Sender<Replied>, Replied),
     /// A message to another node.
     Send(NodeId, Message),
 }

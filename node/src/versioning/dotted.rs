@@ -115,6 +115,14 @@ impl Versioning for Dotted {
         }
     }
 
+    fn mark(&self, versions: &Versions) -> Bytes {
+        object::mark(versions)
+    }
+
+    fn join_marks(&self, a: &[u8], b: &[u8]) -> Option<Bytes> {
+        object::join_marks(a, b)
+    }
+
     fn accepts_versions(&self, versions: &Versions) -> bool {
         object::is_valid(versions)
     }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tidemark_proto::id::{Actor, NodeId};
 use tidemark_proto::message::Method;
-use tidemark_proto::registry::{Entry, Options, Promise, parse, resolve, schema};
+use tidemark_proto::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
 use tidemark_proto::span::Span;
 use tidemark_proto::time::{Now, Timestamp, nanoseconds};
 use tidemark_proto::wire::StoredVersion;
@@ -29,8 +29,13 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     resolve: resolve::<LastWriteOptions>,
     schema: schema::<LastWriteOptions>,
     build: |options: &Options, seat| {
+        let options: LastWriteOptions = parse(options)?;
+        if options.stamp == Stamper::Client && options.clock == Clock::Hybrid {
+            let reason = "clock is \"hybrid\", but stamp is \"client\", and clients have only a wall clock; choose \"wall\"";
+            return Err(OptionError::of("clock", reason));
+        }
         Ok(Box::new(LastWrite {
-            options: parse(options)?,
+            options,
             node: seat.id,
             last: Stamp::default(),
         }))
@@ -41,7 +46,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct LastWriteOptions {
-    /// Which node timestamps a write.
+    /// Who timestamps a write.
     stamp: Stamper,
     /// Which clock the timestamps are taken from.
     clock: Clock,
@@ -57,6 +62,8 @@ enum Stamper {
     Coordinator,
     /// Each replica, when the write arrives; replicas may then differ forever.
     Replica,
+    /// The client, as Cassandra's drivers do. The coordinator stamps updates, and writes that come without a timestamp.
+    Client,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -107,7 +114,7 @@ impl Versioning for LastWrite {
             held: self.sync(stored, &stamped),
             context: stamped[0].clock.clone(),
             sent: match self.options.stamp {
-                Stamper::Coordinator => stamped,
+                Stamper::Coordinator | Stamper::Client => stamped,
                 Stamper::Replica => unstamped,
             },
         }
@@ -143,6 +150,26 @@ impl Versioning for LastWrite {
 
     fn open(&self, _: &[u8], given: &Bytes) -> Option<Bytes> {
         is_clock_or_nothing(given).then(|| given.clone())
+    }
+
+    fn takes_timestamps(&self) -> bool {
+        self.options.stamp == Stamper::Client
+    }
+
+    fn time_after(&self, versions: &Versions, wall: Timestamp) -> Timestamp {
+        let stamps = versions.iter().filter_map(|it| Stamp::read(&it.clock));
+        let times = stamps.map(|(stamp, _)| stamp.time.saturating_add(1));
+        Timestamp(times.fold(wall.0, u64::max))
+    }
+
+    fn mark(&self, versions: &Versions) -> Bytes {
+        let mark = |it: &StoredVersion| [&it.clock[..], &it.operation.to_be_bytes()].concat();
+        versions.first().map(mark).unwrap_or_default().into()
+    }
+
+    fn join_marks(&self, a: &[u8], b: &[u8]) -> Option<Bytes> {
+        // If every replica stamps a write itself, their stamps cannot be compared.
+        (self.options.stamp != Stamper::Replica).then(|| Bytes::copy_from_slice(a.max(b)))
     }
 
     fn accepts_versions(&self, versions: &Versions) -> bool {

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use tidemark_proto::id::{Actor, OperationId};
 use tidemark_proto::message::Method;
 use tidemark_proto::registry::{Entry, OptionError, Options};
-use tidemark_proto::time::Now;
+use tidemark_proto::time::{Now, Timestamp};
 
 /// Decides which versions a write supersedes.
 pub trait Versioning: Send {
@@ -85,6 +85,29 @@ pub trait Versioning: Send {
     fn is_lost(&self, versions: &Versions) -> bool {
         let _ = versions;
         false
+    }
+
+    /// Whether a write gets the time of its client's clock.
+    fn takes_timestamps(&self) -> bool {
+        false
+    }
+
+    /// The first time from `wall` on at which a write would come after these versions, if time decides that.
+    fn time_after(&self, versions: &Versions, wall: Timestamp) -> Timestamp {
+        let _ = versions;
+        wall
+    }
+
+    /// A summary of these versions for a session token. Empty if there are none.
+    fn mark(&self, versions: &Versions) -> Bytes {
+        let _ = versions;
+        Bytes::new()
+    }
+
+    /// The least mark that covers both. `None` if one is malformed, or if the strategy cannot tell which replica is ahead.
+    fn join_marks(&self, a: &[u8], b: &[u8]) -> Option<Bytes> {
+        let _ = (a, b);
+        None
     }
 
     /// Whether a peer's versions are well-formed, so that they can be joined with stored ones.

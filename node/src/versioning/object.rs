@@ -31,6 +31,16 @@ pub(crate) fn context_of(versions: &[StoredVersion]) -> Bytes {
         .map_or_else(Bytes::new, |version| version.clock.slice(Dot::LENGTH..))
 }
 
+/// The dots that an object has seen.
+pub(crate) fn mark(versions: &[StoredVersion]) -> Bytes {
+    Bytes::copy_from_slice(dots(clock_of(versions)))
+}
+
+/// The dots of both marks.
+pub(crate) fn join_marks(a: &[u8], b: &[u8]) -> Option<Bytes> {
+    (dot_set::is_valid(a) && dot_set::is_valid(b)).then(|| dot_set::join(a, b).into())
+}
+
 /// The dot that stamped a version.
 pub(crate) fn dot_of(version: &StoredVersion) -> Dot {
     Dot::from_bytes(&version.clock)

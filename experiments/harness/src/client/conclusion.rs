@@ -13,17 +13,21 @@ impl Clients {
     pub(super) fn conclude(
         &mut self,
         now: Duration,
-        flight: Box<Flight>,
+        mut flight: Box<Flight>,
         reply: Reply,
         wants: &mut Vec<Want>,
     ) {
-        // In a history, an operation that returns at the time when its client begins a later one was over first. This one was not.
-        let id = flight.operation.id;
-        let latest = self.session(id.issuer()).latest;
-        if latest.is_some_and(|(at, later)| at == now && later.sequence() > id.sequence()) {
+        // In a history, an operation that returns no later than its client begins another one was over first. This one was not, and
+        // the other lacks its token.
+        let (id, has_token) = (flight.operation.id, !flight.token.is_empty());
+        if let Some((begun, later)) = self.session(id.issuer()).latest
+            && (begun == now || begun > now && has_token)
+            && later.sequence() > id.sequence()
+        {
             let task = Task::Conclude(flight, Box::new(reply));
-            return self.plan(now + Duration::from_nanos(1), task);
+            return self.plan(begun + Duration::from_nanos(1), task);
         }
+        self.keep_token(&mut flight);
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => {
                 self.succeed(now, *flight, answer, wants);
@@ -55,6 +59,8 @@ impl Clients {
         let is_remembered = self.options.update == Update::Remembered
             || operation.purpose == Purpose::Preload && self.workload.lead() > Duration::ZERO
             || self.workload.script().is_some();
+        let is_of_load = operation.purpose == Purpose::Load;
+        let sequel = is_of_load.then(|| self.workload.sequel(operation.kind, &key));
         wants.push(returned(operation));
         match then {
             Then::Write(kind) => {
@@ -78,6 +84,9 @@ impl Clients {
                 self.session(client).seen.insert(key, seen);
             }
             Then::Nothing => {}
+        }
+        if let Some(intent) = sequel.flatten() {
+            self.pursue((now, now), client, intent, wants);
         }
     }
 

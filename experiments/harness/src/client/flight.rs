@@ -5,7 +5,7 @@ use bytes::Bytes;
 use std::borrow::Cow;
 use std::time::Duration;
 use tidemark_node::request::{
-    Answer, Call, ReadNeeds, Refusal, Request, Siblings, Update, WriteNeeds,
+    Answer, Call, ReadNeeds, Refusal, Request, Siblings, Terms, Update, WriteNeeds,
 };
 use tidemark_plan::workload::Change;
 use tidemark_proto::event::{Invocation, Kind, Operation, Outcome, Purpose};
@@ -15,6 +15,11 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(super) struct Flight {
     pub(super) operation: Operation,
     pub(super) request: Request,
+    pub(super) terms: Terms,
+    /// The tokens that `terms` has joined.
+    pub(super) tokens: Vec<Bytes>,
+    /// The token of its reply.
+    pub(super) token: Bytes,
     pub(super) then: Then,
     /// The node to ask; `None` to follow the route.
     pub(super) node: Option<NodeId>,
@@ -200,6 +205,9 @@ impl Flight {
                 may_repeat: false,
                 call,
             },
+            terms: Terms::default(),
+            tokens: Vec::new(),
+            token: Bytes::new(),
             then,
             node: None,
             deadline: Duration::ZERO,

@@ -5,30 +5,32 @@ mod arrivals;
 mod change;
 mod conclusion;
 mod flight;
+mod intent;
 mod route;
 mod scan;
 mod script;
+mod terms;
 mod value;
 
-use tidemark_plan::plan::client::{ClientOptions, Update};
+use tidemark_plan::plan::client::ClientOptions;
 #[doc(hidden)]
 pub use value::writer_of;
 
 use arrivals::ArrivalTimes;
 use bytes::Bytes;
 use flight::{Beginning, Flight, Seen, Then};
-use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use route::Router;
 use scan::Scanning;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Duration;
+use terms::Watches;
 use tidemark_node::chance;
 use tidemark_node::request::{Code, ReadNeeds, Refusal, Reply, Request, WriteNeeds};
 use tidemark_plan::plan::Plan;
 use tidemark_plan::workload;
-use tidemark_plan::workload::{Deed, Intent, Workload};
+use tidemark_plan::workload::{Deed, Workload};
 use tidemark_proto::event::{Event, Kind, Operation, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 
@@ -62,6 +64,8 @@ pub struct Clients {
     lengths: Xoshiro256PlusPlus,
     all_replicas: u32,
     scanning: Scanning,
+    /// The clients' clocks; `None` if writes carry no timestamps.
+    watches: Option<Watches>,
     /// When the next arrival is due; `None` if there are no more.
     arrival: Option<Duration>,
     sessions: Vec<Session>,
@@ -87,6 +91,10 @@ struct Session {
     latest: Option<(Duration, OperationId)>,
     /// The last context received for each key, if the client has to remember it.
     seen: BTreeMap<Bytes, Seen>,
+    /// The tokens of the replies that no later request has included yet.
+    tokens: Vec<Bytes>,
+    /// The last timestamp of a write.
+    stamped: u64,
 }
 
 enum Task {
@@ -125,6 +133,7 @@ impl Clients {
             ),
             all_replicas: u32::try_from(plan.replicas())?,
             scanning: Scanning::of(plan),
+            watches: Watches::of(plan),
             lengths: stream("value lengths"),
             arrival: None,
             sessions: plan.clients().iter().map(|_| Session::default()).collect(),
@@ -227,82 +236,6 @@ impl Clients {
         self.due.clear();
     }
 
-    fn arrive(&mut self, now: Duration, intended: Duration, wants: &mut Vec<Want>) {
-        let count = u64::from(self.options.count);
-        let index = (u128::from(self.choices.next_u64()) * u128::from(count)) >> 64;
-        let client = NodeId::client(1 + index as u16);
-        let Some(intent) = self.workload.next(&mut self.intents) else {
-            return;
-        };
-        match intent {
-            Intent::Read(key) => {
-                let read = self.beginning(now, intended, client, key);
-                self.get(read, wants);
-            }
-            Intent::Update(key) => {
-                let first = self.beginning(now, intended, client, key);
-                self.update(first, Kind::Put, wants);
-            }
-            Intent::Delete(key) => {
-                let first = self.beginning(now, intended, client, key);
-                self.update(first, Kind::Delete, wants);
-            }
-            Intent::ReadModifyWrite(key) => {
-                let first = self.beginning(now, intended, client, key);
-                self.read_first(first, Kind::Put, wants);
-            }
-            Intent::Change(key, change) => {
-                let first = self.beginning(now, intended, client, key);
-                self.change(first, change, wants);
-            }
-            Intent::Insert(key) => {
-                wants.push(self.placed(&key));
-                let write = self.beginning(now, intended, client, key);
-                self.put(write, None, WriteNeeds::default(), wants);
-            }
-            Intent::Scan(keys) => {
-                for key in keys {
-                    let read = self.beginning(now, intended, client, key);
-                    self.get(read, wants);
-                }
-            }
-            Intent::Range(keys) => {
-                let read = |key| self.beginning(now, intended, client, key);
-                let reads = keys.into_iter().map(read).collect();
-                self.scan(reads, wants);
-            }
-            Intent::Probe { .. } if self.is_held => self.left_out += 1,
-            Intent::Probe { key, wait } => {
-                self.preload(now, intended, client, key.clone(), wants);
-                let task = Task::ProbeWrite { client, key, wait };
-                self.plan(intended + self.workload.lead(), task);
-            }
-        }
-    }
-
-    fn update(&mut self, first: Beginning, kind: Kind, wants: &mut Vec<Want>) {
-        match self.options.update {
-            Update::ReadFirst => self.read_first(first, kind, wants),
-            Update::Remembered => {
-                let seen = self.seen(first.id.issuer(), &first.key);
-                self.write(first, kind, seen, wants);
-            }
-            Update::Blind => self.write(first, kind, None, wants),
-        }
-    }
-
-    fn read_first(&mut self, first: Beginning, kind: Kind, wants: &mut Vec<Want>) {
-        let (purpose, then) = (Purpose::ReadFirst, Then::Write(kind));
-        self.get(
-            Beginning {
-                purpose,
-                then,
-                ..first
-            },
-            wants,
-        );
-    }
-
     fn carry_out(&mut self, now: Duration, intended: Duration, task: Task, wants: &mut Vec<Want>) {
         match task {
             Task::Preload(key) => {
@@ -395,6 +328,7 @@ impl Clients {
     fn begin(&mut self, mut flight: Flight, wants: &mut Vec<Want>) {
         let (invoked, id) = (flight.operation.invoked, flight.operation.id);
         self.session(id.issuer()).latest = Some((invoked, id));
+        self.state_terms(&mut flight);
         if flight.operation.kind != Kind::Get {
             flight.request.may_repeat = self.options.retries > 0 && !flight.is_update();
             wants.push(Want::Note(Event::Invoked(Box::new(flight.invocation()))));

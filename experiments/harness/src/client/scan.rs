@@ -18,17 +18,20 @@ use tidemark_store::system::OWN;
 pub(super) enum Scanning {
     /// With a scan that needs this many replicas of every key; `None` for a majority.
     Range(Option<u32>),
-    /// Key by key, because the store has no scans.
+    /// Key by key, because the store has no scans, or they would not keep its consistency level.
     Reads,
 }
 
 impl Scanning {
     pub(super) fn of(plan: &Plan) -> Self {
-        if plan.system.kind != OWN {
+        let (choice, quorums) = (&plan.replication, plan.replication.quorums());
+        let has_level = choice.has_sessions()
+            || choice.options.contains_key("max_staleness")
+            || quorums.as_ref().is_some_and(|it| it.is_by_site());
+        if plan.system.kind != OWN || has_level {
             return Self::Reads;
         }
-        let r = plan.replication.options.get("r");
-        Self::Range(r.and_then(|r| u32::try_from(r.as_u64()?).ok()))
+        Self::Range(quorums.and_then(|it| u32::try_from(it.quorums.r).ok()))
     }
 }
 

@@ -47,7 +47,7 @@ impl Clients {
             durable: step.durable,
             nodes: None,
         };
-        let flight = match step.act {
+        let mut flight = match step.act {
             Act::Get if step.local => Flight::probe(beginning),
             Act::Get => {
                 let needs = ReadNeeds {
@@ -73,6 +73,7 @@ impl Clients {
                 writes,
             ),
         };
+        flight.terms.level = self.workload.script().and_then(|it| it.level(deed.step));
         let node = step.node;
         self.begin(Flight { node, ..flight }, wants);
     }

@@ -1,7 +1,9 @@
 //! Checks that the parts of a plan fit together, and reports every mistake at once, each at its place.
 
 use super::client::{MoveAfter, Route};
-use super::{Fault, Plan, cost, durable, foreign, machine, members, schema, shape, text};
+use super::{
+    Fault, Plan, cost, durable, foreign, machine, members, repairs, schema, shape, sites, text,
+};
 use crate::workload::{self, Script, Source};
 use std::time::Duration;
 use tidemark_netfuzz::selector::check_name;
@@ -10,7 +12,7 @@ use tidemark_node::config::{
     Choice, ConfigError, partitioner as partitioner_of, simulated_storage,
 };
 use tidemark_node::replica::Replica;
-use tidemark_node::replication::quorum::{FailedWrite, Place};
+use tidemark_node::replication::quorum::Place;
 use tidemark_node::{
     deletion, membership, partitioner, repair, replication, storage as storages, versioning,
 };
@@ -24,6 +26,7 @@ use tidemark_support::diagnostic::path::Path;
 /// Fills in every default of the strategies and rules, and returns what does not fit.
 pub(super) fn resolve(plan: &mut Plan) -> Vec<PlanError> {
     let mut errors: Vec<PlanError> = [
+        sites::spell_out(plan),
         complete("system", system::entries(), &mut plan.system),
         complete("replication", replication::ENTRIES, &mut plan.replication),
         complete("partitioner", partitioner::ENTRIES, &mut plan.partitioner),
@@ -47,7 +50,10 @@ pub(super) fn resolve(plan: &mut Plan) -> Vec<PlanError> {
         return errors;
     }
     errors.extend(times(plan));
-    errors.extend(roles(plan));
+    let misplaced = sites::check(plan);
+    let is_placed = misplaced.is_none();
+    errors.extend(misplaced);
+    errors.extend(roles(plan).into_iter().filter(|_| is_placed));
     errors.extend(strategies(plan));
     errors.extend(durable::check(plan));
     errors.extend(names(plan));
@@ -134,7 +140,7 @@ fn strategies(plan: &Plan) -> Vec<PlanError> {
             errors.push(PlanError::new(path, reason).label("the second"));
         }
     }
-    errors.extend(hints_of_nobody(plan).or_else(|| beside_a_log(plan)));
+    errors.extend(repairs::check(plan));
     match workload::of(&plan.workload) {
         Err(error) => errors.push(of_option(&at("workload"), &error)),
         Ok(workload) => {
@@ -172,65 +178,6 @@ fn strategies(plan: &Plan) -> Vec<PlanError> {
     errors
 }
 
-/// Refuses strategies that would change keys behind the back of a replicated log.
-fn beside_a_log(plan: &Plan) -> Option<PlanError> {
-    plan.log()?;
-    let log = &plan.replication.kind;
-    let (path, kind, why, help) = match plan.repair.first() {
-        Some(repair) => {
-            let why = "brings its followers up to date itself";
-            (
-                at("repair").index(0).key("kind"),
-                &repair.kind,
-                why,
-                "write repair = []",
-            )
-        }
-        None if plan.deletion.kind == deletion::DEFAULT => return None,
-        None => {
-            let why = "needs its tombstones";
-            (
-                at("deletion.kind"),
-                &plan.deletion.kind,
-                why,
-                "choose \"keep\"",
-            )
-        }
-    };
-    let reason = format!("{path} is {kind:?}, but {log} {why}");
-    Some(
-        PlanError::new(path, reason)
-            .also(at("replication"))
-            .help(help),
-    )
-}
-
-/// Refuses the repair `hint` if replicas never keep hints: it would seem not to help.
-fn hints_of_nobody(plan: &Plan) -> Option<PlanError> {
-    let mut repairs = plan.repair.iter();
-    let place = repairs.position(|choice| choice.kind == "hint")?;
-    let replication = &plan.replication;
-    let keeps_hints = || Some(plan.quorums()?.failed_write == FailedWrite::Hint);
-    let help = match replication.kind.as_str() {
-        "strict" if keeps_hints() != Some(true) => {
-            "hinted handoff needs sloppy replication and a failure detector (membership.kind = \"swim\"); if you want hints \
-             only for failed writes, set replication.failed_write = \"hint\""
-        }
-        "fire-and-forget" => "choose sloppy replication, or another repair",
-        "sloppy" if plan.replicas() >= usize::from(plan.cluster.nodes) => {
-            "choose more nodes than replicas, so that nodes without a replica can keep hints"
-        }
-        _ => return None,
-    };
-    let path = at("repair").index(place).key("kind");
-    let reason = format!(
-        "{path} is \"hint\", but {} replication keeps no hints",
-        replication.kind
-    );
-    let error = PlanError::new(path, reason).also(at("replication"));
-    Some(error.label("nothing to deliver").help(help))
-}
-
 /// Checks that the script names only participants, and that its steps end before the load does.
 fn script(plan: &Plan, script: &Script) -> Vec<PlanError> {
     let mut errors = Vec::new();
@@ -257,6 +204,14 @@ fn script(plan: &Plan, script: &Script) -> Vec<PlanError> {
                 );
                 errors.push(PlanError::new(path, reason).also(at(count)));
             }
+        }
+        if script.level(place).is_some() && plan.quorums().is_none() {
+            let path = path.key("level");
+            let reason = format!(
+                "{path} is set, but {} has no quorums",
+                plan.replication.kind
+            );
+            errors.push(PlanError::new(path, reason).also(at("replication")));
         }
         let end = script.end_of(step);
         if end >= plan.duration.0 {

@@ -188,7 +188,12 @@ pub fn estimated(plan: &Plan) -> f64 {
     let heartbeats = plan.log().map_or(0.0, |log| {
         f64::from(log.partitions) * log.n as f64 / seconds(Span(log.heartbeat.0))
     });
-    operations + A_ROUND * whole * (rounds * plan.members().len() as f64 + heartbeats)
+    let streams = plan.replication.stream().map_or(0.0, |stream| {
+        let nodes = f64::from(plan.cluster.nodes);
+        let busy = (nodes / seconds(Span(stream.period.0))).min(plan.client.rate * nodes);
+        nodes * (busy + nodes / seconds(Span(stream.heartbeat())))
+    });
+    operations + A_ROUND * whole * (rounds * plan.members().len() as f64 + heartbeats + streams)
 }
 
 fn count(many: f64) -> String {

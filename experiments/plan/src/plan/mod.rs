@@ -17,12 +17,14 @@ mod layers;
 pub mod machine;
 pub mod members;
 mod oracle;
+mod repairs;
 pub mod samples;
 pub mod schema;
 #[doc(hidden)]
 pub mod setting;
 mod shape;
 mod short;
+mod sites;
 pub mod text;
 mod vary;
 
@@ -56,7 +58,7 @@ use tidemark_node::replication::quorum::Quorums;
 use tidemark_node::server::FrontOptions;
 use tidemark_proto::event::Detail;
 use tidemark_proto::id::NodeId;
-use tidemark_proto::registry::{OptionError, Options, Promise, parse};
+use tidemark_proto::registry::{OptionError, Options, Promise};
 use tidemark_proto::span::Span;
 use tidemark_store::system::OWN;
 use tidemark_support::diagnostic::error::PlanError;
@@ -161,8 +163,8 @@ pub struct Cluster {
     #[serde(default)]
     #[schemars(range(max = 1_000))]
     pub spares: u16,
-    /// Sites, assigned round-robin: n1, g1 and c1 get the first; n2, g2 and c2 get the second; and so on. Each site is the name of a
-    /// region, like us-east-1; see the network rule `regions`.
+    /// Sites, assigned round-robin: n1, g1 and c1 get the first; n2, g2 and c2 get the second; and so on. For the network rule
+    /// `regions`, each is the name of a region, like us-east-1.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<String>,
 }
@@ -310,13 +312,14 @@ impl Plan {
     #[must_use]
     pub fn replicas(&self) -> usize {
         let nodes = usize::from(self.cluster.nodes);
-        self.replication.replicas().unwrap_or(nodes)
+        self.replication_in_sites().replicas().unwrap_or(nodes)
     }
 
-    /// N, R, W and what else requests wait for; `None` if the replication has no quorums.
+    /// N, R, W and what else requests wait for; `None` if the replication has no quorums. For a level, R or W is the least number
+    /// of answers that it can need.
     #[must_use]
     pub fn quorums(&self) -> Option<Quorums> {
-        parse(&self.replication.options).ok()
+        self.replication.quorums().map(|options| options.quorums)
     }
 
     /// The options of the replicated log; `None` if the replication keeps none.
@@ -378,7 +381,7 @@ impl Plan {
             partitioner: self.partitioner.clone(),
             versioning: self.remembering(),
             membership: self.membership.clone(),
-            replication: self.replication.clone(),
+            replication: self.replication_in_sites().into_owned(),
             repair: self.repair.clone(),
             deletion: self.deletion.clone(),
             storage: self.storage.clone(),

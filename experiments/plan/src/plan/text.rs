@@ -6,7 +6,7 @@ use super::{Plan, load, schema, shape};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use tidemark_node::replication::quorum::Quorums;
+use tidemark_node::replication::quorum::QuorumOptions;
 use tidemark_proto::span::Span;
 use tidemark_store::system::OWN;
 use toml::Table;
@@ -95,10 +95,13 @@ pub fn outline(name: &str, plans: &[&Plan]) -> String {
         "1" => ", 1 gateway".to_owned(),
         count => format!(", {count} gateways"),
     };
-    let quorum = |name: &str, of: fn(&Quorums) -> usize| {
+    let quorum = |name: &str, of: fn(&QuorumOptions) -> String| {
         let size = each(&|plan| {
-            let quorums = plan.quorums().filter(|_| plan.system.kind == OWN);
-            quorums.map_or_else(String::new, |quorums| of(&quorums).to_string())
+            let quorums = plan
+                .replication
+                .quorums()
+                .filter(|_| plan.system.kind == OWN);
+            quorums.map_or_else(String::new, |quorums| of(&quorums))
         });
         match size.as_str() {
             "" => String::new(),
@@ -106,9 +109,9 @@ pub fn outline(name: &str, plans: &[&Plan]) -> String {
         }
     };
     let quorums = [
-        quorum("N", |quorums| quorums.n),
-        quorum("R", |quorums| quorums.r),
-        quorum("W", |quorums| quorums.w),
+        quorum("N", |options| options.quorums.n.to_string()),
+        quorum("R", |options| options.names()[0].clone()),
+        quorum("W", |options| options.names()[1].clone()),
     ];
     let rate = each(&|plan| match plan.client.rate {
         0.0 => String::new(),

@@ -5,6 +5,7 @@ mod conditional;
 mod increments;
 #[doc(hidden)]
 pub mod mix;
+mod references;
 mod script;
 mod uniform;
 mod visibility_probe;
@@ -40,6 +41,11 @@ pub trait Workload: Send {
 
     /// What the next arrival asks; `None` if there are no arrivals, but a script.
     fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<Intent>;
+
+    /// What the same client asks next, once an operation of the load has succeeded on this key.
+    fn sequel(&self, _kind: Kind, _key: &[u8]) -> Option<Intent> {
+        None
+    }
 
     /// The script that replaces arrivals.
     fn script(&self) -> Option<&Script> {
@@ -146,6 +152,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
     visibility_probe::ENTRY,
     conditional::ENTRY,
     increments::ENTRY,
+    references::ENTRY,
     script::ENTRY,
 ];
 

@@ -10,8 +10,11 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+use std::sync::OnceLock;
 use std::time::Duration;
+use tidemark_node::level::Level;
 use tidemark_node::partitioner::Partitioner;
+use tidemark_proto::extended::{Extended, More};
 use tidemark_proto::id::{NameError, NodeId, Role};
 use tidemark_proto::registry::{Entry, OptionError, Options, parse, resolve, schema};
 use tidemark_proto::span::Span;
@@ -44,7 +47,22 @@ pub struct Script {
     /// Length of a value in bytes.
     value_bytes: Length,
     /// The steps of the script.
-    step: Vec<Step>,
+    step: Vec<Extended<Step, Named>>,
+    /// The steps without their levels.
+    #[serde(skip)]
+    plain: OnceLock<Vec<Step>>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+struct Named {
+    /// The quorum by name, instead of `quorum`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    level: Option<Level>,
+}
+
+impl More for Named {
+    const KEYS: &[&str] = &["level"];
 }
 
 /// An operation that a client does for each key.
@@ -139,7 +157,13 @@ impl Script {
     /// The steps.
     #[must_use]
     pub fn steps(&self) -> &[Step] {
-        &self.step
+        (self.plain).get_or_init(|| self.step.iter().map(|step| step.base.clone()).collect())
+    }
+
+    /// The level of the step with this index.
+    #[must_use]
+    pub fn level(&self, step: usize) -> Option<Level> {
+        self.step.get(step)?.more.level
     }
 
     /// The script's keys. Fails if too few keys have the preference list that the script wants.
@@ -169,7 +193,7 @@ impl Script {
             let last = keys.len().saturating_sub(1).max(1);
             self.over.0.mul_f64(place as f64 / last as f64)
         };
-        let steps = self.step.iter().enumerate();
+        let steps = self.steps().iter().enumerate();
         steps.flat_map(move |(step, does)| {
             let turns = (0..does.times).map(|turn| does.at.0 + does.every.0 * turn);
             turns.flat_map(move |at| {
@@ -203,7 +227,7 @@ impl Script {
             let reason = format!("preference[{place}] repeats \"{node}\"; name it once");
             return Err(OptionError::of(format!("preference[{place}]"), reason));
         }
-        let turns: u64 = self.step.iter().map(|step| u64::from(step.times)).sum();
+        let turns: u64 = self.steps().iter().map(|step| u64::from(step.times)).sum();
         let deeds = turns.saturating_mul(self.keys);
         if deeds > MOST_RECORDS {
             let reason = format!(
@@ -212,8 +236,9 @@ impl Script {
             );
             return Err(OptionError::of("keys", reason));
         }
-        for (place, step) in self.step.iter().enumerate() {
-            if let Some((option, reason)) = step.mistake() {
+        for (place, step) in self.steps().iter().enumerate() {
+            let of_level = self.level(place).and_then(|level| step.misfit(level));
+            if let Some((option, reason)) = step.mistake().or(of_level) {
                 return Err(OptionError::of(format!("step[{place}].{option}"), reason));
             }
         }
@@ -222,6 +247,20 @@ impl Script {
 }
 
 impl Step {
+    /// Why the step cannot have this level.
+    fn misfit(&self, level: Level) -> Option<(&'static str, String)> {
+        let why = match self.act {
+            _ if self.quorum.is_some() || self.local => {
+                "the step also has a quorum, or is local; leave one of them out"
+            }
+            Act::Get if level == Level::EachQuorum => {
+                "that is only for writes; choose quorum or local-quorum"
+            }
+            _ => return None,
+        };
+        Some(("level", format!("level is \"{level}\", but {why}")))
+    }
+
     /// The first mistake in the step: the option, and what is wrong with it.
     fn mistake(&self) -> Option<(&'static str, String)> {
         let is_get = self.act == Act::Get;
@@ -284,7 +323,7 @@ impl Workload for Script {
     }
 
     fn counts(&self) -> bool {
-        let acts = || self.step.iter().map(|step| step.act);
+        let acts = || self.steps().iter().map(|step| step.act);
         acts().any(|act| act == Act::Increment)
             && acts().all(|act| matches!(act, Act::Get | Act::Increment))
     }

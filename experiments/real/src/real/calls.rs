@@ -4,9 +4,10 @@ use super::cluster::Links;
 use bytes::Bytes;
 use prost::Message;
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_node::request::{Reply, Request};
+use tidemark_node::request::{Reply, Request, Terms};
 use tidemark_proto::http2::{self, Line};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::wire::forward::Call;
@@ -44,23 +45,40 @@ impl Store for Calls {
         k: u64,
         timeout: Duration,
     ) -> Option<Soon<Reply>> {
+        let reply = self.call_on_terms((client, node), (request, Terms::default()), k, timeout)?;
+        Some(Box::pin(async { reply.await.0 }))
+    }
+
+    fn call_on_terms(
+        &self,
+        (client, node): (NodeId, NodeId),
+        (request, terms): (Request, Terms),
+        k: u64,
+        timeout: Duration,
+    ) -> Option<Soon<(Reply, Bytes)>> {
         let link = self.0.get(&(client, node))?;
-        let (path, message, read): (_, _, Read) = match Call::try_from(request).ok()? {
+        let (path, message, read): (_, _, Read) = match terms.call(request).ok()? {
             Call::Get(get) => ("/tidemark.v1.Kv/Get", framed(&get), |bytes| {
-                Ok(Reply::Got(GetReply::decode(bytes)?.into()))
+                let mut got = GetReply::decode(bytes)?;
+                let token = take(&mut got.session);
+                Ok((Reply::Got(got.into()), token))
             }),
             Call::Put(put) => ("/tidemark.v1.Kv/Put", framed(&put), written),
             Call::Delete(delete) => ("/tidemark.v1.Kv/Delete", framed(&delete), written),
             Call::Update(update) => ("/tidemark.v1.Kv/Update", framed(&update), |bytes| {
-                Ok(Reply::Updated(Box::new(UpdateReply::decode(bytes)?.into())))
+                let mut updated = UpdateReply::decode(bytes)?;
+                let token = take(&mut updated.write.get_or_insert_default().session);
+                Ok((Reply::Updated(Box::new(updated.into())), token))
             }),
             Call::Scan(scan) => ("/tidemark.v1.Kv/Scan", framed(&scan), |bytes| {
-                Ok(Reply::Scanned(ScanReply::decode(bytes)?.into()))
+                Ok((
+                    Reply::Scanned(ScanReply::decode(bytes)?.into()),
+                    Bytes::new(),
+                ))
             }),
             Call::Changes(changes) => ("/tidemark.v1.Kv/Changes", framed(&changes), |bytes| {
-                Ok(Reply::Changes(Box::new(
-                    ChangesReply::decode(bytes)?.into(),
-                )))
+                let changes = Box::new(ChangesReply::decode(bytes)?.into());
+                Ok((Reply::Changes(changes), Bytes::new()))
             }),
         };
         let mut head = http2::request(link.name.clone(), PathAndQuery::from_static(path));
@@ -73,7 +91,7 @@ impl Store for Calls {
             let reply = answer
                 .await
                 .and_then(|bytes| read(bytes).map_err(unreadable));
-            reply.unwrap_or_else(|status| Reply::Refused(refusal(&status)))
+            reply.unwrap_or_else(|status| (Reply::Refused(refusal(&status)), Bytes::new()))
         }))
     }
 }
@@ -85,10 +103,12 @@ struct Link {
     line: Arc<Line>,
 }
 
-type Read = fn(Bytes) -> Result<Reply, prost::DecodeError>;
+type Read = fn(Bytes) -> Result<(Reply, Bytes), prost::DecodeError>;
 
-fn written(bytes: Bytes) -> Result<Reply, prost::DecodeError> {
-    Ok(Reply::Written(PutReply::decode(bytes)?.into()))
+fn written(bytes: Bytes) -> Result<(Reply, Bytes), prost::DecodeError> {
+    let mut written = PutReply::decode(bytes)?;
+    let token = take(&mut written.session);
+    Ok((Reply::Written(written.into()), token))
 }
 
 fn framed(message: &impl Message) -> Bytes {

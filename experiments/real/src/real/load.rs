@@ -3,6 +3,7 @@
 use super::child;
 use super::cluster::Note;
 use anyhow::Context as _;
+use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -10,11 +11,12 @@ use std::time::Duration;
 use tidemark_harness::backend::{Progress, Run};
 use tidemark_harness::client::{Clients, Want};
 use tidemark_netfuzz::timer::Alarm;
-use tidemark_node::request::{Code, Refusal, Reply, Request};
+use tidemark_node::request::{Code, Refusal, Reply, Request, Terms};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::Event;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
+use tidemark_proto::time::Timestamp;
 use tidemark_store::store::Store;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -30,7 +32,8 @@ enum Told {
     Answer {
         at: Duration,
         attempt: u64,
-        reply: Reply,
+        /// With its session token.
+        reply: (Reply, Bytes),
     },
     End,
 }
@@ -56,7 +59,8 @@ impl Load {
         runtime: Option<&Handle>,
     ) -> anyhow::Result<Self> {
         let (tell, told) = unbounded_channel();
-        let clients = Clients::new(&run.plan)?;
+        let mut clients = Clients::new(&run.plan)?;
+        clients.set_epoch(Timestamp(clock.epoch_ns()));
         let own = child::runtime()?;
         let desk = Desk {
             clients,
@@ -113,7 +117,7 @@ impl Desk {
                 biased;
                 told = told.recv() => match told {
                     Some(Told::Answer { at, attempt, reply }) => {
-                        self.clients.answered(at, attempt, reply, &mut wants);
+                        self.clients.answered_in_session(at, attempt, reply, &mut wants);
                     }
                     Some(Told::End) | None => {
                         self.clients.abandon(self.clock.elapsed(), &mut wants);
@@ -145,7 +149,8 @@ impl Desk {
                     node,
                     request,
                 } => {
-                    self.caller.call(attempt, client, node, request);
+                    let terms = self.clients.terms(attempt);
+                    self.caller.call(attempt, client, node, (request, terms));
                 }
             }
         }
@@ -164,10 +169,16 @@ struct Caller {
 }
 
 impl Caller {
-    fn call(&mut self, attempt: u64, client: NodeId, node: NodeId, request: Request) {
+    fn call(
+        &mut self,
+        attempt: u64,
+        client: NodeId,
+        node: NodeId,
+        (request, terms): (Request, Terms),
+    ) {
         let operation = request.operation;
         let (tell, clock) = (self.tell.clone(), self.clock);
-        let answer = move |reply: Reply| {
+        let answer = move |reply: (Reply, Bytes)| {
             // The thread is gone once the run is over.
             let _ = tell.send(Told::Answer {
                 at: clock.elapsed(),
@@ -179,11 +190,11 @@ impl Caller {
         let k = self.numbers.entry((client, node, method)).or_default();
         *k += 1;
         let k = *k;
-        let Some(reply) = (self.store).call(client, node, request, k, self.timeout) else {
-            return answer(Reply::Refused(Refusal::new(
-                Code::Unavailable,
-                "there is no such link",
-            )));
+        let Some(reply) =
+            (self.store).call_on_terms((client, node), (request, terms), k, self.timeout)
+        else {
+            let refusal = Refusal::new(Code::Unavailable, "there is no such link");
+            return answer((Reply::Refused(refusal), Bytes::new()));
         };
         (self.note)(Event::Sent {
             at: clock.elapsed(),

@@ -32,7 +32,7 @@ use tidemark_history::service::Reporter;
 use tidemark_netfuzz::Network;
 use tidemark_plan::plan::machine::{Blow, Strike, strikes};
 use tidemark_proto::event::{Event, FaultSpan, Milestone};
-use tidemark_proto::id::NodeId;
+use tidemark_proto::id::{NodeId, Role};
 use tidemark_support::exit::{Class, Classed as _};
 use tokio::runtime::{Handle, Runtime};
 
@@ -174,7 +174,14 @@ fn steps(run: &Run) -> anyhow::Result<Vec<(Duration, Step)>> {
         .into_iter()
         .map(|span| (span.from, Step::Begin(span)))
         .collect();
-    for Strike { nodes, blow, span } in strikes(plan) {
+    for Strike {
+        mut nodes,
+        blow,
+        span,
+    } in strikes(plan)
+    {
+        // Clients look after their own clocks.
+        nodes.retain(|id| id.role() != Role::Client);
         let (from, until) = (span.from, span.until);
         steps.extend([
             (from, Step::Begin(span)),

@@ -1,6 +1,7 @@
 //! The client calls that nodes have accepted and not answered yet.
 
-use tidemark_node::request::Ticket;
+use std::collections::BTreeMap;
+use tidemark_node::request::{Terms, Ticket};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
 
@@ -18,6 +19,8 @@ pub(super) struct OpenCall {
 pub(super) struct OpenCalls {
     places: Vec<Option<OpenCall>>,
     free: Vec<usize>,
+    /// The terms of the requests that have some, until their node takes them.
+    pub(super) terms: BTreeMap<Ticket, Box<Terms>>,
 }
 
 impl OpenCalls {
@@ -34,6 +37,7 @@ impl OpenCalls {
         let place = ticket.0 as usize;
         let call = self.places.get_mut(place)?.take()?;
         self.free.push(place);
+        self.terms.remove(&ticket);
         Some(call)
     }
 

@@ -1,9 +1,10 @@
 //! The happenings of the simulated world. Large, rare ones are boxed, because the queue moves them.
 
 use super::calls::OpenCall;
+use bytes::Bytes;
 use tidemark_netfuzz::Corruption;
 use tidemark_node::input::Input;
-use tidemark_node::request::{Reply, Request};
+use tidemark_node::request::{Reply, Request, Terms};
 use tidemark_plan::plan::machine::Blow;
 use tidemark_proto::event::{Event, FaultSpan, Milestone};
 use tidemark_proto::id::NodeId;
@@ -20,12 +21,14 @@ pub(super) enum Happening {
     Ask {
         call: OpenCall,
         request: Box<Request>,
+        terms: Option<Box<Terms>>,
         corruption: Option<Corruption>,
     },
     /// An answer reaches a client.
     Answer {
         attempt: u64,
-        reply: Box<Reply>,
+        /// With its session token.
+        reply: Box<(Reply, Bytes)>,
     },
     /// A node has worked off earlier inputs and takes this one, unless it has restarted since.
     Handle {

@@ -1,5 +1,6 @@
 //! A simulated machine: a node's process, what survives a crash of it, and how busy it is.
 
+use bytes::Bytes;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_netfuzz::Distribution;
@@ -9,6 +10,7 @@ use tidemark_node::config::{Config, ConfigError, simulated_storage};
 use tidemark_node::durability::{BATCH, Due};
 use tidemark_node::input::{Input, Output};
 use tidemark_node::replica::Replica;
+use tidemark_node::request::{Terms, Ticket};
 use tidemark_node::storage::{Disk, Kept, Storage};
 use tidemark_plan::plan::machine::Blow;
 use tidemark_proto::event::{Direction, Event, MachineChange};
@@ -105,6 +107,19 @@ impl Machine {
         let waited = self.backlog(now);
         let admit = |replica: &mut Replica| replica.admit(now, waited, input, out);
         self.replica.as_mut().is_none_or(admit)
+    }
+
+    /// Sets the terms of the next input.
+    pub(super) fn expect(&mut self, terms: Terms) {
+        if let Some(replica) = &mut self.replica {
+            replica.expect(terms);
+        }
+    }
+
+    /// The session token of a reply.
+    pub(super) fn token(&mut self, ticket: Ticket) -> Bytes {
+        let token = self.replica.as_mut().map(|replica| replica.token(ticket));
+        token.unwrap_or_default()
     }
 
     /// Has the node take an input; `out` gets what may leave now. Returns `false` if the node is down.
@@ -261,4 +276,4 @@ fn draws(config: &Config, id: NodeId, part: &str) -> LaneSeed {
 
 const NEVER_FAILS: &str = "a simulated engine cannot fail";
 /// The time on every wall clock at the start of a simulated run: 2026-01-01 UTC.
-const EPOCH: Timestamp = Timestamp(1_767_225_600_000_000_000);
+pub(super) const EPOCH: Timestamp = Timestamp(1_767_225_600_000_000_000);

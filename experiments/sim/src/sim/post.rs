@@ -9,7 +9,8 @@ use prost::Message as _;
 use std::iter::repeat_n;
 use std::time::Duration;
 use tidemark_netfuzz::{Corruption, Fate, LaneId};
-use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Ticket};
+use tidemark_node::input::Input;
+use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Terms, Ticket};
 use tidemark_proto::event::{Detail, Event, Verdict};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::{Message, Method};
@@ -18,14 +19,17 @@ use tidemark_store::call::intercepted;
 
 impl World {
     pub(super) fn request(&mut self, attempt: u64, client: NodeId, node: NodeId, request: Request) {
+        let terms = self.clients.terms(attempt);
+        let token = terms.session.len();
+        let terms = (terms != Terms::default()).then(|| Box::new(terms));
         let method = request.method();
         let (lane, k) = self.lanes.next(&mut self.network, client, node, method);
         self.note_sent(request.operation, (client, node, method), k);
-        let content = || request.key.len() + value_size(&request.call);
-        let encoded = || request.clone().encode().map_or(0, |message| message.len());
+        let content = || request.key.len() + value_size(&request.call) + token;
+        let encoded = || request.clone().encode().map_or(0, |message| message.len()) + token;
         let fate = self.fate(lane, k, 0, content, encoded);
         if let Some(refusal) = intercepted(&fate) {
-            let reply = Box::new(Reply::Refused(refusal));
+            let reply = Box::new((Reply::Refused(refusal), Bytes::new()));
             self.queue
                 .push(self.now, Happening::Answer { attempt, reply });
             return;
@@ -42,10 +46,51 @@ impl World {
             let happening = Happening::Ask {
                 call,
                 request: Box::new(request),
+                terms: terms.clone(),
                 corruption: copy.corruption,
             };
             self.queue.push(self.now + copy.delay, happening);
         }
+    }
+
+    pub(super) fn ask(
+        &mut self,
+        call: OpenCall,
+        (request, terms): (Request, Option<Box<Terms>>),
+        corruption: Option<Corruption>,
+    ) {
+        if !self.machines[call.node].is_up() {
+            self.unavailable(call);
+            return;
+        }
+        let ticket = self.calls.open(call);
+        self.calls.terms.extend(terms.map(|terms| (ticket, terms)));
+        let request = match corruption {
+            None => request,
+            Some(corruption) => match corrupted(request, corruption) {
+                Ok(request) => request,
+                Err(refusal) => return self.reply(ticket, Reply::Refused(refusal)),
+            },
+        };
+        let input = Input::Request(ticket, request);
+        let machine = &mut self.machines[call.node];
+        // A real node refuses only after the wait; here it is known beforehand. The cost of refusing is not counted.
+        if machine.paused.is_none() && !machine.admit(self.now, &input, &mut self.outputs) {
+            return self.release(call.node);
+        }
+        self.work(call.node, input, None);
+    }
+
+    pub(super) fn unavailable(&mut self, call: OpenCall) {
+        let reply = Refusal::new(Code::Unavailable, "the node is down");
+        let reply = Box::new((Reply::Refused(reply), Bytes::new()));
+        self.queue.push(
+            self.now,
+            Happening::Answer {
+                attempt: call.attempt,
+                reply,
+            },
+        );
     }
 
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: Message) {
@@ -98,6 +143,7 @@ impl World {
             return;
         };
         let node = self.machines[call.node].id;
+        let token = self.machines[call.node].token(ticket);
         let lane = self
             .lanes
             .response(&mut self.network, call.client, node, call.method);
@@ -110,13 +156,19 @@ impl World {
             }
             Reply::Refused(refusal) => refusal.message.len(),
         };
-        let fate = self.fate(lane, call.k, 0, content, || reply.clone().encode().len());
+        let encoded = || reply.clone().encode().len() + token.len();
+        let fate = self.fate(lane, call.k, 0, || content() + token.len(), encoded);
         let (delay, reply) = match (intercepted(&fate), fate.copies.first()) {
             (Some(refusal), _) => (Duration::ZERO, Reply::Refused(refusal)),
             (None, Some(copy)) => (copy.delay, garbled(call.method, reply, copy.corruption)),
             (None, None) => return,
         };
-        let (attempt, reply) = (call.attempt, Box::new(reply));
+        let token = if reply.answer().is_some() {
+            token
+        } else {
+            Bytes::new()
+        };
+        let (attempt, reply) = (call.attempt, Box::new((reply, token)));
         self.queue
             .push(self.now + delay, Happening::Answer { attempt, reply });
     }
@@ -178,7 +230,7 @@ impl World {
 }
 
 /// Returns what a node reads if a request arrives with a flipped bit.
-pub(super) fn corrupted(request: Request, corruption: Corruption) -> Result<Request, Refusal> {
+fn corrupted(request: Request, corruption: Corruption) -> Result<Request, Refusal> {
     let method = request.method();
     let mut message = request.encode()?;
     corruption.apply(&mut message);

@@ -1,10 +1,9 @@
 //! The simulated world: machines, network, clients and the order in which things happen.
 
-use super::calls::{OpenCall, OpenCalls};
+use super::calls::OpenCalls;
 use super::happening::Happening;
 use super::lanes::Lanes;
-use super::machine::Machine;
-use super::post::corrupted;
+use super::machine::{EPOCH, Machine};
 use super::{Messages, Pace};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +11,14 @@ use tidemark_harness::administrator::{Administrator, Ask};
 use tidemark_harness::backend::{Progress, Run};
 use tidemark_harness::client::{Clients, Want};
 use tidemark_harness::queue::Queue;
-use tidemark_netfuzz::{Corruption, Network};
+use tidemark_netfuzz::Network;
 use tidemark_node::config::Config;
 use tidemark_node::input::{Input, Output};
-use tidemark_node::request::{Code, Refusal, Reply, Request, Ticket};
+use tidemark_node::request::Ticket;
 use tidemark_plan::plan::machine::{Strike, strikes};
 use tidemark_plan::plan::{Plan, SimOptions};
 use tidemark_proto::event::{Detail, Event, MachineChange, Milestone};
-use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::id::{NodeId, OperationId, Role};
 use tidemark_proto::message::Method;
 use tidemark_proto::wire::RollReply;
 
@@ -36,13 +35,13 @@ pub(super) struct World {
     pub(super) network: Network,
     pub(super) lanes: Lanes,
     pub(super) machines: Vec<Machine>,
-    clients: Clients,
+    pub(super) clients: Clients,
     clients_alarm: Option<Duration>,
     administrator: Administrator,
     administrator_alarm: Option<Duration>,
     pub(super) calls: OpenCalls,
     wants: Vec<Want>,
-    outputs: Vec<Output>,
+    pub(super) outputs: Vec<Output>,
 }
 
 impl World {
@@ -75,6 +74,7 @@ impl World {
     }
 
     pub(super) fn prepare(&mut self, plan: &Plan) -> anyhow::Result<()> {
+        self.clients.set_epoch(EPOCH);
         for id in plan.members() {
             self.machines.push(Machine::start(&self.config, id)?);
             self.note(Event::Machine {
@@ -91,7 +91,9 @@ impl World {
         for Strike { nodes, blow, span } in strikes(plan) {
             let (from, until) = (span.from, span.until);
             self.queue.push(from, Happening::begin(span));
-            let nodes: Vec<_> = nodes.iter().map(|id| self.lanes.member(*id)).collect();
+            // Clients look after their own clocks.
+            let nodes = nodes.iter().filter(|id| id.role() != Role::Client);
+            let nodes: Vec<_> = nodes.map(|id| self.lanes.member(*id)).collect();
             for node in nodes {
                 self.queue.push(from, Happening::Strike { node, blow });
                 self.queue.push(until, Happening::Mend { node, blow });
@@ -144,11 +146,13 @@ impl World {
             Happening::Ask {
                 call,
                 request,
+                terms,
                 corruption,
-            } => self.ask(call, *request, corruption),
+            } => self.ask(call, (*request, terms), corruption),
             Happening::Answer { attempt, reply } => {
                 let mut wants = std::mem::take(&mut self.wants);
-                self.clients.answered(self.now, attempt, *reply, &mut wants);
+                self.clients
+                    .answered_in_session(self.now, attempt, *reply, &mut wants);
                 self.satisfy(wants);
             }
             Happening::Handle {
@@ -304,40 +308,6 @@ impl World {
         }
     }
 
-    fn ask(&mut self, call: OpenCall, request: Request, corruption: Option<Corruption>) {
-        if !self.machines[call.node].is_up() {
-            self.unavailable(call);
-            return;
-        }
-        let ticket = self.calls.open(call);
-        let request = match corruption {
-            None => request,
-            Some(corruption) => match corrupted(request, corruption) {
-                Ok(request) => request,
-                Err(refusal) => return self.reply(ticket, Reply::Refused(refusal)),
-            },
-        };
-        let input = Input::Request(ticket, request);
-        let machine = &mut self.machines[call.node];
-        // A real node refuses only after the wait; here it is known beforehand. The cost of refusing is not counted.
-        if machine.paused.is_none() && !machine.admit(self.now, &input, &mut self.outputs) {
-            return self.release(call.node);
-        }
-        self.work(call.node, input, None);
-    }
-
-    pub(super) fn unavailable(&mut self, call: OpenCall) {
-        let reply = Refusal::new(Code::Unavailable, "the node is down");
-        let reply = Box::new(Reply::Refused(reply));
-        self.queue.push(
-            self.now,
-            Happening::Answer {
-                attempt: call.attempt,
-                reply,
-            },
-        );
-    }
-
     /// Gives a node an input, now or once it has worked off earlier ones.
     // An input is large, so the steps on its way to the node are inlined to spare copies.
     #[inline(always)]
@@ -397,6 +367,11 @@ impl World {
     fn take(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
         let (machine, operation) = (&mut self.machines[to], operation_of(&input));
         let (id, sync_latency) = (machine.id, self.options.sync_latency.as_ref());
+        if let Input::Request(ticket, _) = &input
+            && let Some(terms) = self.calls.terms.remove(ticket)
+        {
+            machine.expect(*terms);
+        }
         if !machine.handle(self.now, input, sync_latency, &mut self.outputs) {
             return;
         }
@@ -414,7 +389,7 @@ impl World {
     }
 
     /// Carries out what a node wants done.
-    fn release(&mut self, node: usize) {
+    pub(super) fn release(&mut self, node: usize) {
         let id = self.machines[node].id;
         if self.outputs.is_empty() {
             return;

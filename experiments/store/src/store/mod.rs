@@ -46,9 +46,10 @@ pub use {
     url::may_hold_password,
 };
 
+use bytes::Bytes;
 use std::pin::Pin;
 use std::time::Duration;
-use tidemark_node::request::{Reply, Request};
+use tidemark_node::request::{Reply, Request, Terms};
 use tidemark_proto::id::NodeId;
 
 /// The clients of a store.
@@ -66,6 +67,19 @@ pub trait Store: Send + Sync {
         k: u64,
         timeout: Duration,
     ) -> Option<Soon<Reply>>;
+
+    /// As [`Store::call`], with the request's terms and the reply's session token. Only Tidemark's own nodes know them.
+    #[doc(hidden)]
+    fn call_on_terms(
+        &self,
+        (client, node): (NodeId, NodeId),
+        (request, _): (Request, Terms),
+        k: u64,
+        timeout: Duration,
+    ) -> Option<Soon<(Reply, Bytes)>> {
+        let reply = self.call(client, node, request, k, timeout)?;
+        Some(Box::pin(async { (reply.await, Bytes::new()) }))
+    }
 
     /// Whether the store is so slow that clients should begin nothing new.
     #[doc(hidden)]

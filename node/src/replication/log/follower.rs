@@ -27,7 +27,9 @@ impl Group {
         if !self.follow(context, shared, from, append.term) {
             return;
         }
+        let (commit, complete_at) = (append.commit, append.complete_at);
         let answer = self.store_entries(context, from, append);
+        self.hear_complete(commit, complete_at);
         self.answer(context, from, stamp, answer);
         if take_over {
             self.campaign(context, shared, Round::TakeOver);

@@ -6,11 +6,13 @@ use super::journal::{Journal, hosts, is_host};
 use super::keys;
 use super::leader::Leader;
 use super::options::{LogOptions, Reads};
+use super::recency::{FollowerReads, Recency};
 use super::relay::Requester;
 use crate::chance::below;
 use crate::context::Context;
 use crate::placed::place;
 use crate::request::Reply;
+use crate::session::Tokens;
 use crate::storage::Full;
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -45,6 +47,7 @@ pub(super) struct Group {
     pub(super) receiving: Option<(u64, LogBase, Option<Bytes>)>,
     /// The keys of a discarded copy that are yet to be removed: their last hash, and the last key that was looked at.
     pub(super) leftovers: Option<(u64, Option<Bytes>)>,
+    pub(super) recency: Recency,
 }
 
 pub(super) enum Role {
@@ -67,11 +70,13 @@ pub(crate) enum Election {
 /// What all groups of a node share.
 pub(super) struct Shared {
     pub(super) options: LogOptions,
+    pub(super) followers: FollowerReads,
+    pub(super) tokens: Tokens,
     pub(super) election: Election,
     pub(super) chance: Xoshiro256PlusPlus,
     pub(super) directory: Directory,
-    /// Replies that the groups have made while the node handles an input.
-    pub(super) replies: Vec<(Requester, Reply)>,
+    /// Replies that the groups have made while the node handles an input, each with its session token.
+    pub(super) replies: Vec<(Requester, Reply, Bytes)>,
 }
 
 /// A committed split, which needs a new group before the log can go on.
@@ -115,6 +120,7 @@ impl Group {
             agreed: (0, 0),
             receiving: None,
             leftovers: None,
+            recency: Recency::default(),
             journal,
         }
     }

@@ -28,6 +28,15 @@ impl Position {
         }
     }
 
+    /// The index of the entry that stored a version.
+    pub(super) fn index_of(version: &StoredVersion) -> u64 {
+        let index = version
+            .clock
+            .get(8..CLOCK)
+            .and_then(|it| it.try_into().ok());
+        index.map_or(0, u64::from_be_bytes)
+    }
+
     /// Clocks compare as their positions do.
     fn clock(self) -> Vec<u8> {
         [self.term.to_be_bytes(), self.index.to_be_bytes()].concat()

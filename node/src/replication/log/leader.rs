@@ -235,6 +235,7 @@ impl Group {
     }
 
     pub(super) fn send(&mut self, context: &mut Context<'_>, shared: &Shared, occasion: Occasion) {
+        let complete_at = self.complete_at(context, shared);
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -253,6 +254,7 @@ impl Group {
             options: &shared.options,
             stamp: leader.stamp,
             commit: self.commit,
+            complete_at,
             applied: self.applied,
             occasion,
         };

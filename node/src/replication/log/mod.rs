@@ -1,10 +1,11 @@
-//! A replicated log for each partition: the part that Raft and Harpoon share. This file routes requests and messages to the node's
+//! A replicated log for each partition: the part that Raft and Harpoon share. This file routes messages to the node's
 //! groups, one for each partition that it hosts.
 //!
 //! Reference: Ongaro and Ousterhout, In search of an understandable consensus algorithm, USENIX ATC 2014.
 
 mod changes;
 mod directory;
+mod dispatch;
 mod election;
 mod follower;
 mod group;
@@ -14,6 +15,7 @@ mod leader;
 mod options;
 mod placement;
 mod progress;
+mod recency;
 mod relay;
 mod sense;
 mod serve;
@@ -23,26 +25,33 @@ mod splits;
 pub(super) use group::Election;
 pub use options::{Collection, Kind, LogOptions, Mode, Reads};
 pub use placement::Placement;
+#[doc(hidden)]
+pub use recency::FollowerReads;
 
-use super::answer::known_here;
-use super::{Replication, admission};
+use super::Replication;
+use super::requester::returned;
 use crate::context::Context;
-use crate::placed::place;
-use crate::request::{Call, Code, Refusal, Reply, Request, Ticket};
+use crate::request::{Request, Ticket};
 use crate::seat::Seat;
+use crate::session::Tokens;
 use crate::versioning::Versioning;
 use crate::view::View;
 use directory::Directory;
+use dispatch::When;
 use group::{Group, Shared};
 use journal::{Journal, hosts, is_host};
 use progress::Occasion;
-use relay::{Relay, Requester};
+use relay::Relay;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tidemark_proto::extended::Extended;
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Message;
 use tidemark_proto::registry::{OptionError, Promise};
-use tidemark_proto::wire::{self, LogBase, LogShape};
+use tidemark_proto::wire::{LogBase, LogShape};
+
+/// The whole table of a log strategy.
+pub(crate) type AllLogOptions = Extended<LogOptions, FollowerReads>;
 
 /// What every log strategy promises.
 pub(super) const PROMISES: &[Promise] = &[
@@ -65,21 +74,28 @@ pub(super) struct Log {
 
 impl Log {
     pub(super) fn new(
-        options: LogOptions,
+        Extended {
+            base: options,
+            more: followers,
+        }: AllLogOptions,
         election: Election,
         seat: Seat,
     ) -> Result<Self, OptionError> {
         options.check()?;
+        followers.check(&options)?;
+        let tokens = Tokens::new(seat.seed, "log");
         Ok(Self {
             groups: BTreeMap::new(),
             shared: Shared {
                 options,
+                followers,
+                tokens,
                 election,
                 chance: seat.chance("elections"),
                 directory: Directory::default(),
                 replies: Vec::new(),
             },
-            relay: Relay::new(seat.first_number()),
+            relay: Relay::new(seat.first_number(), tokens),
             founders: Some(Vec::new()),
         })
     }
@@ -129,101 +145,6 @@ impl Log {
                 group.election_due = now;
             }
             self.groups.insert(partition, group);
-        }
-    }
-
-    /// The time between two attempts to reach a partition.
-    fn retry(&self) -> Duration {
-        self.shared.options.election.0 / 2
-    }
-
-    /// The partition of a request.
-    fn partition_of(&self, request: &Request) -> u64 {
-        match request.call {
-            Call::Changes { partition, .. } => partition,
-            _ => self.shared.directory.find(place(&request.key)).0,
-        }
-    }
-
-    /// The node that a request should go to next; `None` if it should wait for an election.
-    fn destination(&self, id: NodeId, request: &Request, retries: usize) -> Option<NodeId> {
-        let partition = self.partition_of(request);
-        let group = self.groups.get(&partition);
-        if group.is_some_and(|group| group.serves(id, &self.shared, request)) {
-            return Some(id);
-        }
-        let (_, known) = self.shared.directory.find(partition);
-        let leader = known.leader.filter(|leader| *leader != id);
-        if group.is_some_and(|group| group.is_voter(id)) && is_host(&known.shape, id) {
-            return leader;
-        }
-        // Every other attempt goes to another host, which serves it or says who does.
-        let mut others = hosts(&known.shape).filter(|host| *host != id).cycle();
-        let other = others.nth(retries / 2 % known.shape.hosts.len().max(1));
-        leader.filter(|_| retries.is_multiple_of(2)).or(other)
-    }
-
-    /// Sends an open request to its destination.
-    fn dispatch(&mut self, context: &mut Context<'_>, number: u64, when: When) {
-        let Some(open) = self.relay.find(number) else {
-            return;
-        };
-        let (request, retries, sent_to) = (open.request.clone(), open.retries, open.sent_to);
-        let retries = if when == When::Always { retries } else { 0 };
-        let Some(to) = self.destination(context.id, &request, retries) else {
-            return;
-        };
-        if when == When::Moved && sent_to == Some(to) && to != context.id {
-            return;
-        }
-        let operation = request.operation;
-        if to == context.id {
-            self.relay.find(number).expect("it is open").sent_to = Some(to);
-            return self.serve(context, to, number, request);
-        }
-        match request.try_into() {
-            Ok(call) => {
-                self.relay.find(number).expect("it is open").sent_to = Some(to);
-                let forward = wire::Forward {
-                    request: number,
-                    call: Some(call),
-                };
-                context.send(to, Message::Forward(Box::new(forward)));
-            }
-            Err(refusal) => {
-                let reply = Reply::Refused(refusal);
-                self.relay.close(context, (number, operation), reply);
-            }
-        }
-    }
-
-    /// Serves a request that a node has taken, or tells that node what this one knows of the partition.
-    fn serve(&mut self, context: &mut Context<'_>, node: NodeId, number: u64, request: Request) {
-        let partition = self.partition_of(&request);
-        let requester = Requester {
-            node,
-            number,
-            operation: request.operation,
-            method: request.method(),
-        };
-        match self.groups.get_mut(&partition) {
-            Some(group) if group.serves(context.id, &self.shared, &request) => {
-                group.serve(context, &mut self.shared, requester, request);
-                self.advance(context, partition, Batch::Open);
-            }
-            Some(_) | None => {
-                let (partition, known) = self.shared.directory.find(partition);
-                context.send(node, known.message(partition));
-            }
-        }
-    }
-
-    fn forwarded(&mut self, context: &mut Context<'_>, from: NodeId, forward: wire::Forward) {
-        let empty = || Refusal::new(Code::InvalidArgument, "a forwarded request is empty");
-        let request = forward.call.ok_or_else(empty).and_then(Request::try_from);
-        match request.and_then(|request| admit(context, &request, 0).map(|()| request)) {
-            Ok(request) => self.serve(context, from, forward.request, request),
-            Err(refusal) => context.refuse(OperationId::NONE, refusal.message),
         }
     }
 
@@ -281,6 +202,7 @@ impl Log {
         if group.applied < group.commit && group.is_leader() {
             group.step_down(context, shared);
         }
+        group.catch_up(context, shared);
         group.reply_to_reads(context, shared);
         group.compact(context, shared, awaited);
         match batch {
@@ -289,33 +211,6 @@ impl Log {
         }
         group.hand_over(context, shared);
         group.assert_invariants();
-    }
-
-    /// Ends an input: sends requests whose partition has moved, and delivers the replies.
-    fn finish(&mut self, context: &mut Context<'_>) {
-        while std::mem::take(&mut self.shared.directory.has_changed) {
-            self.deliver(context);
-            for number in self.relay.numbers() {
-                self.dispatch(context, number, When::Moved);
-            }
-        }
-        self.deliver(context);
-    }
-
-    fn deliver(&mut self, context: &mut Context<'_>) {
-        for (requester, reply) in self.shared.replies.drain(..) {
-            if requester.node == context.id {
-                let request = (requester.number, requester.operation);
-                self.relay.close(context, request, reply);
-                continue;
-            }
-            let reply = wire::ForwardReply {
-                request: requester.number,
-                operation: requester.operation.bits(),
-                result: Some(reply.into()),
-            };
-            context.send(requester.node, Message::ForwardReply(Box::new(reply)));
-        }
     }
 }
 
@@ -360,18 +255,7 @@ impl Replication for Log {
 
     fn request(&mut self, context: &mut Context<'_>, ticket: Ticket, request: Request) {
         self.begin(context);
-        let (key, operation) = (&request.key, request.operation);
-        if request.call == Call::Probe {
-            let known = known_here(context, key, operation);
-            return context.reply(ticket, known.map_or_else(Reply::Refused, Reply::Got));
-        }
-        if let Err(refusal) = admit(context, &request, self.relay.len()) {
-            context.refuse(operation, refusal.message.clone());
-            return context.reply(ticket, Reply::Refused(refusal));
-        }
-        let timeout = request.timeout.unwrap_or(self.shared.options.timeout.0);
-        let number = (self.relay).open(context, (ticket, request), timeout, self.retry());
-        self.dispatch(context, number, When::Always);
+        self.take(context, ticket, request);
         self.finish(context);
     }
 
@@ -380,12 +264,12 @@ impl Replication for Log {
         let operation = message.operation();
         match message {
             Message::Forward(forward) => self.forwarded(context, from, *forward),
-            Message::ForwardReply(reply) => match reply.result {
-                Some(result) => {
-                    (self.relay).close(context, (reply.request, operation), result.into())
-                }
-                None => context.refuse(operation, "the leader's reply is empty"),
-            },
+            Message::ForwardReply(reply) if reply.result.is_none() => {
+                context.refuse(operation, "the leader's reply is empty");
+            }
+            Message::ForwardReply(reply) => {
+                (self.relay).close(context, (reply.request, operation), returned(reply.result));
+            }
             other => self.hear(context, from, other),
         }
         self.finish(context);
@@ -424,32 +308,11 @@ impl Replication for Log {
     }
 }
 
-/// When an open request is sent.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum When {
-    Always,
-    /// Only if it has a new destination.
-    Moved,
-}
-
 /// Whether more inputs may follow at once.
 #[derive(Clone, Copy)]
 enum Batch {
     Open,
     Over,
-}
-
-/// Checks that a request is valid, that a log can serve it, and that there is room for it.
-fn admit(context: &Context<'_>, request: &Request, in_flight: usize) -> Result<(), Refusal> {
-    match request.call {
-        Call::Get { .. } | Call::Put { .. } | Call::Delete { .. } | Call::Update { .. } => {}
-        Call::Changes { .. } => {}
-        _ => {
-            let message = "a log serves only gets, puts, deletes, updates and polls";
-            return Err(Refusal::new(Code::InvalidArgument, message));
-        }
-    }
-    admission::check(context, request, in_flight)
 }
 
 /// Twice as many as any options allow.

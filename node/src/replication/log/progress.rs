@@ -57,6 +57,7 @@ pub(super) struct Sending<'a> {
     pub(super) options: &'a LogOptions,
     pub(super) stamp: u64,
     pub(super) commit: u64,
+    pub(super) complete_at: u64,
     pub(super) applied: u64,
     pub(super) occasion: Occasion,
 }
@@ -211,9 +212,9 @@ impl Progress {
             stamp: sending.stamp,
             previous_term: sending.journal.term_at(previous_index).unwrap_or(0),
             previous_index,
-            entries: Vec::new(),
             commit: sending.commit,
-            take_over: false,
+            complete_at: sending.complete_at,
+            ..Append::default()
         }
     }
 

@@ -1,8 +1,11 @@
 //! The requests that clients have sent to this node. Each is sent to its partition again and again, until it is answered or its
 //! time is up. That is safe because a leader recognizes a write that is already in its log.
 
+use super::recency::Session;
 use crate::context::Context;
-use crate::request::{Code, Refusal, Reply, Request, Ticket};
+use crate::request::{Code, Refusal, Reply, Request, Terms, Ticket};
+use crate::session::Tokens;
+use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId};
@@ -25,11 +28,15 @@ pub(super) struct Relay {
     alarms: BTreeSet<(Duration, u64)>,
     /// The latest number. It also names the operations that have no ID.
     last: u64,
+    tokens: Tokens,
 }
 
 pub(super) struct Open {
     ticket: Ticket,
     pub(super) request: Request,
+    pub(super) terms: Terms,
+    /// The index that its session has seen.
+    pub(super) floor: u64,
     timeout: Duration,
     deadline: Duration,
     alarm: Duration,
@@ -40,11 +47,12 @@ pub(super) struct Open {
 }
 
 impl Relay {
-    pub(super) fn new(first: u64) -> Self {
+    pub(super) fn new(first: u64, tokens: Tokens) -> Self {
         Self {
             open: BTreeMap::new(),
             alarms: BTreeSet::new(),
             last: first,
+            tokens,
         }
     }
 
@@ -65,6 +73,7 @@ impl Relay {
         &mut self,
         context: &Context<'_>,
         (ticket, mut request): (Ticket, Request),
+        (terms, floor): (Terms, u64),
         timeout: Duration,
         retry: Duration,
     ) -> u64 {
@@ -76,6 +85,8 @@ impl Relay {
         let open = Open {
             ticket,
             request,
+            terms,
+            floor,
             timeout,
             deadline: now + timeout,
             alarm: now + timeout.min(retry),
@@ -87,19 +98,24 @@ impl Relay {
         self.last
     }
 
-    /// Passes a reply to the client. Late and duplicate replies are ignored.
+    /// Passes a reply to the client, and joins its token with that of the request. Late and duplicate replies are ignored.
     pub(super) fn close(
         &mut self,
         context: &mut Context<'_>,
         (number, operation): (u64, OperationId),
-        reply: Reply,
+        (reply, mut token): (Reply, Bytes),
     ) {
         let is_meant = |open: &Open| open.request.operation == operation;
         if self.open.get(&number).is_some_and(is_meant)
             && let Some(open) = self.open.remove(&number)
         {
             self.alarms.remove(&(open.alarm, number));
-            context.reply(open.ticket, reply);
+            if !token.is_empty() {
+                let both = [open.terms.session, token].concat().into();
+                let session = Session::open(self.tokens, &both);
+                token = session.map_or(both, |session| session.seal(self.tokens));
+            }
+            context.reply_in_session(open.ticket, reply, token);
         }
     }
 
@@ -126,7 +142,11 @@ impl Relay {
                     format!("{} found no leader within {timeout}", context.id),
                 ),
             };
-            self.close(context, (number, operation), Reply::Refused(refusal));
+            self.close(
+                context,
+                (number, operation),
+                (Reply::Refused(refusal), Bytes::new()),
+            );
         }
     }
 

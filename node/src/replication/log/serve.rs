@@ -4,7 +4,7 @@
 //! the IDs of its latest operations instead.
 
 use super::group::{Group, Role, Shared};
-use super::keys;
+use super::keys::{self, Position};
 use super::options::{Kind, Reads};
 use super::relay::Requester;
 use crate::context::Context;
@@ -15,6 +15,7 @@ use crate::request::{
     Assign, Call, Code, Condition, End, Expiry, ListUpdate, Refusal, Reply, Request, Update,
     Updated,
 };
+use crate::session::Behind;
 use crate::versioning::Versions;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -57,13 +58,22 @@ impl Waiting {
 }
 
 impl Group {
-    /// Whether this node may serve a request without asking another.
-    pub(super) fn serves(&self, id: NodeId, shared: &Shared, request: &Request) -> bool {
+    /// Whether this node may serve a request without asking another. Its session has seen the index `floor`.
+    pub(super) fn serves(
+        &self,
+        context: &Context<'_>,
+        shared: &Shared,
+        request: &Request,
+        floor: u64,
+    ) -> bool {
         match request.call {
             Call::Changes { .. } => self.is_leader(),
             _ if !self.journal.has(place(&request.key)) => false,
             Call::Get { .. } if shared.options.reads_of(&request.key) == Reads::Any => {
-                self.is_voter(id)
+                let asks =
+                    !self.has_reached(floor) && shared.followers.session == Some(Behind::Ask);
+                let is_enough = self.is_leader() || !asks && self.is_within_bound(context, shared);
+                self.is_voter(context.id) && is_enough
             }
             _ => self.is_leader(),
         }
@@ -76,15 +86,31 @@ impl Group {
         shared: &mut Shared,
         requester: Requester,
         request: Request,
+        floor: u64,
     ) {
         let (now, most) = (context.now.elapsed, context.limits.requests as usize);
-        let reads = match request.call {
+        let mut reads = match request.call {
             Call::Get { .. } => Some(shared.options.reads_of(&request.key)),
             Call::Changes { after: None, .. } => Some(Reads::ReadIndex),
             _ => None,
         };
         if reads == Some(Reads::Any) {
-            return self.reply_to_read(context, shared, requester, &request);
+            match shared
+                .followers
+                .session
+                .filter(|_| !self.has_reached(floor))
+            {
+                None if self.is_within_bound(context, shared) => {
+                    return self.reply_to_read(context, shared, requester, &request);
+                }
+                None | Some(Behind::Ask) => reads = Some(Reads::ReadIndex),
+                Some(Behind::Wait) => return self.park(context, shared, requester, request, floor),
+                Some(Behind::Fail) => {
+                    let message = format!("{} is behind the session", context.id);
+                    let reply = Reply::Refused(Refusal::new(Code::FailedPrecondition, message));
+                    return shared.replies.push((requester, reply, Bytes::new()));
+                }
+            }
         }
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -191,7 +217,8 @@ impl Group {
             }
             None => written(context, requester, &LogWrite::default()),
         };
-        shared.replies.push((requester, reply));
+        let token = self.token(shared, &key, index);
+        shared.replies.push((requester, reply, token));
     }
 
     /// Works out what a write does after all entries in the log. A refusal is logged too, so that a copy of the request gets the same.
@@ -287,7 +314,8 @@ impl Group {
             && let Some(requesters) = leader.waiting.writes.remove(&self.applied)
             && let Some((_, write)) = self.journal.write_at(self.applied)
         {
-            let reply = |requester| (requester, written(context, requester, write));
+            let token = self.token(shared, &write.key, self.applied);
+            let reply = |requester| (requester, written(context, requester, write), token.clone());
             shared.replies.extend(requesters.into_iter().map(reply));
         }
     }
@@ -325,7 +353,7 @@ impl Group {
         requester: Requester,
         request: &Request,
     ) {
-        let key = &request.key;
+        let (key, mut seen) = (&request.key, self.applied);
         let reply = match request.call {
             Call::Changes { after, limit, .. } => {
                 let changes = self.changes(shared, key, after, limit);
@@ -334,11 +362,14 @@ impl Group {
             // The key has split off meanwhile.
             _ if !self.covers(place(key)) => return,
             _ => keys::load(context, key, request.operation).map(|held| {
+                // A snapshot or an earlier life may have stored more than is applied.
+                seen = held.iter().map(Position::index_of).fold(seen, u64::max);
                 Reply::Got(answer(context, key, &held, Bytes::new(), vec![context.id]))
             }),
         };
         let reply = reply.unwrap_or_else(Reply::Refused);
-        shared.replies.push((requester, reply));
+        let token = self.token(shared, key, seen);
+        shared.replies.push((requester, reply, token));
     }
 }
 

@@ -1,18 +1,20 @@
 //! The state common to in-flight reads and writes: targets, deadline and requester.
 
 use super::route::{Route, Side, Target, Targets};
+use super::session::Session;
 use super::votes::Votes;
 use crate::context::Context;
 use crate::partitioner::PreferenceList;
-use crate::request::{Code, Refusal, Reply, Ticket};
+use crate::replication::requester::Requester;
+use crate::request::{Code, Refusal, Reply};
+use crate::versioning::Versions;
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_proto::message::Message;
-use tidemark_proto::wire;
+use tidemark_proto::time::Timestamp;
 
 /// The state common to in-flight reads and writes.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Header {
     pub(super) operation: OperationId,
     /// Whether the client may retry the request.
@@ -22,36 +24,20 @@ pub(super) struct Header {
     pub(super) replicas: PreferenceList,
     /// The nodes to ask.
     pub(super) targets: Targets,
+    /// The nodes that are not asked, because they are down or in another site.
+    pub(super) left_out: Vec<Target>,
+    /// The further replicas that targets stand in for.
+    pub(super) shared: Vec<Target>,
+    /// The key's replicas on the other side of a membership change.
+    pub(super) there: PreferenceList,
+    pub(super) session: Option<Box<Session>>,
+    /// The time of a write by its client's clock.
+    pub(super) timestamp: Option<Timestamp>,
     /// The roll number under which the request started.
     pub(super) roll: u64,
     pub(super) deadline: Duration,
     /// Where to send the reply; `None` once it has been sent.
     pub(super) requester: Option<Requester>,
-}
-
-/// The participant that waits for the reply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Requester {
-    /// A client of this node.
-    Client(Ticket),
-    /// A node that forwarded its client's request, and its number for that request.
-    Peer(NodeId, u64),
-}
-
-impl Requester {
-    pub(super) fn answer(self, context: &mut Context<'_>, operation: OperationId, reply: Reply) {
-        match self {
-            Self::Client(ticket) => context.reply(ticket, reply),
-            Self::Peer(node, request) => {
-                let reply = wire::ForwardReply {
-                    request,
-                    operation: operation.bits(),
-                    result: Some(reply.into()),
-                };
-                context.send(node, Message::ForwardReply(Box::new(reply)));
-            }
-        }
-    }
 }
 
 impl Header {
@@ -60,10 +46,68 @@ impl Header {
         self.targets.iter().position(|target| target.node == node)
     }
 
-    /// Checks that there are enough targets to reach the quorum.
-    pub(super) fn check_reach(&self, need: Votes) -> Result<(), Refusal> {
-        let (can, n) = (self.reach_without(&[]), self.replicas.len());
-        let message = if can.all < need.all {
+    /// Takes a route. With `shares`, the replicas that have no fallback are shared out among the targets.
+    pub(super) fn follow(&mut self, route: Route, shares: bool) {
+        (self.replicas, self.targets) = (route.replicas, route.targets);
+        self.left_out.clear();
+        self.shared.clear();
+        if shares {
+            let hosts = self.unserved().zip(self.targets.iter().rev().cycle());
+            let place = |(replica, host): (NodeId, &Target)| Target {
+                stands_for: Some(replica),
+                ..*host
+            };
+            self.shared = hosts.map(place).collect();
+        }
+    }
+
+    /// The replicas that are no targets, and for which no target stands in.
+    pub(super) fn unserved(&self) -> impl Iterator<Item = NodeId> {
+        self.replicas.iter().copied().filter(|replica| {
+            let mut all = self
+                .targets
+                .iter()
+                .chain(&self.left_out)
+                .chain(&self.shared);
+            !all.any(|it| it.stands_for.unwrap_or(it.node) == *replica)
+        })
+    }
+
+    /// The further replicas that a target stands in for.
+    pub(super) fn shared_by(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
+        let places = self.shared.iter().filter(move |it| it.node == node);
+        places.filter_map(|it| it.stands_for)
+    }
+
+    pub(super) fn leave_out(&mut self, is_left_out: impl Fn(NodeId) -> bool) {
+        (self.left_out).extend(self.targets.iter().filter(|it| is_left_out(it.node)));
+        self.targets.retain(|it| !is_left_out(it.node));
+    }
+
+    /// Counts a target's answer, once for each replica that it stands for.
+    pub(super) fn count(&self, votes: &mut Votes, from: &Target, durable: bool) {
+        votes.add(from, durable);
+        let further = self.shared_by(from.node).count();
+        votes.all += further;
+        votes.durable += if durable { further } else { 0 };
+    }
+
+    /// Replies, if that has not happened yet. The session has then seen these versions.
+    pub(super) fn reply(&mut self, context: &mut Context<'_>, reply: Reply, seen: &Versions) {
+        if let Some(requester) = self.requester.take() {
+            let about = (self.operation, &self.key);
+            let token = (self.session.take()).map(|session| session.after(context, about, seen));
+            requester.answer_in_session(context, self.operation, reply, token.unwrap_or_default());
+        }
+    }
+
+    /// Checks that the targets can reach the quorum without those in `unable`.
+    pub(super) fn check_reach(&self, need: Votes, unable: &[NodeId]) -> Result<(), Refusal> {
+        let (can, n) = (self.reach_without(unable), self.replicas.len());
+        let message = if can.nodes < need.nodes && can.all >= need.all {
+            let (can, need) = (can.nodes, need.nodes);
+            format!("only {can} distinct nodes are up, and {need} are needed")
+        } else if can.all < need.all {
             format!(
                 "only {} eligible nodes are up, and {} are needed",
                 can.all, need.all
@@ -84,6 +128,7 @@ impl Header {
 
     /// Adds the key's replicas on the other side of a membership change to the targets.
     pub(super) fn join(&mut self, there: &[NodeId]) {
+        self.there = there.into();
         for target in &mut self.targets {
             if !there.contains(&target.node) {
                 target.side = Side::Here;
@@ -102,7 +147,11 @@ impl Header {
     /// The votes if every target answers except those in `unable`.
     pub(super) fn reach_without(&self, unable: &[NodeId]) -> Votes {
         let can = |target: &&Target| !unable.contains(&target.node);
-        self.targets.iter().filter(can).copied().collect()
+        let mut votes = Votes::default();
+        for target in self.targets.iter().filter(can) {
+            self.count(&mut votes, target, true);
+        }
+        votes
     }
 
     /// Refuses the request, if it is still unanswered, because too few replicas responded in time.
@@ -179,14 +228,9 @@ mod tests {
         let route = |nodes: [NodeId; 2]| Route::to_all(nodes.into_iter().collect());
         let Route { replicas, targets } = route([n1, n2]);
         let mut header = Header {
-            operation: OperationId::NONE,
-            may_repeat: false,
-            key: Bytes::new(),
             replicas,
             targets,
-            roll: 1,
-            deadline: Duration::ZERO,
-            requester: None,
+            ..Header::default()
         };
         header.join(&[n1, n3]);
         assert_eq!(header.replace(n3, &route([n1, n4])), None);

@@ -4,46 +4,55 @@
 //! shared.
 
 mod counters;
-mod duplicates;
-mod flights;
 mod header;
 mod latencies;
+mod levels;
+mod options;
 mod quorums;
 mod read;
 mod route;
 mod sequel;
+mod session;
+mod start;
 mod update;
 mod votes;
 mod write;
 mod writes;
 
 use crate::context::Context;
-use crate::replication::{Replication, admission, answer};
-use crate::request::{Call, Code, ReadNeeds, Refusal, Reply, Request, Siblings, Ticket};
+use crate::level::Level;
+use crate::replication::duplicates::Duplicates;
+use crate::replication::flights::{Due, Flights};
+use crate::replication::outcomes::Outcomes;
+use crate::replication::requester::{Requester, returned, unanswered};
+use crate::replication::{Replication, admission};
+use crate::request::{Refusal, Reply, Request, Terms, Ticket};
 use crate::seat::Seat;
-use crate::versioning::Versions;
+use crate::session::Tokens;
 use crate::view::Belief;
 use counters::Counters;
-use duplicates::Duplicates;
-use flights::{Due, Flights};
-use header::{Header, Requester};
+use header::Header;
 use latencies::Latencies;
+#[doc(hidden)]
+pub use options::{MissedWrite, QuorumOptions};
 pub use quorums::{FailedWrite, Place, Quorums, ReadSet};
 use quorums::{Reading, SpeculateAfter};
 use read::{Read, Told};
 pub use route::{Route, Routing, Side, Target, Targets};
 use sequel::Then;
+use session::Sessions;
 use std::time::Duration;
-use tidemark_proto::id::{NodeId, OperationId, Role};
-use tidemark_proto::message::{Message, Method};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::message::Message;
 use tidemark_proto::wire;
-use update::Outcomes;
-use write::{Write, Written};
+use write::{Outages, Write};
 
 /// The requests that a node has in flight.
 pub struct Coordinator {
-    quorums: Quorums,
+    options: QuorumOptions,
     routing: Routing,
+    sessions: Option<Sessions>,
+    outages: Outages,
     flights: Flights<Flight>,
     counters: Counters,
     duplicates: Duplicates,
@@ -65,12 +74,22 @@ impl Coordinator {
     /// Creates a coordinator with no requests in flight.
     #[must_use]
     pub fn new(seat: Seat, quorums: Quorums, routing: Routing) -> Self {
-        let share = match quorums.speculate_after {
+        Self::with(seat, quorums.into(), routing)
+    }
+
+    pub(super) fn with(seat: Seat, options: QuorumOptions, routing: Routing) -> Self {
+        let share = match options.quorums.speculate_after {
             SpeculateAfter::Share(share) => share,
             SpeculateAfter::Time(_) => 0.0,
         };
         Self {
-            quorums,
+            sessions: options.further.session.map(|behind| Sessions {
+                tokens: Tokens::new(seat.seed, "keys"),
+                behind,
+                most: options.session_keys(),
+            }),
+            outages: Outages::default(),
+            options,
             routing,
             flights: Flights::default(),
             counters: Counters::default(),
@@ -86,25 +105,30 @@ impl Coordinator {
         &mut self,
         context: &mut Context<'_>,
         requester: Requester,
-        request: Request,
+        (request, terms): (Request, Terms),
         route: Route,
     ) {
         let operation = request.operation;
         let begun = admission::check(context, &request, self.flights.len())
-            .and_then(|()| self.start(context, requester, request, route));
+            .and_then(|()| self.start(context, requester, (request, terms), route));
         if let Err(refusal) = begun {
-            context.refuse(operation, refusal.message.clone());
-            requester.answer(context, operation, Reply::Refused(refusal));
+            requester.refuse(context, operation, refusal);
         }
     }
 
     /// Forwards a client's request to its coordinator.
-    fn forward(&mut self, context: &mut Context<'_>, ticket: Ticket, request: Request, to: NodeId) {
+    fn forward(
+        &mut self,
+        context: &mut Context<'_>,
+        ticket: Ticket,
+        (request, terms): (Request, Terms),
+        to: NodeId,
+    ) {
         let operation = request.operation;
-        let timeout = request.timeout.unwrap_or(self.quorums.timeout.0);
+        let timeout = request.timeout.unwrap_or(self.options.quorums.timeout.0);
         let deadline = context.now.elapsed + timeout;
         let call = admission::check(context, &request, self.flights.len())
-            .and_then(|()| request.try_into());
+            .and_then(|()| terms.call(request));
         match call {
             Ok(call) => {
                 let flight = Flight::Forwarded(ticket);
@@ -114,23 +138,21 @@ impl Coordinator {
                 };
                 context.send(to, Message::Forward(Box::new(forward)));
             }
-            Err(refusal) => {
-                context.refuse(operation, refusal.message.clone());
-                context.reply(ticket, Reply::Refused(refusal));
-            }
+            Err(refusal) => Requester::Client(ticket).refuse(context, operation, refusal),
         }
     }
 
     /// Handles a response from a replica or another coordinator. Late and duplicate responses are ignored.
     fn answered(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
         let operation = message.operation();
+        self.outages.end(from);
         match message {
             Message::FetchReply(reply) if !context.accepts(&reply.versions, operation) => {}
             Message::FetchReply(reply) => {
                 let Some(Flight::Read(read)) = self.flights.find(reply.request, operation) else {
                     return;
                 };
-                if self.quorums.read_set == ReadSet::Speculative
+                if self.options.speculates()
                     && let Some(latency) = read.latency(from, context.now.elapsed)
                 {
                     self.latencies.add(latency);
@@ -161,13 +183,8 @@ impl Coordinator {
                 };
                 let ticket = *ticket;
                 self.flights.remove(reply.request);
-                let nothing = || {
-                    Reply::Refused(Refusal::new(
-                        Code::Unavailable,
-                        "the coordinator's reply is empty",
-                    ))
-                };
-                context.reply(ticket, reply.result.map_or_else(nothing, Reply::from));
+                let (reply, token) = returned(reply.result);
+                context.reply_in_session(ticket, reply, token);
             }
             other => context.ignore(&other),
         }
@@ -181,95 +198,9 @@ impl Coordinator {
         }
     }
 
-    fn start(
-        &mut self,
-        context: &mut Context<'_>,
-        requester: Requester,
-        request: Request,
-        route: Route,
-    ) -> Result<(), Refusal> {
-        let (n, quorums) = (route.replicas.len(), &self.quorums);
-        let timeout = request.timeout.unwrap_or(quorums.timeout.0);
-        let header = Header {
-            operation: request.operation,
-            may_repeat: request.may_repeat,
-            key: request.key,
-            replicas: route.replicas,
-            targets: route.targets,
-            roll: context.view.roll().number,
-            deadline: context.now.elapsed + timeout,
-            requester: Some(requester),
-        };
-        match request.call {
-            Call::Probe => {
-                let reply = Reply::Got(answer::known_here(context, &header.key, header.operation)?);
-                requester.answer(context, header.operation, reply);
-            }
-            Call::Get { needs } => {
-                let reading = quorums.reading(&needs, n)?;
-                header.check_reach(reading.need)?;
-                self.read(context, header, reading, Then::Reply);
-            }
-            Call::Put {
-                value,
-                context: seen,
-                needs,
-                siblings,
-                checksum: _,
-            } => {
-                let writing = quorums.writing(&needs, n)?;
-                header.check_reach(writing.need)?;
-                let seen = admission::opened(context, &header.key, &seen)?;
-                let written = Written {
-                    value: Some(value),
-                    seen: &seen,
-                    read: Versions::new(),
-                };
-                self.write(context, header, writing, written, siblings)?;
-            }
-            Call::Delete {
-                context: seen,
-                read_quorum,
-                needs,
-            } => {
-                let writing = quorums.writing(&needs, n)?;
-                header.check_reach(writing.need)?;
-                if let Some(seen) = seen {
-                    let tombstone = Written {
-                        value: None,
-                        seen: &admission::opened(context, &header.key, &seen)?,
-                        read: Versions::new(),
-                    };
-                    self.write(context, header, writing, tombstone, Siblings::Omitted)?;
-                } else {
-                    let needs = ReadNeeds {
-                        quorum: read_quorum,
-                        ..ReadNeeds::default()
-                    };
-                    let reading = quorums.reading(&needs, n)?;
-                    header.check_reach(reading.need)?;
-                    self.read(context, header, reading, Then::Write(writing, None));
-                }
-            }
-            Call::Update { update, needs } => {
-                let writing = quorums.writing(&needs, n)?;
-                let reading = quorums.reading(&ReadNeeds::default(), n)?;
-                header.check_reach(writing.need)?;
-                header.check_reach(reading.need)?;
-                let then = Then::Write(writing, Some(Box::new(update)));
-                self.read(context, header, reading, then);
-            }
-            Call::Scan(_) | Call::Watch(_) => return Err(Refusal::not_forwarded()),
-            Call::Changes { .. } => {
-                return Err(Refusal::new(Code::FailedPrecondition, admission::NO_LOG));
-            }
-        }
-        Ok(())
-    }
-
     fn read(&mut self, context: &mut Context<'_>, header: Header, reading: Reading, then: Then) {
         let (operation, deadline) = (header.operation, header.deadline);
-        let speculate_after = match self.quorums.speculate_after {
+        let speculate_after = match self.options.quorums.speculate_after {
             SpeculateAfter::Share(_) => {
                 let half = header.patience(context, Duration::MAX);
                 self.latencies
@@ -283,7 +214,7 @@ impl Coordinator {
             header,
             reading,
             then,
-            &self.quorums,
+            &self.options,
             speculate_after,
         );
         let alarms = read.alarms();
@@ -301,6 +232,7 @@ impl Coordinator {
         if step.over {
             self.flights.remove(number);
         }
+        self.flights.wake(number, step.alarm);
         let Some(sequel) = step.write else {
             return;
         };
@@ -315,44 +247,19 @@ impl Coordinator {
 
 impl Replication for Coordinator {
     fn replicas(&self) -> usize {
-        self.quorums.n
+        self.options.quorums.n
     }
 
     fn request(&mut self, context: &mut Context<'_>, ticket: Ticket, mut request: Request) {
         self.name(context, &mut request);
-        let route = (self.routing)(context.view, &request.key, self.quorums.n);
-        let place = match request.call {
-            Call::Probe | Call::Changes { .. } | Call::Scan(_) | Call::Watch(_) => Place::Any,
-            // Only a replica is sure to see its own earlier updates.
-            Call::Update { .. }
-                if self.quorums.coordinator == Place::Any
-                    && route.replicas.contains(&context.id) =>
-            {
-                Place::Any
+        let route = (self.routing)(context.view, &request.key, self.options.quorums.n);
+        let terms = std::mem::take(&mut context.terms);
+        match self.coordinator(context, &request, terms.level, &route) {
+            Ok(node) if node == context.id => {
+                self.begin(context, Requester::Client(ticket), (request, terms), route);
             }
-            Call::Update { .. } => Place::First,
-            Call::Get { .. } | Call::Put { .. } | Call::Delete { .. } => self.quorums.coordinator,
-        };
-        let coordinator = match place {
-            Place::Any => Some(context.id),
-            Place::First if request.method() == Method::Update => route.first_up(context.view),
-            Place::First => route.targets.first().map(|target| target.node),
-            Place::Gateway if context.id.role() == Role::Gateway => Some(context.id),
-            Place::Gateway => route.gateway(context.view),
-        };
-        match coordinator {
-            Some(node) if node == context.id => {
-                self.begin(context, Requester::Client(ticket), request, route);
-            }
-            Some(node) => self.forward(context, ticket, request, node),
-            None => {
-                let message = match place {
-                    Place::Any | Place::First => "no eligible coordinator is up",
-                    Place::Gateway => "no node may coordinate: the cluster has no gateway",
-                };
-                let refusal = Refusal::new(Code::FailedPrecondition, message);
-                context.reply(ticket, Reply::Refused(refusal));
-            }
+            Ok(node) => self.forward(context, ticket, (request, terms), node),
+            Err(refusal) => context.reply(ticket, Reply::Refused(refusal)),
         }
     }
 
@@ -361,27 +268,26 @@ impl Replication for Coordinator {
         let Message::Forward(forward) = message else {
             return self.answered(context, from, message);
         };
-        match forward.call.map(Request::try_from) {
-            Some(Ok(mut request)) => {
+        match Terms::of(forward.call) {
+            Ok((mut request, terms)) => {
                 let is_write = request.method().may_store();
                 if is_write && !self.duplicates.is_new((from, forward.request, operation)) {
                     return;
                 }
                 self.name(context, &mut request);
-                let route = (self.routing)(context.view, &request.key, self.quorums.n);
+                let route = (self.routing)(context.view, &request.key, self.options.quorums.n);
                 let requester = Requester::Peer(from, forward.request);
-                self.begin(context, requester, request, route);
+                self.begin(context, requester, (request, terms), route);
             }
-            Some(Err(refusal)) => context.refuse(operation, refusal.message),
-            None => context.refuse(operation, "a forwarded request is empty"),
+            Err(refusal) => context.refuse(operation, refusal.message),
         }
     }
 
     fn believed(&mut self, context: &mut Context<'_>, node: NodeId, belief: Belief) {
-        if !self.quorums.retarget || belief != Belief::Down {
+        if !self.options.quorums.retarget || belief != Belief::Down {
             return;
         }
-        let (routing, n) = (self.routing, self.quorums.n);
+        let (routing, n) = (self.routing, self.options.quorums.n);
         for number in self.flights.numbers() {
             match self.flights.get(number) {
                 Some(Flight::Read(read)) if read.misses(node) => {
@@ -410,13 +316,7 @@ impl Replication for Coordinator {
                 },
                 Due::Deadline(Flight::Read(read)) => read.overdue(context),
                 Due::Deadline(Flight::Write(write)) => self.give_up(context, write),
-                Due::Deadline(Flight::Forwarded(ticket)) => {
-                    let refusal = Refusal::new(
-                        Code::DeadlineExceeded,
-                        "the coordinator that the request was forwarded to did not answer in time",
-                    );
-                    context.reply(ticket, Reply::Refused(refusal));
-                }
+                Due::Deadline(Flight::Forwarded(ticket)) => context.reply(ticket, unanswered()),
             }
         }
     }
@@ -430,7 +330,11 @@ impl Replication for Coordinator {
     }
 
     fn may_leave_behind(&self) -> usize {
-        let Quorums { n, r, w, .. } = self.quorums;
+        let Quorums { n, r, w, .. } = self.options.quorums;
+        // The nodes that are left behind may all be in one site.
+        if matches!(self.options.w, Some(Level::LocalQuorum | Level::EachQuorum)) {
+            return 0;
+        }
         // If quorums need not overlap, there is no guarantee to preserve.
         if r + w > n { r.min(w) - 1 } else { usize::MAX }
     }

@@ -5,6 +5,7 @@
 //! speculative retry.
 
 use super::votes::Votes;
+use crate::level::Level;
 use crate::request::{Code, ReadNeeds, Refusal, WriteNeeds};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,7 @@ pub struct Quorums {
     /// PW: the same for replicas that acknowledge a write.
     #[serde(default)]
     pub primary_write: usize,
-    /// How many distinct nodes must answer. Replicas are always on distinct nodes, so this just raises R and W to at least this value.
+    /// How many distinct nodes must answer. This raises R and W to at least this value, and limits the effect of `share_fallbacks`.
     #[serde(default)]
     pub node_confirms: usize,
     /// DW: how many of the replicas that acknowledge a write must have it on disk.
@@ -149,6 +150,8 @@ pub(super) struct Writing {
     pub(super) need: Votes,
     /// The votes to wait for until `preferred_within` has passed.
     pub(super) want: Votes,
+    /// A level that requires the votes to come from certain sites.
+    pub(super) by_site: Option<Level>,
 }
 
 impl Writing {
@@ -230,6 +233,7 @@ impl Quorums {
             all: all.max(nodes) - usize::from(planted!("quorum-off-by-one")),
             primary: quorum("primary_read", asked.primaries, self.primary_read, 0..=n)?,
             durable: 0,
+            nodes: planted!("quorum-off-by-one", 0, nodes),
         };
         Ok(Reading {
             need,
@@ -247,12 +251,14 @@ impl Quorums {
         let need = Votes {
             there: 0,
             all: all.max(nodes),
+            nodes,
             primary: quorum("primary_write", asked.primaries, self.primary_write, 0..=n)?,
             durable: quorum("durable_write", asked.durable, self.durable_write, 0..=n)?,
         };
         Ok(Writing {
             need,
             want: need.at_least(self.preferred_writes),
+            by_site: None,
         })
     }
 }

@@ -3,10 +3,14 @@
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Digests, speculation and blocking read repair come from Cassandra; the option
 //! not to count not-found answers comes from Riak.
 
+mod behind;
+mod blocking;
+
 use super::header::Header;
-use super::quorums::{Quorums, ReadSet, Reading};
+use super::options::QuorumOptions;
+use super::quorums::{ReadSet, Reading};
 use super::route::{Route, Target};
-use super::sequel::{Sequel, Then};
+use super::sequel::{Deed, Sequel, Then};
 use super::votes::Votes;
 use crate::context::Context;
 use crate::news::FinishedRead;
@@ -16,7 +20,7 @@ use crate::versioning::{Versions, digest};
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
-use tidemark_proto::message::{Message, Method};
+use tidemark_proto::message::Message;
 use tidemark_proto::wire;
 
 pub(super) struct Read {
@@ -39,6 +43,8 @@ pub(super) struct Read {
     damaged: Vec<NodeId>,
     /// The merged versions that a blocking read repair is writing back.
     repairing: Option<Versions>,
+    /// While the answers are behind the session: when to ask again, and the pause before that.
+    poll: Option<(Duration, Duration)>,
 }
 
 /// The coordinator's next step after an answer.
@@ -48,6 +54,8 @@ pub(super) struct Step {
     pub(super) over: bool,
     /// The write to start now that the read has its quorum.
     pub(super) write: Option<Sequel>,
+    /// A new time at which the read must be woken.
+    pub(super) alarm: Option<Duration>,
 }
 
 /// A replica's answer.
@@ -69,12 +77,23 @@ impl Read {
         mut header: Header,
         reading: Reading,
         then: Then,
-        quorums: &Quorums,
+        options: &QuorumOptions,
         speculate_after: Duration,
     ) -> Self {
+        let quorums = &options.quorums;
+        let has_mark = (header.session.as_ref()).is_some_and(|session| session.knows(&header.key));
+        let read_set = match (&then, quorums.read_set) {
+            // One replica that is not behind is enough, and often it is this node.
+            (Then::Write(_, deed), _) if matches!(**deed, Deed::Follow { .. }) => {
+                ReadSet::Speculative
+            }
+            // A digest does not show whether its replica is behind.
+            (_, ReadSet::Digest) if has_mark => ReadSet::Quorum,
+            (_, read_set) => read_set,
+        };
         let patience = header.patience(context, quorums.preferred_within.0);
         let (now, targets) = (context.now.elapsed, &mut header.targets);
-        let asked = match quorums.read_set {
+        let asked = match read_set {
             ReadSet::All => targets.len(),
             ReadSet::Quorum | ReadSet::Digest | ReadSet::Speculative => {
                 // Prefer the local replica: reading it costs no message.
@@ -82,14 +101,15 @@ impl Read {
                     targets[..=here].rotate_right(1);
                 }
                 let mut votes = Votes::default();
-                let enough = targets.iter().position(|target| {
-                    votes.add(target, false);
+                let enough = header.targets.iter().position(|target| {
+                    header.count(&mut votes, target, false);
                     votes.reach(&reading.want)
                 });
-                enough.map_or(targets.len(), |last| last + 1)
+                enough.map_or(header.targets.len(), |last| last + 1)
             }
         };
-        let speculates = quorums.read_set == ReadSet::Speculative && asked < targets.len();
+        let speculates = (read_set == ReadSet::Speculative || options.speculates())
+            && asked < header.targets.len();
         let patience = if reading.want == reading.need {
             Duration::ZERO
         } else {
@@ -104,12 +124,13 @@ impl Read {
             began: now,
             asked,
             asked_at_once: asked,
-            by_digest: quorums.read_set == ReadSet::Digest,
+            by_digest: read_set == ReadSet::Digest,
             patient_until: now + patience,
             speculates_at: Some(speculate_after)
                 .filter(|_| speculates)
                 .map(|after| now + after),
             repairing: None,
+            poll: None,
         }
     }
 
@@ -157,7 +178,11 @@ impl Read {
             return Step::default();
         };
         if self.has_heard(from) {
-            return Step::default();
+            let (Some(_), Ok(Told::Versions(later))) = (self.poll, &told) else {
+                return Step::default();
+            };
+            self.heard_again(context, from, later);
+            return self.go_on(context, number);
         }
         let target = self.header.targets[place];
         match told {
@@ -185,18 +210,6 @@ impl Read {
         self.ask_one_more(context, number);
     }
 
-    /// Handles a stale replica's acknowledgement of a blocking read repair.
-    pub(super) fn repaired(&mut self, context: &mut Context<'_>, from: NodeId) -> Step {
-        let Some(merged) = self.repairing.clone() else {
-            return Step::default();
-        };
-        let replica = |heard: &&mut Heard| heard.target.node == from;
-        if let Some(heard) = self.answers.iter_mut().find(replica) {
-            heard.told = Told::Versions(merged);
-        }
-        self.go_on(context, 0)
-    }
-
     /// Handles an alarm.
     pub(super) fn wake(&mut self, context: &mut Context<'_>, number: u64) -> Step {
         if self
@@ -206,7 +219,19 @@ impl Read {
             self.speculates_at = None;
             self.ask_one_more(context, number);
         }
-        self.go_on(context, number)
+        let before = self.poll;
+        self.poll(context, number);
+        let step = self.go_on(context, number);
+        Step {
+            alarm: self.alarm_since(before),
+            ..step
+        }
+    }
+
+    /// When to ask again, if that has changed.
+    fn alarm_since(&self, before: Option<(Duration, Duration)>) -> Option<Duration> {
+        let (due, _) = self.poll.filter(|_| self.poll != before)?;
+        Some(due)
     }
 
     pub(super) fn key(&self) -> &Bytes {
@@ -236,6 +261,10 @@ impl Read {
 
     /// Ends the read at its deadline.
     pub(super) fn overdue(mut self, context: &mut Context<'_>) {
+        if self.poll.is_some() {
+            let refusal = self.still_behind();
+            self.header.refuse(context, refusal);
+        }
         let (heard, verb) = match &self.repairing {
             Some(merged) => (self.holders(merged), "had the value that was read"),
             None => (self.votes(true), "answered"),
@@ -247,11 +276,13 @@ impl Read {
 
     /// Replies if there are enough answers, and returns the next step.
     fn go_on(&mut self, context: &mut Context<'_>, number: u64) -> Step {
-        let mut write = None;
+        let (mut write, before) = (None, self.poll);
         if self.header.requester.is_some() && self.is_enough(context.now.elapsed) {
             if self.differs_by_digest() {
                 self.ask_again(context, number);
-            } else if let Some(merged) = self.settle(context, number) {
+            } else if self.has_caught_up(context, number)
+                && let Some(merged) = self.settle(context, number)
+            {
                 write = self.reply(context, &merged);
             }
         }
@@ -260,7 +291,11 @@ impl Read {
         if over {
             self.finish(context);
         }
-        Step { over, write }
+        Step {
+            over,
+            write,
+            alarm: self.alarm_since(before),
+        }
     }
 
     fn is_enough(&self, now: Duration) -> bool {
@@ -269,6 +304,7 @@ impl Read {
             want,
             not_found_ok,
             basic_quorum,
+            ..
         } = self.reading;
         if !self.answers.iter().any(|heard| !heard.told.is_digest()) {
             return false;
@@ -278,7 +314,7 @@ impl Read {
         }
         let goal = if now < self.patient_until { want } else { need };
         let found = self.votes(not_found_ok);
-        let not_found = self.answers.len() - found.all;
+        let not_found = self.votes(true).all - found.all;
         let most_lack_it = basic_quorum && not_found > self.header.replicas.len() / 2;
         // Departs from Riak, whose basic quorum may be smaller than R.
         found.reach(&goal) || most_lack_it && self.votes(true).reach(&need)
@@ -289,22 +325,7 @@ impl Read {
         let mut votes = Votes::default();
         for heard in &self.answers {
             if not_found_counts || heard.told.is_found() {
-                votes.add(&heard.target, false);
-            }
-        }
-        votes
-    }
-
-    /// Counts the replicas that hold exactly `merged`. Digests count too, because they have already been compared.
-    fn holders(&self, merged: &Versions) -> Votes {
-        let mut votes = Votes::default();
-        for heard in &self.answers {
-            let holds = match &heard.told {
-                Told::Versions(versions) => versions == merged,
-                Told::Digest(_) => true,
-            };
-            if holds {
-                votes.add(&heard.target, false);
+                self.header.count(&mut votes, &heard.target, false);
             }
         }
         votes
@@ -326,18 +347,20 @@ impl Read {
         }
     }
 
-    /// Whether any digest disagrees with the full answer.
+    /// Whether any digest disagrees with a full answer.
     fn differs_by_digest(&self) -> bool {
-        let full = self.answers.iter().find_map(|heard| heard.told.versions());
         let hashes = self.answers.iter().filter_map(|heard| match heard.told {
             Told::Digest(hash) => Some(hash),
             Told::Versions(_) => None,
         });
-        let mut hashes = hashes.peekable();
-        hashes.peek().is_some() && {
-            let held = full.map(digest);
-            hashes.any(|hash| Some(hash) != held)
-        }
+        let full = self
+            .answers
+            .iter()
+            .filter_map(|heard| heard.told.versions());
+        hashes.clone().next().is_some()
+            && full
+                .map(digest)
+                .any(|held| hashes.clone().any(|hash| hash != held))
     }
 
     /// Requests full data from the replicas that were asked for a digest.
@@ -347,67 +370,6 @@ impl Read {
         for place in 1..self.asked {
             if !self.has_heard(self.header.targets[place].node) {
                 self.fetch(context, number, place);
-            }
-        }
-    }
-
-    /// The result of the read; `None` if it cannot be returned yet. With blocking read repair, stale replicas are updated first, and a
-    /// quorum must hold the result.
-    fn settle(&mut self, context: &mut Context<'_>, number: u64) -> Option<Versions> {
-        let merged = match self.repairing.take() {
-            Some(merged) => merged,
-            None => {
-                let merged = self.merged(context);
-                if context.blocks_reads {
-                    self.bring_up(context, number, &merged);
-                }
-                merged
-            }
-        };
-        if !context.blocks_reads || self.holders(&merged).reach(&self.reading.need) {
-            return Some(merged);
-        }
-        self.repairing = Some(merged);
-        None
-    }
-
-    /// Sends the merged versions to the stale replicas.
-    fn bring_up(&mut self, context: &mut Context<'_>, number: u64, merged: &Versions) {
-        let Header { operation, key, .. } = &self.header;
-        for heard in &mut self.answers {
-            let node = heard.target.node;
-            match &heard.told {
-                Told::Versions(versions) if versions != merged => {}
-                Told::Versions(_) | Told::Digest(_) => continue,
-            }
-            match heard.target.stands_for {
-                None if node == context.id => {
-                    let held = context.hold(key, merged, *operation, Method::Repair);
-                    if held.is_ok() {
-                        heard.told = Told::Versions(merged.clone());
-                    }
-                }
-                None => {
-                    let repair = wire::Repair {
-                        key: key.clone(),
-                        versions: merged.clone(),
-                        operation: operation.bits(),
-                        request: number,
-                    };
-                    context.send(node, Message::Repair(repair));
-                }
-                Some(replica) => {
-                    let store = wire::Store {
-                        request: number,
-                        key: key.clone(),
-                        versions: merged.clone(),
-                        operation: operation.bits(),
-                        hint_for: Some(replica.bits().into()),
-                        durable: false,
-                        roll: self.header.roll,
-                    };
-                    context.send(node, Message::Store(store));
-                }
             }
         }
     }
@@ -424,19 +386,18 @@ impl Read {
         match &mut self.then {
             Then::Reply => {
                 let covered = context.shelf.versioning.resolve(merged);
-                let requester = self.header.requester.take()?;
                 let answered = self.answers.iter().map(|heard| heard.target.node).collect();
                 let answer = answer(context, &self.header.key, merged, covered, answered);
-                requester.answer(context, self.header.operation, Reply::Got(answer));
+                self.header.reply(context, Reply::Got(answer), merged);
                 None
             }
-            Then::Write(writing, update) => {
+            Then::Write(writing, deed) => {
                 let header = self.header.clone();
                 self.header.requester = None;
                 Some(Sequel {
                     header,
                     writing: *writing,
-                    update: update.take(),
+                    deed: std::mem::take(deed),
                     read: merged.clone(),
                 })
             }
@@ -444,11 +405,13 @@ impl Read {
     }
 
     fn fetch(&self, context: &mut Context<'_>, number: u64, place: usize) {
+        // A replica that is asked late sends its data if the first has not.
+        let has_data = || self.answers.iter().any(|heard| !heard.told.is_digest());
         let fetch = wire::Fetch {
             request: number,
             key: self.header.key.clone(),
             operation: self.header.operation.bits(),
-            digest: self.by_digest && place > 0,
+            digest: self.by_digest && place > 0 && (place < self.asked_at_once || has_data()),
             roll: self.header.roll,
         };
         context.send(self.header.targets[place].node, Message::Fetch(fetch));

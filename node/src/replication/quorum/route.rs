@@ -59,15 +59,8 @@ impl Route {
         }
     }
 
-    /// The first target that is believed to be up.
-    pub(super) fn first_up(&self, view: &View) -> Option<NodeId> {
-        let mut nodes = self.targets.iter().map(|target| target.node);
-        nodes.find(|node| view.is_up(*node))
-    }
-
     /// Picks the key's gateway based on its first replica, so that all nodes forward to the same one.
-    pub(super) fn gateway(&self, view: &View) -> Option<NodeId> {
-        let gateways = view.gateways();
+    pub(super) fn gateway(&self, gateways: &[NodeId]) -> Option<NodeId> {
         let first = self.replicas.first()?;
         let index = usize::from(first.number()).checked_rem(gateways.len())?;
         gateways.get(index).copied()

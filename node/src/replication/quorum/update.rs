@@ -15,46 +15,13 @@ use crate::datatype::{self, Write};
 use crate::replication::answer::answer;
 use crate::request::{Outcome, Refusal, Reply, Update, Updated};
 use crate::versioning::{self, Versions, operations};
-use std::collections::{BTreeMap, VecDeque};
-use tidemark_proto::id::OperationId;
-
-/// The results of recent updates, so that a duplicated request is not applied twice.
-#[derive(Default)]
-pub(super) struct Outcomes {
-    results: BTreeMap<OperationId, Updated>,
-    /// The operations and the sizes of their results, oldest first.
-    order: VecDeque<(OperationId, usize)>,
-    bytes: usize,
-}
-
-impl Outcomes {
-    fn remember(&mut self, context: &Context<'_>, operation: OperationId, updated: &Updated) {
-        // This node assigned the operation id, and the request has not crossed the network since, so it cannot have duplicates.
-        if operation.issuer() == context.id {
-            return;
-        }
-        let values = updated.outcome.values.iter();
-        let bytes = size_of::<Updated>()
-            + size_of_val(&updated.read[..])
-            + values.map(|it| size_of_val(it) + it.len()).sum::<usize>();
-        self.results.insert(operation, updated.clone());
-        self.order.push_back((operation, bytes));
-        self.bytes += bytes;
-        while self.bytes > context.limits.outcome_bytes as usize
-            && let Some((oldest, bytes)) = self.order.pop_front()
-        {
-            self.results.remove(&oldest);
-            self.bytes -= bytes;
-        }
-    }
-}
 
 impl Coordinator {
     /// Applies an update to the versions that its read found, and starts the write.
     pub(super) fn update(
         &mut self,
         context: &mut Context<'_>,
-        header: Header,
+        mut header: Header,
         writing: Writing,
         update: &Update,
         read: Versions,
@@ -69,9 +36,9 @@ impl Coordinator {
             (read, self.counters.new_actor(context))
         };
         let seen = context.shelf.versioning.resolve(&read);
-        if let Some(updated) = self.outcomes.results.get(&operation).cloned() {
+        if let Some(updated) = self.outcomes.get(operation) {
             if !updated.outcome.applied {
-                reply(context, &header, updated, &read);
+                reply(context, &mut header, updated, &read);
                 return Ok(());
             }
             // The original request may not have reached its quorum yet, so its result is written again.
@@ -91,7 +58,7 @@ impl Coordinator {
             Write::Delete => applied.emptied,
             Write::Keep => {
                 self.outcomes.remember(context, operation, &updated);
-                reply(context, &header, updated, &read);
+                reply(context, &mut header, updated, &read);
                 return Ok(());
             }
         };
@@ -114,10 +81,8 @@ fn result(outcome: Outcome, read: &Versions) -> Updated {
 }
 
 /// Answers an update that wrote nothing.
-fn reply(context: &mut Context<'_>, header: &Header, mut updated: Updated, read: &Versions) {
+fn reply(context: &mut Context<'_>, header: &mut Header, mut updated: Updated, read: &Versions) {
     let covered = context.shelf.versioning.resolve(read);
     updated.answer = answer(context, &header.key, &Versions::new(), covered, Vec::new());
-    if let Some(requester) = header.requester {
-        requester.answer(context, header.operation, Reply::Updated(Box::new(updated)));
-    }
+    header.reply(context, Reply::Updated(Box::new(updated)), read);
 }

@@ -9,6 +9,8 @@ pub(super) struct Votes {
     /// Answers from the first N nodes of the preference list.
     pub(super) primary: usize,
     pub(super) durable: usize,
+    /// The nodes behind `all`, which are fewer if one stands in for several replicas.
+    pub(super) nodes: usize,
     /// Answers from the key's replicas on the other side of a membership change.
     pub(super) there: usize,
 }
@@ -21,6 +23,7 @@ impl Votes {
             return;
         }
         self.all += 1;
+        self.nodes += 1;
         self.primary += usize::from(from.stands_for.is_none());
         self.durable += usize::from(durable);
     }
@@ -29,6 +32,7 @@ impl Votes {
         self.all >= need.all
             && self.primary >= need.primary
             && self.durable >= need.durable
+            && self.nodes >= need.nodes
             && self.there >= need.there
     }
 
@@ -36,16 +40,5 @@ impl Votes {
     pub(super) fn at_least(self, preferred: Option<usize>) -> Self {
         let all = self.all.max(preferred.unwrap_or_default());
         Self { all, ..self }
-    }
-}
-
-impl FromIterator<Target> for Votes {
-    /// The votes if all these targets acknowledge durably.
-    fn from_iter<I: IntoIterator<Item = Target>>(targets: I) -> Self {
-        let mut votes = Self::default();
-        for target in targets {
-            votes.add(&target, true);
-        }
-        votes
     }
 }

@@ -2,9 +2,13 @@
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §4.6.
 
-use super::NOBODY_WAITS;
+mod aftermath;
+
+pub(super) use aftermath::Outages;
+
 use super::counters::Counters;
 use super::header::Header;
+use super::levels::Lack;
 use super::quorums::Writing;
 use super::route::Route;
 use super::votes::Votes;
@@ -15,7 +19,7 @@ use crate::versioning::{Stamp, Updated, Versions, Write as Stamped};
 use bytes::Bytes;
 use smallvec::SmallVec;
 use std::time::Duration;
-use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_proto::id::NodeId;
 use tidemark_proto::message::{Message, Method};
 use tidemark_proto::wire;
 
@@ -41,6 +45,7 @@ pub(super) struct Write {
     /// When the write stops waiting for more acknowledgements than are required.
     patient_until: Duration,
     method: Method,
+    began: Duration,
 }
 
 /// What the reply to a write holds.
@@ -56,7 +61,7 @@ pub(super) struct Written<'a> {
     pub(super) value: Option<Bytes>,
     /// The context that the write supersedes.
     pub(super) seen: &'a [u8],
-    /// The versions that a delete without a context read first.
+    /// The versions that were read first.
     pub(super) read: Versions,
 }
 
@@ -89,15 +94,25 @@ pub(super) fn stamp(
         true => context.shelf.versioning.sync(&held, &read),
         false => held,
     };
+    let mut now = context.now;
+    now.wall = header.timestamp.unwrap_or(now.wall);
+    let follows = header.session.is_some() && !planted!("session-write-goes-alone");
+    if follows {
+        now.wall = context.shelf.versioning.time_after(&read, now.wall);
+    }
     let write = Stamped {
         context: seen,
         value,
         operation: header.operation,
         may_repeat: header.may_repeat,
         stamp,
-        now: context.now,
+        now,
     };
-    let updated = context.shelf.versioning.update(&held, write);
+    let mut updated = context.shelf.versioning.update(&held, write);
+    if follows {
+        updated.held = context.shelf.versioning.sync(&updated.held, &read);
+        updated.sent = context.shelf.versioning.sync(&updated.sent, &read);
+    }
     let (siblings, limits) = (updated.held.len(), context.limits);
     if siblings > limits.siblings as usize && siblings > held.len() {
         let most = limits.siblings;
@@ -183,6 +198,7 @@ impl Write {
             votes: Votes::default(),
             patient_until: Duration::ZERO,
             method,
+            began: context.now.elapsed,
         };
         (write, stamped.held)
     }
@@ -239,7 +255,8 @@ impl Write {
             match held {
                 Ok(durable) => {
                     self.acknowledged.push(from);
-                    self.votes.add(&self.header.targets[place], durable);
+                    self.header
+                        .count(&mut self.votes, &self.header.targets[place], durable);
                 }
                 Err(refusal) => {
                     self.unable.push(from);
@@ -259,8 +276,10 @@ impl Write {
         };
         let need = self.writing.need;
         let is_nowhere = self.unable.len() == self.header.targets.len();
+        let is_able = |node| !self.unable.contains(&node);
+        let lack = self.writing.lack(context, &self.header, is_able);
         let code = match self.acknowledged.len() {
-            _ if self.header.reach_without(&self.unable).reach(&need) => return,
+            _ if lack.is_none() && self.header.reach_without(&self.unable).reach(&need) => return,
             0 if !is_nowhere => return,
             0 if !self.has_former_target => refusal.code,
             _ => Code::Unavailable,
@@ -280,12 +299,10 @@ impl Write {
 
     /// Replies if enough targets have acknowledged.
     pub(super) fn conclude(&mut self, context: &mut Context<'_>) {
-        let Writing { need, want } = self.writing;
+        let Writing { need, want, .. } = self.writing;
         let waits = context.now.elapsed < self.patient_until && !self.have_all_answered();
         let goal = if waits { want } else { need };
-        if self.votes.reach(&goal)
-            && let Some(requester) = self.header.requester.take()
-        {
+        if self.header.requester.is_some() && self.votes.reach(&goal) && self.is_done(context) {
             let mut reply = std::mem::take(&mut self.reply);
             reply.answered = self.acknowledged.to_vec();
             let reply = match self.updated.take() {
@@ -295,7 +312,8 @@ impl Write {
                 }
                 None => Reply::Written(reply),
             };
-            requester.answer(context, self.header.operation, reply);
+            let seen = planted!("session-forgets-writes", &Versions::new(), &self.sent);
+            self.header.reply(context, reply, seen);
         }
     }
 
@@ -328,63 +346,27 @@ impl Write {
     }
 
     /// Whether the write has reached its required quorum.
-    pub(super) fn is_done(&self) -> bool {
-        self.votes.reach(&self.writing.need)
+    pub(super) fn is_done(&self, context: &Context<'_>) -> bool {
+        self.votes.reach(&self.writing.need) && self.lack(context).is_none()
+    }
+
+    /// The first site in which too few targets have acknowledged.
+    fn lack<'a>(&self, context: &'a Context<'_>) -> Option<Lack<'a>> {
+        let has_acknowledged = |node| self.acknowledged.contains(&node);
+        self.writing.lack(context, &self.header, has_acknowledged)
     }
 
     /// Refuses the request because too few targets acknowledged in time.
     pub(super) fn refuse_overdue(&mut self, context: &mut Context<'_>) {
+        if let Some(message) = self
+            .lack(context)
+            .map(|lack| lack.told("acknowledged in time"))
+        {
+            return (self.header).refuse(context, Refusal::new(Code::DeadlineExceeded, message));
+        }
         let (heard, need) = (self.votes, self.writing.need);
         self.header
             .refuse_overdue(context, heard, need, "acknowledged");
-    }
-
-    /// Keeps a hint for every replica that has not acknowledged, unless the client was told that the write did not happen.
-    pub(super) fn keep_hints(self, context: &mut Context<'_>) {
-        if self.unable.len() == self.header.targets.len() && !self.has_former_target {
-            return;
-        }
-        let Header { operation, key, .. } = &self.header;
-        for target in &self.header.targets {
-            if !self.acknowledged.contains(&target.node) {
-                let replica = target.stands_for.unwrap_or(target.node);
-                // A hint over the limit is reported and dropped.
-                let _ = context.keep_hint(replica, key, &self.sent, *operation);
-            }
-        }
-    }
-
-    /// Supersedes the write with a tombstone on the targets that acknowledged it. The rollback is a separate operation.
-    pub(super) fn roll_back(
-        mut self,
-        context: &mut Context<'_>,
-        counters: &mut Counters,
-        operation: OperationId,
-    ) {
-        (self.header.operation, self.header.may_repeat) = (operation, false);
-        let tombstone = Written {
-            value: None,
-            seen: &self.covered,
-            read: Versions::new(),
-        };
-        let stamped = stamp(context, counters, &self.header, tombstone);
-        let Updated { held, sent, .. } = match stamped {
-            Ok(stamped) => stamped,
-            Err(refusal) => return context.refuse(operation, refusal.message),
-        };
-        (self.sent, self.method) = (sent, Method::Delete);
-        let here = self.header.place_of(context.id);
-        let here = here.filter(|_| self.acknowledged.contains(&context.id));
-        // If the tombstone cannot be stored locally, the error is reported and the write stays: a dot must not be used twice.
-        if here.is_some_and(|place| self.hold(context, place, held).is_err()) {
-            return;
-        }
-        for node in std::mem::take(&mut self.acknowledged) {
-            let place = self.header.place_of(node).filter(|_| node != context.id);
-            if let Some(place) = place {
-                self.store(context, NOBODY_WAITS, place);
-            }
-        }
     }
 
     /// Stores the write locally. Returns whether it is durable.
@@ -408,6 +390,10 @@ impl Write {
             // This node is receiving the key in a hand-over. Merge, because the write was stamped without the versions already here.
             None => context.hold(key, &self.sent, *operation, self.method)?,
         }
+        for replica in self.header.shared_by(context.id) {
+            // The write is stored already. A further hint over the limit is reported and dropped.
+            let _ = context.stand_in(replica, key, &self.sent, *operation);
+        }
         Ok(context.is_durable())
     }
 
@@ -421,6 +407,9 @@ impl Write {
             hint_for: target.stands_for.map(|replica| replica.bits().into()),
             durable: self.writing.need.durable > 0,
             roll: self.header.roll,
+            also_for: (self.header.shared_by(target.node))
+                .map(|replica| replica.bits().into())
+                .collect(),
         };
         context.send(target.node, Message::Store(store));
     }

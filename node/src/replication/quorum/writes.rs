@@ -1,8 +1,9 @@
 //! How a coordinator starts and ends its writes.
 
 use super::header::Header;
+use super::options::MissedWrite;
 use super::quorums::{FailedWrite, Writing};
-use super::sequel::Sequel;
+use super::sequel::{Deed, Sequel};
 use super::votes::Votes;
 use super::write::{self, Replying, Write, Written};
 use super::{Coordinator, Flight, NOBODY_WAITS};
@@ -25,7 +26,7 @@ impl Coordinator {
         self.spread(context, header, writing, stamped, Replying::Write(siblings))
     }
 
-    /// Starts the write of an update, or of a delete without a context, once its read is over.
+    /// Starts a write once the read before it is over.
     pub(super) fn follow_up(
         &mut self,
         context: &mut Context<'_>,
@@ -34,25 +35,37 @@ impl Coordinator {
         let Sequel {
             mut header,
             writing,
-            update,
+            deed,
             read,
         } = sequel;
         // The key may have changed hands during the read. Its old holders may have handed it over already.
         let roll = context.view.roll().number;
+        header.targets.extend(header.left_out.drain(..));
         if header.roll != roll {
-            let route = (self.routing)(context.view, &header.key, self.quorums.n);
-            (header.replicas, header.targets, header.roll) = (route.replicas, route.targets, roll);
-            header.check_reach(writing.need)?;
+            self.route(context, &mut header);
         }
-        if let Some(update) = update {
-            return self.update(context, header, writing, &update, read);
-        }
-        let tombstone = Written {
-            value: None,
-            seen: &context.shelf.versioning.resolve(&read),
-            read,
+        self.options.check_reach(context, &header, &writing)?;
+        let (value, seen, siblings) = match *deed {
+            Deed::Update(update) => return self.update(context, header, writing, &update, read),
+            Deed::Delete => (
+                None,
+                context.shelf.versioning.resolve(&read),
+                Siblings::Omitted,
+            ),
+            Deed::Follow {
+                value,
+                seen,
+                siblings,
+            } => (value, seen, siblings),
         };
-        self.write(context, header, writing, tombstone, Siblings::Omitted)
+        let seen = &seen;
+        self.write(
+            context,
+            header,
+            writing,
+            Written { value, seen, read },
+            siblings,
+        )
     }
 
     /// Sends a stamped write to its targets.
@@ -75,12 +88,13 @@ impl Coordinator {
             header.join(&there);
             writing.join();
         }
+        self.options.skip_down(context, &mut header);
         let (mut write, held) = Write::new(context, header, writing, stamped, replying);
         if writing.need == Votes::default() {
             write.send(context, NOBODY_WAITS, held)?;
             return Ok(());
         }
-        let alarm = write.be_patient(context, self.quorums.preferred_within.0);
+        let alarm = write.be_patient(context, self.options.quorums.preferred_within.0);
         let number = self
             .flights
             .insert(deadline, operation, Flight::Write(write));
@@ -103,13 +117,16 @@ impl Coordinator {
 
     /// Stops waiting for a write. Even if it missed its quorum, it may be on some replicas and may still reach others.
     pub(super) fn give_up(&mut self, context: &mut Context<'_>, mut write: Write) {
-        if write.is_done() {
+        if write.is_done(context) {
+            if self.options.further.missed_write == MissedWrite::Hint {
+                write.keep_hints(context, &mut self.outages);
+            }
             return;
         }
         write.refuse_overdue(context);
-        match self.quorums.failed_write {
+        match self.options.quorums.failed_write {
             FailedWrite::Leave => {}
-            FailedWrite::Hint => write.keep_hints(context),
+            FailedWrite::Hint => write.keep_hints(context, &mut self.outages),
             FailedWrite::RollBack => {
                 self.named += 1;
                 let sequence = of_roll_backs(context.life) | self.named;

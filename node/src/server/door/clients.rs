@@ -50,7 +50,7 @@ impl Clients {
         let message = Incoming::new(body, call.connection(), self.most)
             .only()
             .await?;
-        let request = Request::decode(method, message).map_err(refused)?;
+        let (request, terms) = Request::decode_with_terms(method, message).map_err(refused)?;
         let key = request.key.clone();
         match &request.call {
             request::Call::Get { .. } | request::Call::Probe => {
@@ -63,16 +63,29 @@ impl Clients {
             | request::Call::Scan(_)
             | request::Call::Watch(_) => {}
         }
-        match self.reception.ask(request, call.room()).await {
+        let (reply, session) = self.reception.ask(request, terms, call.room()).await;
+        match reply {
             Reply::Got(got) => {
-                let mut got = wire::GetReply::from(got);
+                let mut got = wire::GetReply {
+                    session,
+                    ..got.into()
+                };
                 decode_values(&mut got);
                 self.sizes.learn(&key, got.encoded_len());
                 answer(call, &got).map_err(exhausted)
             }
-            Reply::Written(written) => answer(call, &wire::PutReply::from(written)).map_err(unsent),
+            Reply::Written(written) => answer(
+                call,
+                &wire::PutReply {
+                    session,
+                    ..written.into()
+                },
+            )
+            .map_err(unsent),
             Reply::Updated(updated) => {
-                answer(call, &wire::UpdateReply::from(*updated)).map_err(unsent)
+                let mut updated = wire::UpdateReply::from(*updated);
+                updated.write.get_or_insert_default().session = session;
+                answer(call, &updated).map_err(unsent)
             }
             Reply::Changes(changes) => {
                 answer(call, &wire::ChangesReply::from(*changes)).map_err(exhausted)

@@ -7,7 +7,7 @@ use super::messages::{Incoming, Outgoing, stream};
 use crate::datatype;
 use crate::feed::cursor::{Cursor, Poll, Start};
 use crate::limits::FeedLimits;
-use crate::request::{Call, Code, Refusal, Reply, Request, Watch, Watched};
+use crate::request::{Call, Code, Refusal, Reply, Request, Terms, Watch, Watched};
 use crate::server::driver::Inbox;
 use bytes::Bytes;
 use h2::RecvStream;
@@ -216,9 +216,9 @@ async fn polled(
 
 /// Bypasses the reception: a poll is not an operation of the history, and must not delay a shutdown.
 async fn ask(inbox: &Inbox, request: Request) -> Result<Reply, Refusal> {
-    match inbox.ask(request)?.await {
-        Ok(Reply::Refused(refusal)) => Err(refusal),
-        Ok(reply) => Ok(reply),
+    match inbox.ask(request, Terms::default())?.await {
+        Ok((Reply::Refused(refusal), _)) => Err(refusal),
+        Ok((reply, _)) => Ok(reply),
         Err(_) => Err(Refusal::new(Code::Unavailable, super::STOPPED)),
     }
 }

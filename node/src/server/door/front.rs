@@ -3,7 +3,8 @@
 use super::{Reception, SHUTTING_DOWN, STOPPED, by_hand, unavailable};
 use crate::conditions::Shared;
 use crate::limits::Limits;
-use crate::request::{Call, Code, Refusal, Reply, Request};
+use crate::request::{Call, Code, Refusal, Reply, Request, Terms};
+use crate::server::driver::Replied;
 use crate::server::{FrontOptions, Reporter};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ pub(in crate::server) struct Front {
 /// A request in flight.
 pub(super) enum Pending {
     Refused(Reply),
-    Asked(oneshot::Receiver<Reply>, OwnedRwLockReadGuard<()>),
+    Asked(oneshot::Receiver<Replied>, OwnedRwLockReadGuard<()>),
     Recorded(JoinHandle<Reply>),
 }
 
@@ -43,15 +44,15 @@ impl Front {
         let reception = &self.reception;
         if reception.by_hand.is_heard() {
             let reception = reception.clone();
-            return Pending::Recorded(tokio::spawn(
-                async move { reception.ask(request, None).await },
-            ));
+            return Pending::Recorded(tokio::spawn(async move {
+                reception.ask(request, Terms::default(), None).await.0
+            }));
         }
         let Ok(inside) = Arc::clone(&reception.gate).try_read_owned() else {
-            return Pending::Refused(unavailable(SHUTTING_DOWN));
+            return Pending::Refused(unavailable(SHUTTING_DOWN).0);
         };
         by_hand::unmark(&mut request);
-        match reception.inbox.ask(request) {
+        match reception.inbox.ask(request, Terms::default()) {
             Ok(reply) => Pending::Asked(reply, inside),
             Err(refusal) => Pending::Refused(Reply::Refused(refusal)),
         }
@@ -97,10 +98,10 @@ impl Pending {
     pub(super) async fn reply(self) -> Reply {
         let reply = match self {
             Self::Refused(reply) => Some(reply),
-            Self::Asked(reply, _inside) => reply.await.ok(),
+            Self::Asked(reply, _inside) => reply.await.ok().map(|(reply, _)| reply),
             Self::Recorded(task) => task.await.ok(),
         };
-        reply.unwrap_or_else(|| unavailable(STOPPED))
+        reply.unwrap_or_else(|| unavailable(STOPPED).0)
     }
 }
 

@@ -14,10 +14,11 @@ pub(super) mod rest;
 mod sizes;
 
 use super::Reporter;
-use super::driver::Inbox;
+use super::driver::{Inbox, Replied};
 use crate::partitioner::Change;
-use crate::request::{Code, Enrolled, Refusal, Reply, Request};
+use crate::request::{Code, Enrolled, Refusal, Reply, Request, Terms};
 use by_hand::ByHand;
+use bytes::Bytes;
 use std::sync::Arc;
 use tidemark_proto::connection::Room;
 use tidemark_proto::message::Method;
@@ -44,34 +45,34 @@ impl Reception {
 
     /// Sends a request to the node and waits for the reply. A request without an operation id is a manual one: if events are being
     /// recorded, it gets its id and is recorded here.
-    async fn ask(&self, mut request: Request, room: Option<Room>) -> Reply {
+    async fn ask(&self, mut request: Request, terms: Terms, room: Option<Room>) -> Replied {
         if !request.operation.is_none()
             || matches!(request.method(), Method::Changes | Method::Scan)
         {
-            return self.pass(request, room).await;
+            return self.pass(request, terms, room).await;
         }
         if !self.by_hand.is_heard() {
             by_hand::unmark(&mut request);
-            return self.pass(request, room).await;
+            return self.pass(request, terms, room).await;
         }
         let reception = self.clone();
         // A separate task, so that the outcome is recorded even if the caller cancels.
         let asked = tokio::spawn(async move {
             let operation = reception.by_hand.begin(&mut request).await;
-            let mut reply = reception.pass(request, room).await;
+            let (mut reply, token) = reception.pass(request, terms, room).await;
             reception.by_hand.end(operation, &mut reply).await;
-            reply
+            (reply, token)
         });
         asked.await.unwrap_or_else(|_| unavailable(STOPPED))
     }
 
-    async fn pass(&self, request: Request, room: Option<Room>) -> Reply {
+    async fn pass(&self, request: Request, terms: Terms, room: Option<Room>) -> Replied {
         let Ok(_inside) = self.gate.try_read() else {
             return unavailable(SHUTTING_DOWN);
         };
-        match self.inbox.ask(request) {
+        match self.inbox.ask(request, terms) {
             Ok(reply) => Asked { reply, room }.reply().await,
-            Err(refusal) => Reply::Refused(refusal),
+            Err(refusal) => (Reply::Refused(refusal), Bytes::new()),
         }
     }
 
@@ -92,12 +93,12 @@ impl Reception {
 
 /// A request in progress. If the caller cancels, the work continues, so its memory stays reserved.
 struct Asked {
-    reply: oneshot::Receiver<Reply>,
+    reply: oneshot::Receiver<Replied>,
     room: Option<Room>,
 }
 
 impl Asked {
-    async fn reply(mut self) -> Reply {
+    async fn reply(mut self) -> Replied {
         let reply = (&mut self.reply).await;
         self.room = None;
         reply.unwrap_or_else(|_| unavailable(STOPPED))
@@ -118,8 +119,9 @@ impl Drop for Asked {
     }
 }
 
-fn unavailable(message: &'static str) -> Reply {
-    Reply::Refused(Refusal::new(Code::Unavailable, message))
+fn unavailable(message: &'static str) -> Replied {
+    let refusal = Refusal::new(Code::Unavailable, message);
+    (Reply::Refused(refusal), Bytes::new())
 }
 
 const SHUTTING_DOWN: &str = "the node is shutting down";

@@ -79,7 +79,11 @@ impl MachineFault {
 
 fn names(plan: &Plan, harm: &Harm, path: &Path) -> Vec<PlanError> {
     let whom = harm.whom();
-    let members = plan.members();
+    let mut members = plan.members();
+    // A client has a clock that matters only if it stamps its writes.
+    if matches!(harm, Harm::Clock(clock) if clock.steady_drift.is_none()) && plan.clients_stamp() {
+        members.extend(plan.clients());
+    }
     let is_list = matches!(whom, Whom::These(_));
     let named = whom.named().iter().enumerate().filter_map(|(place, id)| {
         let path = if is_list {

@@ -85,6 +85,15 @@ impl<T> Flights<T> {
         self.slots.iter().enumerate().filter_map(number).collect()
     }
 
+    /// As [`Flights::get`], without changing it.
+    pub(super) fn peek(&self, number: u64) -> Option<&T> {
+        let slot = self
+            .slots
+            .get(index(number))
+            .filter(|slot| slot.is(number))?;
+        slot.value.as_ref().map(|(_, value)| value)
+    }
+
     /// The request with this number, if it is still in flight.
     pub(super) fn get(&mut self, number: u64) -> Option<&mut T> {
         let slot = self.slots.get_mut(index(number))?;

@@ -1,0 +1,104 @@
+//! What clients send beside a request: the token of their session, and the time of their clock.
+
+use super::flight::Flight;
+use super::{Clients, Want};
+use bytes::Bytes;
+use std::time::Duration;
+use tidemark_node::request::{Call, Reply, Terms};
+use tidemark_plan::plan::Plan;
+use tidemark_plan::plan::machine::{Blow, Strike, strikes};
+use tidemark_proto::id::{NodeId, Role};
+use tidemark_proto::time::{Now, Timestamp};
+
+/// The clients' wall clocks.
+pub(super) struct Watches {
+    /// The wall time at the start of the run.
+    epoch: Timestamp,
+    /// The faults that strike them.
+    faults: Vec<Strike>,
+}
+
+impl Watches {
+    pub(super) fn of(plan: &Plan) -> Option<Self> {
+        let mut faults = plan.clients_stamp().then(|| strikes(plan))?;
+        faults.retain(|fault| fault.nodes.iter().any(|id| id.role() == Role::Client));
+        let epoch = Timestamp(0);
+        Some(Self { epoch, faults })
+    }
+
+    fn read(&self, client: NodeId, at: Duration) -> Timestamp {
+        let is_on = |it: &&Strike| {
+            (it.span.from..it.span.until).contains(&at) && it.nodes.contains(&client)
+        };
+        let now = Now::at(self.epoch, at);
+        match self.faults.iter().find(is_on).map(|fault| fault.blow) {
+            Some(Blow::Skew(skew)) => skew.apply(now).wall,
+            _ => now.wall,
+        }
+    }
+}
+
+impl Clients {
+    /// Tells the clients the wall time at the start of the run.
+    pub fn set_epoch(&mut self, epoch: Timestamp) {
+        if let Some(watches) = &mut self.watches {
+            watches.epoch = epoch;
+        }
+    }
+
+    /// The terms that must be sent with an attempt.
+    #[must_use]
+    pub fn terms(&self, attempt: u64) -> Terms {
+        let terms = self
+            .flights
+            .get(&attempt)
+            .map(|flight| flight.terms.clone());
+        terms.unwrap_or_default()
+    }
+
+    /// As [`Clients::answered`], for a reply with a session token.
+    pub fn answered_in_session(
+        &mut self,
+        now: Duration,
+        attempt: u64,
+        (reply, token): (Reply, Bytes),
+        wants: &mut Vec<Want>,
+    ) {
+        if !token.is_empty()
+            && let Some(flight) = self.flights.get_mut(&attempt)
+        {
+            flight.token = token;
+        }
+        self.answered(now, attempt, reply, wants);
+    }
+
+    /// Gives an operation its terms. They stay the same in every attempt.
+    pub(super) fn state_terms(&mut self, flight: &mut Flight) {
+        let (client, at) = (flight.operation.id.issuer(), flight.operation.invoked);
+        let is_stamped = matches!(flight.request.call, Call::Put { .. } | Call::Delete { .. });
+        let time = self.watches.as_ref().filter(|_| is_stamped);
+        let time = time.map(|watches| watches.read(client, at));
+        let session = self.session(client);
+        // As with Cassandra's drivers, a client's timestamps rise even if its clock goes back.
+        flight.terms.timestamp = time.map(|time| {
+            session.stamped = time.0.max(session.stamped + 1);
+            Timestamp(session.stamped)
+        });
+        if flight.request.call != Call::Probe && !session.tokens.is_empty() {
+            flight.tokens = session.tokens.clone();
+            flight.terms.session = match &session.tokens[..] {
+                [only] => only.clone(),
+                several => several.concat().into(),
+            };
+        }
+    }
+
+    /// Keeps the token of a reply. It replaces those that the request had.
+    pub(super) fn keep_token(&mut self, flight: &mut Flight) {
+        if !flight.token.is_empty() {
+            let tokens = &mut self.session(flight.operation.id.issuer()).tokens;
+            tokens.retain(|token| !flight.tokens.contains(token) && *token != flight.token);
+            tokens.push(std::mem::take(&mut flight.token));
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Dependencies across keys: a writer puts a post and then a reference to it, and a reader follows the reference to the post.
+//!
+//! Reference: Lloyd, Freedman, Kaminsky, Andersen, Don't settle for eventual, SOSP 2011, §1 (the photo and its album).
+
+use super::{Build, Intent, Workload, check_records, check_share};
+use crate::request::{Length, below, unit};
+use bytes::Bytes;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_proto::event::Kind;
+use tidemark_proto::registry::{Entry, parse, resolve, schema};
+
+pub(super) const ENTRY: Entry<Build> = Entry {
+    name: "references",
+    about: "a writer puts a post and then a reference to it; a reader gets the reference and then the post",
+    promises: &[],
+    resolve: resolve::<References>,
+    schema: schema::<References>,
+    build: |options| {
+        let references: References = parse(options)?;
+        check_records("keys", references.keys)?;
+        check_share("reads", references.reads)?;
+        Ok(Box::new(references))
+    },
+};
+
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct References {
+    /// Number of posts, named post-0, post-1 …. Each has a second key for its reference: ref-0, ref-1 ….
+    keys: u64,
+    /// The share of arrivals that read, 0 to 1; the others write. Each arrival is two operations.
+    reads: f64,
+    /// Length of a value in bytes.
+    value_bytes: Length,
+}
+
+impl Workload for References {
+    fn records(&self) -> u64 {
+        2 * self.keys
+    }
+
+    fn preload(&self) -> Vec<Bytes> {
+        let pair = |number| [key(POST, number), key(REFERENCE, number)];
+        (0..self.keys).flat_map(pair).collect()
+    }
+
+    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<Intent> {
+        let number = below(self.keys, chance);
+        Some(match unit(chance) < self.reads {
+            true => Intent::Read(key(REFERENCE, number)),
+            false => Intent::Update(key(POST, number)),
+        })
+    }
+
+    fn sequel(&self, kind: Kind, key: &[u8]) -> Option<Intent> {
+        let other = |from: &str, to: &str| {
+            let number = key.strip_prefix(from.as_bytes())?;
+            Some(Bytes::from([to.as_bytes(), number].concat()))
+        };
+        match kind {
+            Kind::Get => other(REFERENCE, POST).map(Intent::Read),
+            Kind::Put => other(POST, REFERENCE).map(Intent::Update),
+            Kind::Delete => None,
+        }
+    }
+
+    fn value_bytes(&self) -> &Length {
+        &self.value_bytes
+    }
+}
+
+fn key(prefix: &str, number: u64) -> Bytes {
+    format!("{prefix}{number}").into()
+}
+
+const POST: &str = "post-";
+const REFERENCE: &str = "ref-";

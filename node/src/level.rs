@@ -1,0 +1,95 @@
+//! Consistency levels: quorums by name.
+//!
+//! Reference: Apache Cassandra, `dynamo.adoc`, “Tunable consistency”.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::str::FromStr;
+
+/// Which replicas must answer a read or acknowledge a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Level {
+    /// One replica.
+    One,
+    /// A majority of the replicas.
+    Quorum,
+    /// Every replica.
+    All,
+    /// One replica in the coordinator's site.
+    LocalOne,
+    /// A majority of the replicas in the coordinator's site.
+    LocalQuorum,
+    /// For writes: a majority of the replicas in every site.
+    EachQuorum,
+}
+
+impl Level {
+    const ALL: [Self; 6] = [
+        Self::One,
+        Self::Quorum,
+        Self::All,
+        Self::LocalOne,
+        Self::LocalQuorum,
+        Self::EachQuorum,
+    ];
+
+    pub(crate) const NAMES: [&str; 6] = [
+        "one",
+        "quorum",
+        "all",
+        "local-one",
+        "local-quorum",
+        "each-quorum",
+    ];
+
+    /// Its name in plans and requests.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+
+    /// Whether only replicas in the coordinator's site count.
+    #[must_use]
+    pub fn is_local(self) -> bool {
+        matches!(self, Self::LocalOne | Self::LocalQuorum)
+    }
+
+    /// Whether it matters in which sites the replicas are.
+    #[must_use]
+    pub fn is_by_site(self) -> bool {
+        self.is_local() || self == Self::EachQuorum
+    }
+
+    /// How many of these replicas it needs: those of the cluster, or of one site if the level [is by site](Self::is_by_site).
+    #[must_use]
+    pub fn of(self, replicas: usize) -> usize {
+        match self {
+            Self::One | Self::LocalOne => 1,
+            Self::Quorum | Self::LocalQuorum | Self::EachQuorum => replicas / 2 + 1,
+            Self::All => replicas,
+        }
+    }
+}
+
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for Level {
+    type Err = String;
+
+    /// Also takes Cassandra's spelling, like `LOCAL_QUORUM`.
+    fn from_str(text: &str) -> Result<Self, String> {
+        let name = text.to_ascii_lowercase().replace('_', "-");
+        let level = Self::ALL.into_iter().find(|level| level.name() == name);
+        level.ok_or_else(|| {
+            let names = Self::NAMES.join(", ");
+            format!("there is no level {text:?}; choose one of: {names}")
+        })
+    }
+}

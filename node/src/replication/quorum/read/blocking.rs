@@ -1,0 +1,107 @@
+//! Blocking read repair: a read replies only once a quorum holds its result.
+//!
+//! Reference: Apache Cassandra, `read_repair.adoc`.
+
+use super::{Heard, Read, Step, Told};
+use crate::context::Context;
+use crate::replication::quorum::header::Header;
+use crate::replication::quorum::votes::Votes;
+use crate::versioning::Versions;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::message::{Message, Method};
+use tidemark_proto::wire;
+
+impl Read {
+    /// Handles a stale replica's acknowledgement of a blocking read repair.
+    pub(in crate::replication::quorum) fn repaired(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+    ) -> Step {
+        let Some(merged) = self.repairing.clone() else {
+            return Step::default();
+        };
+        let replica = |heard: &&mut Heard| heard.target.node == from;
+        if let Some(heard) = self.answers.iter_mut().find(replica) {
+            heard.told = Told::Versions(merged);
+        }
+        self.go_on(context, 0)
+    }
+
+    /// Counts the replicas that hold exactly `merged`. Digests count too, because they have already been compared.
+    pub(super) fn holders(&self, merged: &Versions) -> Votes {
+        let mut votes = Votes::default();
+        for heard in &self.answers {
+            let holds = match &heard.told {
+                Told::Versions(versions) => versions == merged,
+                Told::Digest(_) => true,
+            };
+            if holds {
+                self.header.count(&mut votes, &heard.target, false);
+            }
+        }
+        votes
+    }
+
+    /// The result of the read; `None` if it cannot be returned yet. With blocking read repair, stale replicas are updated first, and a
+    /// quorum must hold the result.
+    pub(super) fn settle(&mut self, context: &mut Context<'_>, number: u64) -> Option<Versions> {
+        let merged = match self.repairing.take() {
+            Some(merged) => merged,
+            None => {
+                let merged = self.merged(context);
+                if context.blocks_reads {
+                    self.bring_up(context, number, &merged);
+                }
+                merged
+            }
+        };
+        if !context.blocks_reads || self.holders(&merged).reach(&self.reading.need) {
+            return Some(merged);
+        }
+        self.repairing = Some(merged);
+        None
+    }
+
+    /// Sends the merged versions to the stale replicas.
+    fn bring_up(&mut self, context: &mut Context<'_>, number: u64, merged: &Versions) {
+        let Header { operation, key, .. } = &self.header;
+        for heard in &mut self.answers {
+            let node = heard.target.node;
+            match &heard.told {
+                Told::Versions(versions) if versions != merged => {}
+                Told::Versions(_) | Told::Digest(_) => continue,
+            }
+            match heard.target.stands_for {
+                None if node == context.id => {
+                    let held = context.hold(key, merged, *operation, Method::Repair);
+                    if held.is_ok() {
+                        heard.told = Told::Versions(merged.clone());
+                    }
+                }
+                None => {
+                    let repair = wire::Repair {
+                        key: key.clone(),
+                        versions: merged.clone(),
+                        operation: operation.bits(),
+                        request: number,
+                    };
+                    context.send(node, Message::Repair(repair));
+                }
+                Some(replica) => {
+                    let store = wire::Store {
+                        request: number,
+                        key: key.clone(),
+                        versions: merged.clone(),
+                        operation: operation.bits(),
+                        hint_for: Some(replica.bits().into()),
+                        durable: false,
+                        roll: self.header.roll,
+                        also_for: Vec::new(),
+                    };
+                    context.send(node, Message::Store(store));
+                }
+            }
+        }
+    }
+}
