@@ -18,13 +18,15 @@ use std::time::{Duration, Instant};
 use std::{env, fs};
 use tidemark::fuzz::{Drawn, broken};
 use tidemark::plan::Plan;
-use tidemark_node::planted::{BUGS, Bug, OF_LOGS, plant};
+use tidemark_node::planted::{BUGS, LEVEL_BUGS, OF_LOGS, plant};
 use tidemark_observer::report::table::table;
 use tidemark_proto::registry::Promise;
 
 fn main() -> anyhow::Result<ExitCode> {
     let wanted: Vec<String> = env::args().skip(1).collect();
-    let names: Vec<&str> = BUGS.iter().map(|bug| bug.name).collect();
+    let watchful = watchful();
+    let bugs = bugs(&watchful);
+    let names: Vec<&str> = bugs.iter().map(|bug| bug.name).collect();
     for name in &wanted {
         let is_known = names.contains(&name.as_str());
         ensure!(
@@ -35,20 +37,14 @@ fn main() -> anyhow::Result<ExitCode> {
     }
     let folder = Path::new("target/planted");
     fs::create_dir_all(folder)?;
-    let watchful = watchful();
     let (mut rows, mut sizes, mut mistakes) = (Vec::new(), Vec::new(), Vec::new());
     // For each kind of plan, the last seed that was tried without a bug.
-    let mut sound = [0, 0, 0];
-    for bug in BUGS {
+    let mut sound = [0; 4];
+    for bug in &bugs {
         if !wanted.is_empty() && !wanted.iter().any(|name| name == bug.name) {
             continue;
         }
-        let is_rare = [Promise::DeliversHints, Promise::DetectsCrashes].contains(&bug.breaks);
-        let (kind, base) = match is_rare {
-            true => (0, Plans::Like(&watchful)),
-            false if bug.follows == OF_LOGS => (1, Plans::WithLog),
-            false => (2, Plans::Any),
-        };
+        let (kind, base) = bug.plans;
         let Some(found) = Found::new(bug, base) else {
             mistakes.push(format!("{}: not found in {MOST_SEEDS} seeds", bug.name));
             continue;
@@ -76,6 +72,40 @@ fn main() -> anyhow::Result<ExitCode> {
     Ok(ExitCode::from(u8::from(!mistakes.is_empty())))
 }
 
+/// A planted bug, and how to search for it.
+struct Bug<'a> {
+    name: &'static str,
+    about: &'static str,
+    /// The name and the text of the promise that it breaks.
+    breaks: (String, &'static str),
+    /// The other promises that it may break.
+    follows: Vec<&'static str>,
+    /// The plans that show it, and their number among the kinds of plans.
+    plans: (usize, Plans<'a>),
+}
+
+fn bugs(watchful: &Plan) -> Vec<Bug<'_>> {
+    let of_store = BUGS.iter().map(|bug| Bug {
+        name: bug.name,
+        about: bug.about,
+        breaks: (format!("{:?}", bug.breaks), bug.breaks.text()),
+        follows: bug.follows.iter().map(|promise| promise.text()).collect(),
+        plans: match bug.breaks {
+            Promise::DeliversHints | Promise::DetectsCrashes => (0, Plans::Like(watchful)),
+            _ if bug.follows == OF_LOGS => (1, Plans::WithLog),
+            _ => (2, Plans::Any),
+        },
+    });
+    let of_levels = LEVEL_BUGS.iter().map(|bug| Bug {
+        name: bug.name,
+        about: bug.about,
+        breaks: (format!("{:?}", bug.breaks), bug.breaks.text()),
+        follows: vec![Promise::Converges.text()],
+        plans: (3, Plans::WithLevel),
+    });
+    of_store.chain(of_levels).collect()
+}
+
 /// The plans that a search draws.
 #[derive(Clone, Copy)]
 enum Plans<'a> {
@@ -83,6 +113,7 @@ enum Plans<'a> {
     /// This plan, with random faults.
     Like(&'a Plan),
     WithLog,
+    WithLevel,
 }
 
 /// A plan that shows a bug.
@@ -95,11 +126,11 @@ struct Found {
 }
 
 impl Found {
-    fn new(bug: &Bug, base: Plans<'_>) -> Option<Self> {
+    fn new(bug: &Bug<'_>, base: Plans<'_>) -> Option<Self> {
         let start = Instant::now();
         let (seed, drawn) = search(1..=MOST_SEEDS, base, Some(bug))?;
         let searched = start.elapsed();
-        let smallest = drawn.smallest(bug.breaks.text());
+        let smallest = drawn.smallest(bug.breaks.1);
         Some(Self {
             seed,
             drawn,
@@ -109,14 +140,11 @@ impl Found {
     }
 
     /// What else the smallest plan breaks: with the bug, only what follows from it; without it, nothing.
-    fn mistakes(&self, bug: &Bug) -> Vec<String> {
+    fn mistakes(&self, bug: &Bug<'_>) -> Vec<String> {
         let name = bug.name;
         plant(Some(name));
         let mut others = broken(&self.smallest.plan, |_| {});
-        others.retain(|promise, _| {
-            let mut explained = bug.follows.iter().chain([&bug.breaks]);
-            !explained.any(|known| known.text() == *promise)
-        });
+        others.retain(|promise, _| *promise != bug.breaks.1 && !bug.follows.contains(promise));
         plant(None);
         let always = broken(&self.smallest.plan, |_| {});
         let others = others.into_iter();
@@ -129,13 +157,13 @@ impl Found {
         others.chain(always).collect()
     }
 
-    fn text(&self, bug: &Bug) -> String {
-        let (name, about, promise) = (bug.name, bug.about, bug.breaks.text());
+    fn text(&self, bug: &Bug<'_>) -> String {
+        let (name, about, promise) = (bug.name, bug.about, bug.breaks.1);
         let head = format!("# {name}: {about}\n# Breaks a promise: {promise}");
         format!("{head}\n\n{}", self.smallest.text())
     }
 
-    fn row(&self, bug: &Bug) -> [String; 8] {
+    fn row(&self, bug: &Bug<'_>) -> [String; 8] {
         let [before, after] = [&self.drawn, &self.smallest].map(|drawn| {
             let (faults, operations) = size(drawn);
             format!("{faults} + {operations}")
@@ -147,7 +175,7 @@ impl Found {
             bug.name != ONLY_SIMULATED && self.smallest.plan.check_backend("real").is_ok();
         [
             bug.name.to_owned(),
-            format!("{:?}", bug.breaks),
+            bug.breaks.0.clone(),
             self.seed.to_string(),
             searched,
             before,
@@ -162,7 +190,7 @@ impl Found {
 fn search(
     mut seeds: RangeInclusive<u64>,
     base: Plans<'_>,
-    bug: Option<&Bug>,
+    bug: Option<&Bug<'_>>,
 ) -> Option<(u64, Drawn)> {
     seeds.find_map(|seed| {
         // Plans must not depend on the bug.
@@ -171,11 +199,12 @@ fn search(
             Plans::Any => Drawn::new(seed, None),
             Plans::Like(plan) => Drawn::new(seed, Some(plan)),
             Plans::WithLog => Drawn::with_log(seed),
+            Plans::WithLevel => Drawn::with_level(seed),
         }?;
         plant(bug.map(|bug| bug.name));
         let broken = broken(&drawn.plan, |_| {});
         let is_found = match bug {
-            Some(bug) => broken.contains_key(bug.breaks.text()),
+            Some(bug) => broken.contains_key(bug.breaks.1),
             None => !broken.is_empty(),
         };
         is_found.then_some((seed, drawn))

@@ -6,6 +6,7 @@ use tidemark_checker::checker::model;
 use tidemark_checker::recording::format;
 use tidemark_metrics::figure::Figure;
 use tidemark_netfuzz::rule;
+use tidemark_node::promises::LevelPromise;
 use tidemark_node::{
     datatype, deletion, membership, partitioner, repair, replication, storage, versioning,
 };
@@ -27,7 +28,7 @@ pub type Guarantee = (&'static str, String);
 pub fn seams() -> Vec<(&'static str, Vec<Row>)> {
     vec![
         ("system", rows(tidemark_adapters::ENTRIES)),
-        ("replication", rows(replication::ENTRIES)),
+        ("replication", replications()),
         ("partitioner", rows(partitioner::ENTRIES)),
         ("versioning", rows(versioning::ENTRIES)),
         ("membership", rows(membership::ENTRIES)),
@@ -110,6 +111,30 @@ fn rows<B>(entries: &[Entry<B>]) -> Vec<Row> {
     };
     entries.iter().map(row).collect()
 }
+
+/// The replication strategies, with the promises of their consistency levels.
+fn replications() -> Vec<Row> {
+    let session = (LevelPromise::Session, "needs session");
+    let mut rows = rows(replication::ENTRIES);
+    for (name, _, guarantees) in &mut rows {
+        let of_levels: &[_] = match *name {
+            "strict" => &[
+                (LevelPromise::FreshWithinSite, AS_OVERLAP),
+                (LevelPromise::FreshInEverySite, AS_OVERLAP),
+                session,
+            ],
+            "causal" => &[(LevelPromise::Causal, "")],
+            "bounded" => &[(LevelPromise::Bounded, "")],
+            "raft" | "harpoon" => &[session, (LevelPromise::Bounded, "needs max_staleness")],
+            _ => &[session],
+        };
+        let of_levels = of_levels.iter();
+        guarantees.extend(of_levels.map(|(promise, needs)| (promise.text(), (*needs).to_owned())));
+    }
+    rows
+}
+
+const AS_OVERLAP: &str = "needs the same as R + W > N";
 
 /// A promise, with the strategies of other seams that it needs. `has` tells which options the strategy has.
 fn with_conditions(promise: Promise, has: impl Fn(&str) -> bool) -> Guarantee {

@@ -3,6 +3,11 @@
 //! `planted!("name")` marks the place where such a bug would occur. It is `false` unless the program was built with the cargo
 //! feature `planted` and the bug is switched on.
 
+mod levels;
+
+#[doc(hidden)]
+pub use levels::{LEVEL_BUGS, LevelBug};
+
 use std::cell::Cell;
 use std::env;
 use tidemark_proto::registry::Promise;
@@ -48,19 +53,19 @@ thread_local! {
 /// The bug named by the environment variable, which is how the processes of a real cluster receive it.
 fn at_start() -> Option<&'static str> {
     let name = env::var(VARIABLE).ok()?;
-    let names: Vec<&str> = BUGS.iter().map(|bug| bug.name).collect();
-    let bug = BUGS.iter().find(|bug| bug.name == name);
-    let bug = bug.unwrap_or_else(|| {
+    let of_levels = LEVEL_BUGS.iter().map(|bug| bug.name);
+    let names: Vec<&str> = BUGS.iter().map(|bug| bug.name).chain(of_levels).collect();
+    let bug = names.iter().copied().find(|bug| *bug == name);
+    Some(bug.unwrap_or_else(|| {
         let names = names.join(", ");
         panic!("{VARIABLE} is {name:?}, which is not a planted bug; choose one of: {names}")
-    });
-    Some(bug.name)
+    }))
 }
 
 /// The environment variable that switches a bug on in all threads of a process.
 pub const VARIABLE: &str = "TIDEMARK_PLANTED";
 
-/// Every planted bug.
+/// The planted bugs, except those in the consistency levels.
 pub const BUGS: &[Bug] = &[
     Bug {
         name: "acknowledges-without-storing",

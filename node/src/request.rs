@@ -9,6 +9,8 @@ mod wire;
 pub use changes::{Change, Changes};
 pub use feed::{Scan, ScanFrom, ScanValues, Scanned, ScannedKey, Watch, Watched, WatchedChange};
 pub use terms::Terms;
+#[doc(hidden)]
+pub use terms::replied;
 pub(crate) use terms::{Takes, token_in};
 pub use update::{
     Assign, Condition, End, Expiry, ListUpdate, MapUpdate, Outcome, SetUpdate, Update, Updated,

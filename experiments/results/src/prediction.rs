@@ -149,6 +149,11 @@ pub fn quorums(plan: &Plan) -> anyhow::Result<Quorums> {
         return Ok(Quorums { n: 1, r: 1, w: 1 });
     }
     let quorums = plan.quorums().context("its replication has no n, r or w")?;
+    let is_by_site = plan.replication.quorums().is_some_and(|it| it.is_by_site());
+    ensure!(
+        !is_by_site,
+        "the model does not know local-one, local-quorum or each-quorum: it counts replicas in any site; run the plan instead"
+    );
     let (n, r, w) = (quorums.n, quorums.r, quorums.w);
     ensure!(
         (1..=n).contains(&r) && (1..=n).contains(&w),

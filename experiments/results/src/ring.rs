@@ -89,7 +89,9 @@ pub fn sides(plan: &Plan) -> anyhow::Result<Vec<Side>> {
         return Ok(Vec::new());
     }
     let ring = partitioner_of(&plan.config(), &Roster::of(plan.nodes()))?;
-    let quorums = plan.quorums();
+    // Counting replicas says nothing about levels by site.
+    let quorums = plan.replication.quorums().filter(|it| !it.is_by_site());
+    let quorums = quorums.map(|options| options.quorums);
     let requests = requests(plan, REQUESTS)?;
     let mut lists = BTreeMap::new();
     let mut expected = |reached: &[NodeId], Quorums { r, w, .. }: &Quorums| {

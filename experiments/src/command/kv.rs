@@ -1,5 +1,6 @@
 //! `tidemark get`, `put`, `delete` and `update`: one operation by hand.
 
+use super::session::Session;
 use super::update;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
@@ -7,7 +8,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_live::hand::answer::{Length, decode};
 use tidemark_live::hand::place::Place;
-use tidemark_node::request::{Call, ReadNeeds, Siblings, WriteNeeds};
+use tidemark_node::level::Level;
+use tidemark_node::request::{Call, ReadNeeds, Siblings, Terms, WriteNeeds};
 use tidemark_proto::event::{Kind, Outcome};
 use tidemark_proto::id::OperationId;
 use tidemark_proto::span::Span;
@@ -112,6 +114,12 @@ struct Asking {
     /// How long the node may wait for the quorum; by default the cluster's timeout.
     #[arg(long)]
     timeout: Option<Span>,
+    /// The quorum by name: one, quorum, all, local-one, local-quorum or, for writes, each-quorum.
+    #[arg(long)]
+    level: Option<Level>,
+    /// Continue the session whose token is in this file, and keep the new token there. If there is no such file, a session begins.
+    #[arg(long, value_name = "FILE")]
+    session: Option<PathBuf>,
     /// Print the answer as JSON, with values and context in base64.
     #[arg(long)]
     json: bool,
@@ -195,7 +203,19 @@ fn ask(kind: Kind, key: String, call: Call, asking: &Asking) -> anyhow::Result<E
         .block_on(asking.place.dial())
         .class(Class::Cluster)?;
     let timeout = asking.timeout.map(|timeout| timeout.0);
-    let asked = runtime.block_on(line.ask(kind, key, call, timeout));
+    let session = asking
+        .session
+        .as_deref()
+        .map(Session::open)
+        .transpose()
+        .class(Class::File)?;
+    let mut terms = Terms::default();
+    terms.level = asking.level;
+    terms.session = session.as_ref().map(Session::token).unwrap_or_default();
+    let asked = runtime.block_on(line.ask_on_terms(kind, key, call, timeout, &mut terms));
+    if let Some(session) = session.filter(|_| asked.context().is_some()) {
+        session.keep(&terms.session).class(Class::File)?;
+    }
     let length = if asking.full {
         Length::Full
     } else {

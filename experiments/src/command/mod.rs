@@ -27,6 +27,7 @@ mod results;
 mod ring;
 mod run;
 mod serve;
+mod session;
 mod shell;
 mod showdown;
 mod submit;

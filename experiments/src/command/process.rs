@@ -171,6 +171,12 @@ pub(super) fn node(node: Node) -> anyhow::Result<ExitCode> {
              set storage.kind = \"lsm\" and give --data"
         );
     }
+    if plan.replication.stream().is_some() && plan.storage.kind != "lsm" {
+        eprintln!(
+            "warning: {id} keeps its keys only in memory, and no other node sends them again after a restart; to prevent that, set \
+             storage.kind = \"lsm\" and give --data"
+        );
+    }
     // The observer reads this name as an actor, which has 24 bits for the life.
     let source = format!("{id}~{}", life % (1 << 24));
     let start = NodeStart {

@@ -1,9 +1,11 @@
 //! A client's call over gRPC, in the core's own types.
 
+use bytes::Bytes;
 use std::time::Duration;
 use tidemark_netfuzz::Fate;
-use tidemark_node::request::{Code, Refusal, Reply};
+use tidemark_node::request::{Code, Refusal, Reply, replied};
 use tidemark_proto::wire::forward::Call;
+use tidemark_proto::wire::forward_reply::Result as Replied;
 use tidemark_proto::wire::kv_client::KvClient;
 use tonic::transport::Channel;
 
@@ -15,37 +17,37 @@ pub async fn call(kv: KvClient<Channel>, call: Call, k: Option<u64>, timeout: Du
 
 /// Like [`call`], but returns the status of a failed call as it is.
 pub async fn try_call(
-    mut kv: KvClient<Channel>,
+    kv: KvClient<Channel>,
     call: Call,
     k: Option<u64>,
     timeout: Duration,
 ) -> Result<Reply, tonic::Status> {
-    Ok(match call {
-        Call::Get(get) => {
-            let reply = kv.get(dressed(get, k, timeout)).await?;
-            Reply::Got(reply.into_inner().into())
-        }
-        Call::Put(put) => {
-            let reply = kv.put(dressed(put, k, timeout)).await?;
-            Reply::Written(reply.into_inner().into())
-        }
+    let replied = call_in_session(kv, call, k, timeout).await;
+    replied.map(|(reply, _)| reply)
+}
+
+/// Like [`try_call`], with the reply's session token.
+#[doc(hidden)]
+pub async fn call_in_session(
+    mut kv: KvClient<Channel>,
+    call: Call,
+    k: Option<u64>,
+    timeout: Duration,
+) -> Result<(Reply, Bytes), tonic::Status> {
+    Ok(replied(match call {
+        Call::Get(get) => Replied::Get(kv.get(dressed(get, k, timeout)).await?.into_inner()),
+        Call::Put(put) => Replied::Put(kv.put(dressed(put, k, timeout)).await?.into_inner()),
         Call::Delete(delete) => {
-            let reply = kv.delete(dressed(delete, k, timeout)).await?;
-            Reply::Written(reply.into_inner().into())
+            Replied::Put(kv.delete(dressed(delete, k, timeout)).await?.into_inner())
         }
         Call::Update(update) => {
-            let reply = kv.update(dressed(update, k, timeout)).await?;
-            Reply::Updated(Box::new(reply.into_inner().into()))
+            Replied::Update(kv.update(dressed(update, k, timeout)).await?.into_inner())
         }
-        Call::Scan(scan) => {
-            let reply = kv.scan(dressed(scan, k, timeout)).await?;
-            Reply::Scanned(reply.into_inner().into())
-        }
+        Call::Scan(scan) => Replied::Scan(kv.scan(dressed(scan, k, timeout)).await?.into_inner()),
         Call::Changes(changes) => {
-            let reply = kv.changes(dressed(changes, k, timeout)).await?;
-            Reply::Changes(Box::new(reply.into_inner().into()))
+            Replied::Changes(kv.changes(dressed(changes, k, timeout)).await?.into_inner())
         }
-    })
+    }))
 }
 
 fn dressed<T>(message: T, k: Option<u64>, timeout: Duration) -> tonic::Request<T> {

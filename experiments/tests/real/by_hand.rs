@@ -5,6 +5,8 @@
     reason = "processes are watched by the wall clock"
 )]
 
+mod levels;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;

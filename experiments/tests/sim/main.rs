@@ -10,6 +10,7 @@ mod effort;
 mod elastic;
 mod endings;
 mod fuzz;
+mod levels;
 mod logs;
 mod machines;
 mod negative;

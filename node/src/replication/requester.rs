@@ -1,7 +1,7 @@
 //! Who waits for a reply: a client of this node, or a node that has forwarded its client's request.
 
 use crate::context::Context;
-use crate::request::{Code, Refusal, Reply, Ticket, token_in};
+use crate::request::{Code, Refusal, Reply, Ticket, replied, token_in};
 use bytes::Bytes;
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Message;
@@ -60,12 +60,8 @@ impl Requester {
 
 /// The reply to a forwarded request, and its session token.
 pub(super) fn returned(result: Option<wire::forward_reply::Result>) -> (Reply, Bytes) {
-    let Some(mut result) = result else {
-        let refusal = Refusal::new(Code::Unavailable, "the coordinator's reply is empty");
-        return (Reply::Refused(refusal), Bytes::new());
-    };
-    let token = token_in(&mut result).map(std::mem::take);
-    (result.into(), token.unwrap_or_default())
+    let empty = || Refusal::new(Code::Unavailable, "the coordinator's reply is empty");
+    result.map_or_else(|| (Reply::Refused(empty()), Bytes::new()), replied)
 }
 
 /// The reply to a client whose forwarded request got no answer.

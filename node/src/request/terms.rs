@@ -1,6 +1,6 @@
 //! What a request may carry beside its call: a consistency level, a session and a timestamp.
 
-use super::{Call, Refusal, Request};
+use super::{Call, Refusal, Reply, Request};
 use crate::level::Level;
 use bytes::Bytes;
 use tidemark_proto::time::Timestamp;
@@ -28,8 +28,7 @@ pub(crate) struct Takes {
 
 impl Terms {
     /// Takes the terms out of a call.
-    #[doc(hidden)]
-    pub fn take(call: &mut forward::Call) -> Result<Self, Refusal> {
+    fn take(call: &mut forward::Call) -> Result<Self, Refusal> {
         let Some((level, session, timestamp)) = fields(call) else {
             return Ok(Self::default());
         };
@@ -112,6 +111,13 @@ fn fields(call: &mut forward::Call) -> Option<Fields<'_>> {
         forward::Call::Update(it) => (&mut it.level, &mut it.session, None),
         forward::Call::Changes(_) | forward::Call::Scan(_) => return None,
     })
+}
+
+/// A reply as it was sent, and its session token.
+#[doc(hidden)]
+pub fn replied(mut result: forward_reply::Result) -> (Reply, Bytes) {
+    let token = token_in(&mut result).map(std::mem::take);
+    (result.into(), token.unwrap_or_default())
 }
 
 /// Where a result has its session token.

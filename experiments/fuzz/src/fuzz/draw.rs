@@ -6,8 +6,8 @@ use super::candidate::Candidate;
 use super::dice::{Dice, rounded, span};
 use super::faults::{Scene, fault, faults};
 use super::forms::{FAULT, NETWORK, forms};
-use super::logs;
 use super::options::Habit;
+use super::{levels, logs};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use tidemark_plan::plan::{Plan, to_toml};
@@ -19,6 +19,8 @@ pub(super) enum Base {
     Plan { table: Value, scene: Scene },
     /// A log strategy.
     Log,
+    /// A consistency level.
+    Level,
 }
 
 impl Base {
@@ -34,7 +36,8 @@ impl Base {
     }
 }
 
-/// Draws a plan, or only the faults of a given one. Returns why if the seed gives no valid plan.
+/// Draws a plan, or only the faults of a given one. Returns why if the seed gives no valid plan. Of five seeds, one draws a log, and two
+/// draw a consistency level.
 pub(super) fn draw(seed: u64, base: Option<&Base>) -> Result<(Candidate, Plan), String> {
     let dice = &mut Dice::new(seed);
     if let Some(Base::Plan { table, scene }) = base {
@@ -45,8 +48,10 @@ pub(super) fn draw(seed: u64, base: Option<&Base>) -> Result<(Candidate, Plan), 
     }
     let mut attempt = |shares: &[f64]| {
         let (mut candidate, scene, beat) = whole(seed, dice, shares);
-        if base.is_some() || seed.is_multiple_of(WITH_LOG) {
-            logs::convert(dice, &mut candidate.0, &scene, beat);
+        match (base, seed % 5) {
+            (Some(Base::Log), _) | (None, 0) => logs::convert(dice, &mut candidate.0, &scene, beat),
+            (Some(_), _) | (None, 1 | 2) => levels::convert(dice, &mut candidate.0, scene, beat),
+            (None, _) => {}
         }
         candidate.accepted(dice)
     };
@@ -161,7 +166,7 @@ fn strategies(
     let mut choose = |seam: &'static str, habit: Habit, known: &Value| {
         let mut kinds = forms().kinds(seam);
         if seam == "replication" {
-            // Log strategies are last in the list. Skip them here, because they are drawn separately.
+            // Strategies without quorums are last in the list. Skip them here, because they are drawn separately.
             kinds =
                 &kinds[..kinds.partition_point(|kind| kind.form["properties"].get("w").is_some())];
         }
@@ -194,11 +199,11 @@ fn strategies(
     let is_hint = |repair: &Value| repair["kind"] == "hint";
     let replication = &mut strategies[0].1;
     if replication["kind"] == "strict" && repairs.iter().any(is_hint) && dice.happens(0.5) {
-        replication["failed_write"] = "hint".into();
+        replication[dice.one_of(&["failed_write", "missed_write"])] = "hint".into();
     }
     let keeps_hints = match replication["kind"].as_str() {
-        Some("sloppy") => n < nodes,
-        _ => replication["failed_write"] == "hint",
+        Some("sloppy") => n < nodes || replication["share_fallbacks"] == true,
+        _ => replication["failed_write"] == "hint" || replication["missed_write"] == "hint",
     };
     // Without hints, there is nothing to deliver.
     repairs.retain(|repair| keeps_hints || !is_hint(repair));
@@ -272,8 +277,6 @@ fn latency(dice: &mut Dice, mean: Duration) -> Value {
     }
 }
 
-/// One seed in this many draws a log strategy.
-const WITH_LOG: u64 = 5;
 /// The quiet phase of a plan whose messages take no time.
 const SETTLE: Duration = Duration::from_secs(8);
 /// The time allowed for a request if messages take no time.

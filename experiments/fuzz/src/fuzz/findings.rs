@@ -7,7 +7,7 @@ use super::promised::{comes_to_rest, garbles_calls, loses_writes, outlasts_sweep
 use super::replicas::Replicas;
 use super::rest::Rest;
 use super::trial::Trial;
-use super::{Plant, logs, placing, settled};
+use super::{Plant, kept_levels, logs, placing, settled};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -200,6 +200,7 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
     if !garbles_calls(plan) {
         findings.extend(seen.never);
     }
+    findings.extend(kept_levels::records(trial, replicas.has_forgotten));
     findings.insert(RETURNS, returns(&trial.events));
     if comes_to_rest(plan) && (plan.log().is_none() || !loses_writes(trial)) {
         findings.insert(CHANGES, changes(trial));

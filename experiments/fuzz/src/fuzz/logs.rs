@@ -147,7 +147,7 @@ fn storm(dice: &mut Dice, plan: &mut Value, scene: &Scene, election: Duration) -
 }
 
 /// Draws a fault that lasts about as long as an election.
-fn upset(dice: &mut Dice, scene: &Scene, election: Duration) -> Value {
+pub(super) fn upset(dice: &mut Dice, scene: &Scene, election: Duration) -> Value {
     let at = dice.within(scene.load.mul_f64(0.7));
     let length = election.mul_f64(dice.one_of(&[0.05, 0.5, 1.5, 3.0, 6.0]));
     let length = length.min(scene.load / 4);

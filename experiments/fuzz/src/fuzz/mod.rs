@@ -1,6 +1,7 @@
 //! `tidemark fuzz`: draws plans from seeds, runs them in the simulator, and checks that the store keeps its promises.
 
 mod candidate;
+mod causality;
 mod changes;
 #[doc(hidden)]
 pub mod corpus;
@@ -15,6 +16,8 @@ mod history;
 #[doc(hidden)]
 pub mod hunt;
 mod judged;
+mod kept_levels;
+mod levels;
 mod logs;
 mod options;
 mod placing;
@@ -71,6 +74,13 @@ impl Drawn {
     #[must_use]
     pub fn with_log(seed: u64) -> Option<Self> {
         let (candidate, plan) = draw(seed, Some(&Base::Log)).ok()?;
+        Some(Self { candidate, plan })
+    }
+
+    /// Draws a plan with one of the consistency levels. Returns `None` if the seed gives no valid plan.
+    #[must_use]
+    pub fn with_level(seed: u64) -> Option<Self> {
+        let (candidate, plan) = draw(seed, Some(&Base::Level)).ok()?;
         Some(Self { candidate, plan })
     }
 

@@ -19,18 +19,13 @@ use tidemark_proto::upkeep::Chore;
 /// Returns the promises that the run must keep.
 pub(super) fn promised(trial: &Trial<'_>) -> BTreeSet<Promise> {
     let plan = trial.plan;
-    // A write that is rolled back is deleted.
     let rolls_back = says(&plan.replication, "failed_write", "roll-back");
-    let is_delete =
-        |event: &Event| matches!(event, Event::Invoked(write) if write.kind == Kind::Delete);
-    let deletes = rolls_back || trial.events.iter().any(is_delete);
-    let mut promised = promises::promises(&plan.config(), deletes);
+    let mut promised = promises::promises(&plan.config(), deletes(trial));
     let (is_garbled, is_damaged) = (garbles_calls(plan), has(plan, &[BIT_ROT]));
     let (loses_storage, comes_to_rest) = (loses_storage(trial), comes_to_rest(plan));
     promised.retain(|promise| match promise {
         Promise::FreshWhenQuorumsOverlap => {
-            let number = |key: &str| plan.replication.options[key].as_u64().unwrap_or(0);
-            let overlap = number("r") + number("w") > number("n");
+            let overlap = plan.quorums().is_some_and(|it| it.r + it.w > it.n);
             overlap && !loses_storage && !is_garbled
         }
         Promise::KeepsAcknowledged => !loses_storage && !is_garbled,
@@ -49,8 +44,8 @@ pub(super) fn promised(trial: &Trial<'_>) -> BTreeSet<Promise> {
             !loses_writes(trial) && !is_garbled && has_good_clocks(plan)
         }
         Promise::OneLog => !loses_writes(trial),
-        // A log repairs neither damaged keys nor hosts that disagree about what is committed.
-        Promise::Converges if plan.log().is_some() => {
+        // A log repairs neither damaged keys nor hosts that disagree about what is committed. Streams send no write twice.
+        Promise::Converges if plan.quorums().is_none() => {
             comes_to_rest && !loses_writes(trial) && !is_damaged && !is_garbled
         }
         // This hash misses some differences.
@@ -79,6 +74,13 @@ pub(super) fn promised(trial: &Trial<'_>) -> BTreeSet<Promise> {
         | Promise::NoSiblings => true,
     });
     promised
+}
+
+/// Whether keys are deleted. A write that is rolled back is deleted too.
+pub(super) fn deletes(trial: &Trial<'_>) -> bool {
+    let is_delete =
+        |event: &Event| matches!(event, Event::Invoked(write) if write.kind == Kind::Delete);
+    says(&trial.plan.replication, "failed_write", "roll-back") || trial.events.iter().any(is_delete)
 }
 
 /// Whether a rule flips bits in client calls. Unlike messages between nodes, these have no checksum over the key and the
@@ -195,7 +197,7 @@ fn syncs_late(plan: &Plan) -> bool {
 }
 
 /// Whether a replica lost data, or left the cluster with it.
-fn loses_storage(trial: &Trial<'_>) -> bool {
+pub(super) fn loses_storage(trial: &Trial<'_>) -> bool {
     let plan = trial.plan;
     let is_replaced = plan.fault.iter().any(|fault| match fault {
         Fault::Members(change) => change.replace.is_some(),
@@ -223,7 +225,7 @@ pub(super) fn loses_writes(trial: &Trial<'_>) -> bool {
 }
 
 /// Whether the plan has a machine fault of one of these kinds.
-fn has(plan: &Plan, kinds: &[&str]) -> bool {
+pub(super) fn has(plan: &Plan, kinds: &[&str]) -> bool {
     plan.fault.iter().any(|fault| match fault {
         Fault::Machine(fault) => kinds.contains(&fault.harm.kind()),
         Fault::Members(_) | Fault::Rule(_) => false,

@@ -81,7 +81,7 @@ struct Story {
 }
 
 fn own(plan: &Plan, up: &ClusterRecord, out: &str) -> anyhow::Result<Story> {
-    let quorums = plan.quorums();
+    let quorums = plan.replication.quorums();
     let replicas = partitioner(&plan.config())?;
     let replicas = replicas.preference(KEY.as_bytes(), plan.replicas());
     let (first, last) = match (replicas.first(), replicas.last()) {
@@ -117,6 +117,12 @@ or use any gRPC client (values are in base64):
 fronts(up)
         ),
     };
+    if plan.replication.stream().is_some() {
+        return Ok(Story {
+            commands: cut_off(last, out),
+            ..story
+        });
+    }
     let Some(log) = plan.log() else {
         return Ok(story);
     };

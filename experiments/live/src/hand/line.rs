@@ -7,17 +7,16 @@ use crate::control::note;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Scan, Scanned, Siblings};
+use tidemark_node::request::{Call, Code, Refusal, Reply, Request, Scan, Scanned, Siblings, Terms};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Kind, Operation, Outcome, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::status::is_unanswered;
 use tidemark_proto::wire::ClusterNoteRequest;
 use tidemark_proto::wire::feed_client::FeedClient;
-use tidemark_proto::wire::forward::Call as WireCall;
 use tidemark_proto::wire::kv_client::KvClient;
 use tidemark_results::record::ClusterRecord;
-use tidemark_store::call::{refusal, try_call};
+use tidemark_store::call::{call_in_session, refusal};
 use tidemark_store::store::Store;
 use tidemark_store::system::feed;
 use tidemark_support::name::short;
@@ -56,8 +55,22 @@ impl Line {
         &self,
         kind: Kind,
         key: String,
+        call: Call,
+        timeout: Option<Duration>,
+    ) -> Asked {
+        self.ask_on_terms(kind, key, call, timeout, &mut Terms::default())
+            .await
+    }
+
+    /// The same with a level or a session. The reply's token replaces the one in `terms`.
+    #[doc(hidden)]
+    pub async fn ask_on_terms(
+        &self,
+        kind: Kind,
+        key: String,
         mut call: Call,
         timeout: Option<Duration>,
+        terms: &mut Terms,
     ) -> Asked {
         let is_shown = shows_siblings(&mut call);
         let value = match &call {
@@ -84,7 +97,7 @@ impl Line {
         let epoch = self.cluster.as_ref().map_or(0, |(up, _)| up.epoch_ns);
         let clock = Clock::since(epoch);
         let begun = clock.elapsed();
-        let (mut reply, is_reported) = self.send(request, timeout).await;
+        let (mut reply, is_reported) = self.send(request, timeout, terms).await;
         if let Reply::Written(answer) = &mut reply
             && is_shown
             && answer.versions.len() == 1
@@ -129,7 +142,11 @@ impl Line {
             may_repeat: false,
             call: Call::Scan(scan),
         };
-        match self.send(request, Some(SCANNED_WITHIN)).await.0 {
+        match self
+            .send(request, Some(SCANNED_WITHIN), &mut Terms::default())
+            .await
+            .0
+        {
             Reply::Scanned(page) => Ok(page),
             Reply::Refused(refusal) => Err(refusal),
             _ => Err(Refusal::new(
@@ -155,17 +172,32 @@ impl Line {
     }
 
     /// Returns the reply, and whether a node reports the operation.
-    async fn send(&self, request: Request, timeout: Option<Duration>) -> (Reply, bool) {
+    async fn send(
+        &self,
+        request: Request,
+        timeout: Option<Duration>,
+        terms: &mut Terms,
+    ) -> (Reply, bool) {
         let wait = timeout.unwrap_or(self.longest) + ON_THE_WAY;
-        let wire = match WireCall::try_from(request.clone()) {
+        let wire = match terms.call(request.clone()) {
             Ok(wire) => wire,
             Err(refusal) => return (Reply::Refused(refusal), true),
         };
         match &self.client {
-            Client::Kv(node) => match try_call((**node).clone(), wire, None, wait).await {
-                Ok(reply) => (reply, true),
+            Client::Kv(node) => match call_in_session((**node).clone(), wire, None, wait).await {
+                Ok((reply, token)) => {
+                    terms.session = token;
+                    (reply, true)
+                }
                 Err(status) => (Reply::Refused(refusal(&status)), !is_unanswered(&status)),
             },
+            Client::Foreign(_) if *terms != Terms::default() => {
+                let why = "only Tidemark's own nodes have levels and sessions";
+                (
+                    Reply::Refused(Refusal::new(Code::InvalidArgument, why)),
+                    true,
+                )
+            }
             Client::Foreign(store) => match store.call(YOU, self.node, request, 0, wait) {
                 Some(call) => (call.await, false),
                 None => {

@@ -176,7 +176,8 @@ fn arcs(plan: &Plan) -> Vec<(NodeId, (f64, f64))> {
 /// Whether the partitioner places the keys, on all members and for the whole run.
 pub(super) fn has_shares(plan: &Plan) -> bool {
     plan.system.kind == OWN
-        && plan.log().is_none()
+        && plan.quorums().is_some()
+        && !plan.replication.options["n"].is_object()
         && plan.members() == plan.nodes()
         && plan.spares().is_empty()
 }

@@ -4,13 +4,13 @@ use super::cluster::Links;
 use bytes::Bytes;
 use prost::Message;
 use std::collections::BTreeMap;
-use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_node::request::{Reply, Request, Terms};
+use tidemark_node::request::{Reply, Request, Terms, replied};
 use tidemark_proto::http2::{self, Line};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::wire::forward::Call;
+use tidemark_proto::wire::forward_reply::Result as Replied;
 use tidemark_proto::wire::{ChangesReply, GetReply, PutReply, ScanReply, UpdateReply};
 use tidemark_store::call::refusal;
 use tidemark_store::store::{Soon, Store};
@@ -58,27 +58,19 @@ impl Store for Calls {
     ) -> Option<Soon<(Reply, Bytes)>> {
         let link = self.0.get(&(client, node))?;
         let (path, message, read): (_, _, Read) = match terms.call(request).ok()? {
-            Call::Get(get) => ("/tidemark.v1.Kv/Get", framed(&get), |bytes| {
-                let mut got = GetReply::decode(bytes)?;
-                let token = take(&mut got.session);
-                Ok((Reply::Got(got.into()), token))
+            Call::Get(get) => ("/tidemark.v1.Kv/Get", framed(&get), |it| {
+                GetReply::decode(it).map(Replied::Get)
             }),
             Call::Put(put) => ("/tidemark.v1.Kv/Put", framed(&put), written),
             Call::Delete(delete) => ("/tidemark.v1.Kv/Delete", framed(&delete), written),
-            Call::Update(update) => ("/tidemark.v1.Kv/Update", framed(&update), |bytes| {
-                let mut updated = UpdateReply::decode(bytes)?;
-                let token = take(&mut updated.write.get_or_insert_default().session);
-                Ok((Reply::Updated(Box::new(updated.into())), token))
+            Call::Update(update) => ("/tidemark.v1.Kv/Update", framed(&update), |it| {
+                UpdateReply::decode(it).map(Replied::Update)
             }),
-            Call::Scan(scan) => ("/tidemark.v1.Kv/Scan", framed(&scan), |bytes| {
-                Ok((
-                    Reply::Scanned(ScanReply::decode(bytes)?.into()),
-                    Bytes::new(),
-                ))
+            Call::Scan(scan) => ("/tidemark.v1.Kv/Scan", framed(&scan), |it| {
+                ScanReply::decode(it).map(Replied::Scan)
             }),
-            Call::Changes(changes) => ("/tidemark.v1.Kv/Changes", framed(&changes), |bytes| {
-                let changes = Box::new(ChangesReply::decode(bytes)?.into());
-                Ok((Reply::Changes(changes), Bytes::new()))
+            Call::Changes(changes) => ("/tidemark.v1.Kv/Changes", framed(&changes), |it| {
+                ChangesReply::decode(it).map(Replied::Changes)
             }),
         };
         let mut head = http2::request(link.name.clone(), PathAndQuery::from_static(path));
@@ -90,7 +82,7 @@ impl Store for Calls {
             let unreadable = |error: prost::DecodeError| Status::internal(error.to_string());
             let reply = answer
                 .await
-                .and_then(|bytes| read(bytes).map_err(unreadable));
+                .and_then(|bytes| read(bytes).map(replied).map_err(unreadable));
             reply.unwrap_or_else(|status| (Reply::Refused(refusal(&status)), Bytes::new()))
         }))
     }
@@ -103,12 +95,10 @@ struct Link {
     line: Arc<Line>,
 }
 
-type Read = fn(Bytes) -> Result<(Reply, Bytes), prost::DecodeError>;
+type Read = fn(Bytes) -> Result<Replied, prost::DecodeError>;
 
-fn written(bytes: Bytes) -> Result<(Reply, Bytes), prost::DecodeError> {
-    let mut written = PutReply::decode(bytes)?;
-    let token = take(&mut written.session);
-    Ok((Reply::Written(written.into()), token))
+fn written(bytes: Bytes) -> Result<Replied, prost::DecodeError> {
+    PutReply::decode(bytes).map(Replied::Put)
 }
 
 fn framed(message: &impl Message) -> Bytes {

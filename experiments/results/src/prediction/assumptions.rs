@@ -129,8 +129,13 @@ fn replication(plan: &Plan) -> Option<String> {
 }
 
 fn waits(plan: &Plan) -> Option<String> {
-    let quorums = plan.quorums()?;
+    let options = plan.replication.quorums()?;
+    let (quorums, further) = (&options.quorums, &options.further);
     let more = [
+        ("session", further.session.is_some()),
+        ("skip_down", further.skip_down),
+        ("forward_writes", further.forward_writes),
+        ("speculate", further.speculate && options.speculates()),
         ("primary_read", quorums.primary_read > 0),
         ("primary_write", quorums.primary_write > 0),
         ("node_confirms", quorums.node_confirms > 0),

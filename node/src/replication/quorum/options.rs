@@ -166,6 +166,12 @@ impl QuorumOptions {
         self.further.session_keys.unwrap_or(256) as usize
     }
 
+    /// Formats N, R and W for display.
+    pub fn text(&self) -> String {
+        let [r, w] = self.names();
+        format!("N = {}, R = {r}, W = {w}", self.quorums.n)
+    }
+
     /// R and W as the plan has them.
     pub fn names(&self) -> [String; 2] {
         [(self.r, self.quorums.r), (self.w, self.quorums.w)]

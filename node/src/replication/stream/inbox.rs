@@ -109,7 +109,6 @@ impl Streams {
                 .members
                 .iter()
                 .filter(|it| it.is_near && it.id != context.id);
-            let near = near.filter(|_| !planted!("site-not-awaited"));
             let has = near.map(|it| it.has.get(node).copied().unwrap_or(0));
             let all_have = has.fold(self.received[node], u64::min);
             self.members[node].stable = self.members[node].stable.max(all_have);

@@ -1,0 +1,68 @@
+//! The file in which commands by hand keep the token of a session, in base64.
+
+use anyhow::{Context as _, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use std::fs;
+use std::path::Path;
+use tidemark_support::limited::read_at_most;
+
+pub(super) struct Session<'a> {
+    file: &'a Path,
+    token: Bytes,
+}
+
+impl<'a> Session<'a> {
+    /// Reads the file, which need not exist. It may have several tokens, one on each line: the session then joins them.
+    pub(super) fn open(file: &'a Path) -> anyhow::Result<Self> {
+        let name = || file.display().to_string();
+        let mut token = Vec::new();
+        if file.exists() {
+            let bytes = read_at_most(file, LONGEST).with_context(name)?;
+            let text = String::from_utf8_lossy(&bytes);
+            for line in text.trim_start_matches('\u{feff}').split_whitespace() {
+                let read = STANDARD.decode_vec(line.trim_matches('"'), &mut token);
+                ensure!(
+                    read.is_ok(),
+                    "{} has no session token; name a new file, or one that --session wrote",
+                    name()
+                );
+            }
+        } else {
+            let folder = file.parent().filter(|folder| *folder != Path::new(""));
+            ensure!(
+                folder.is_none_or(Path::is_dir),
+                "{}: its folder does not exist",
+                name()
+            );
+        }
+        Ok(Self {
+            file,
+            token: token.into(),
+        })
+    }
+
+    pub(super) fn token(&self) -> Bytes {
+        self.token.clone()
+    }
+
+    /// Keeps the token of a reply.
+    pub(super) fn keep(self, token: &[u8]) -> anyhow::Result<()> {
+        if token.is_empty() {
+            eprintln!(
+                "warning: --session has no effect, since the reply has no token; set replication.session in the plan"
+            );
+            return Ok(());
+        }
+        let written = fs::write(self.file, STANDARD.encode(token) + "\n");
+        written.with_context(|| {
+            format!(
+                "the request succeeded, but its token cannot be kept in {}",
+                self.file.display()
+            )
+        })
+    }
+}
+
+const LONGEST: u64 = 4 << 20;
