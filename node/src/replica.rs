@@ -298,6 +298,9 @@ impl Replica {
                 Message::Collect(collect) => {
                     deletion::message(&mut *self.deletion, &mut context, from, collect);
                 }
+                Message::Members(_) | Message::Move(_) if self.replication.has_fixed_members() => {
+                    context.ignore(&message);
+                }
                 Message::Members(_)
                 | Message::MembersReply(_)
                 | Message::Move(_)

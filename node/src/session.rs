@@ -28,14 +28,36 @@ pub enum Behind {
     Fail,
 }
 
+/// What the marks of a token are about.
+#[derive(Clone, Copy)]
+pub(crate) enum Marks {
+    Keys = 1,
+    Partitions = 2,
+    Nodes = 3,
+}
+
+/// Joins tokens of the cluster with this seed. The result means the same as their concatenation, but has each mark only once.
+pub fn joined(seed: u64, tokens: &[Bytes]) -> Bytes {
+    let whole = Bytes::from(tokens.concat());
+    let kinds = [Marks::Keys, Marks::Partitions, Marks::Nodes].map(|it| Tokens::new(seed, it));
+    let mut opened = kinds
+        .into_iter()
+        .filter_map(|it| Some((it, it.open(&whole).ok()?)));
+    let Some((tokens, mut marks)) = opened.next() else {
+        return whole;
+    };
+    marks.sort_by(|a, b| (&a.name, &a.clock, b.number).cmp(&(&b.name, &b.clock, a.number)));
+    marks.dedup_by(|a, b| (&a.name, &a.clock) == (&b.name, &b.clock));
+    tokens.seal(marks)
+}
+
 /// Seals and opens the tokens of one cluster.
 #[derive(Clone, Copy)]
 pub(crate) struct Tokens(u64);
 
 impl Tokens {
-    /// `kind` names what the marks mean.
-    pub(crate) fn new(seed: u64, kind: &str) -> Self {
-        Self(xxh3_64_with_seed(kind.as_bytes(), seed))
+    pub(crate) fn new(seed: u64, marks: Marks) -> Self {
+        Self(xxh3_64_with_seed(&[marks as u8], seed))
     }
 
     pub(crate) fn seal(self, marks: Vec<SessionMark>) -> Bytes {
@@ -72,7 +94,7 @@ pub(crate) fn check(config: &Config, versioning: &dyn Versioning) -> Result<(), 
     {
         return Ok(());
     }
-    let reason = "session is set, but with this versioning no replica can tell whether it is behind; use vector, dotted, or \
+    let reason = "session is set, but with this versioning no replica can tell whether it is behind; use dotted, vector without prune, or \
         last-write with a stamp other than \"replica\"";
     Err(ConfigError::Options {
         seam: "replication",
@@ -94,7 +116,7 @@ mod tests {
     /// If this fails, a session silently loses what it has seen.
     #[test]
     fn tokens_join_by_concatenation_and_any_damage_is_refused() {
-        let tokens = Tokens::new(1, "keys");
+        let tokens = Tokens::new(1, Marks::Keys);
         let mark = |number| SessionMark {
             name: Bytes::from_static(b"key"),
             clock: Bytes::from_static(b"clock"),
@@ -105,8 +127,15 @@ mod tests {
             tokens.open(&both.clone().into()),
             Ok(vec![mark(1), mark(2)])
         );
+        assert_eq!(
+            joined(1, &[both.clone().into()]),
+            tokens.seal(vec![mark(2)])
+        );
         assert_eq!(tokens.open(&Bytes::new()), Ok(Vec::new()));
-        for other in [Tokens::new(2, "keys"), Tokens::new(1, "log")] {
+        for other in [
+            Tokens::new(2, Marks::Keys),
+            Tokens::new(1, Marks::Partitions),
+        ] {
             assert_eq!(other.open(&both.clone().into()), Err(foreign()));
         }
         for bit in 0..8 * both.len() {

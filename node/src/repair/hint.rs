@@ -50,7 +50,7 @@ struct HintOptions {
     /// How long a hint is kept. Too short: hints expire before the node returns. Too long: old hints resurrect deleted keys.
     max_age: Span,
     /// A coordinator keeps no hints for writes that begin this long after the first write that the replica missed. Absent: no limit.
-    /// Too short: a replica that returns lacks writes; too long: more memory is used. It does not limit fallbacks.
+    /// Too short: a replica that returns lacks writes; too long: more memory is used. It limits `failed_write` and `missed_write`, not fallbacks.
     #[serde(skip_serializing_if = "Option::is_none")]
     window: Option<Span>,
     /// What happens to a hint when there is no room for it.

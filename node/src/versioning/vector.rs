@@ -169,7 +169,8 @@ impl Versioning for Vector {
     }
 
     fn join_marks(&self, a: &[u8], b: &[u8]) -> Option<Bytes> {
-        object::join_marks(a, b)
+        // A clock that is pruned may never cover a mark again.
+        object::join_marks(a, b).filter(|_| self.options.prune == Prune::Off)
     }
 
     fn accepts_versions(&self, versions: &Versions) -> bool {

@@ -54,6 +54,7 @@ pub enum Want {
 
 /// The clients of a run.
 pub struct Clients {
+    seed: u64,
     options: ClientOptions,
     workload: Box<dyn Workload>,
     router: Router,
@@ -120,6 +121,7 @@ impl Clients {
         let first = plan.warmup.0.saturating_sub(workload.lead());
         let stream = |purpose| chance::stream(plan.seed, purpose, NodeId::client(1));
         let mut clients = Self {
+            seed: plan.seed,
             options: plan.client.clone(),
             router: Router::new(plan)?,
             choices: stream("clients"),

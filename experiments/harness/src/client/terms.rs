@@ -5,6 +5,7 @@ use super::{Clients, Want};
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_node::request::{Call, Reply, Terms};
+use tidemark_node::session::joined;
 use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::machine::{Blow, Strike, strikes};
 use tidemark_proto::id::{NodeId, Role};
@@ -78,6 +79,7 @@ impl Clients {
         let is_stamped = matches!(flight.request.call, Call::Put { .. } | Call::Delete { .. });
         let time = self.watches.as_ref().filter(|_| is_stamped);
         let time = time.map(|watches| watches.read(client, at));
+        let seed = self.seed;
         let session = self.session(client);
         // As with Cassandra's drivers, a client's timestamps rise even if its clock goes back.
         flight.terms.timestamp = time.map(|time| {
@@ -88,7 +90,7 @@ impl Clients {
             flight.tokens = session.tokens.clone();
             flight.terms.session = match &session.tokens[..] {
                 [only] => only.clone(),
-                several => several.concat().into(),
+                several => joined(seed, several),
             };
         }
     }

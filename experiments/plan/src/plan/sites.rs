@@ -5,6 +5,7 @@ use super::{Fault, Plan};
 use serde_json::Value;
 use std::borrow::Cow;
 use tidemark_node::config::Choice;
+use tidemark_node::replication::ENTRIES;
 use tidemark_node::replication::stream::StreamOptions;
 use tidemark_node::sites::{Sites, per_site};
 use tidemark_proto::registry::Options;
@@ -15,7 +16,7 @@ impl Plan {
     /// The replication strategy as nodes get it, with the sites among its options.
     pub(super) fn replication_in_sites(&self) -> Cow<'_, Choice> {
         let (choice, mut sites) = (&self.replication, self.cluster.sites.clone());
-        if !self.streams() && (sites.is_empty() || !choice.options.contains_key("w")) {
+        if !self.streams() && (sites.is_empty() || !self.has_quorums()) {
             return Cow::Borrowed(choice);
         }
         let mut choice = choice.clone();
@@ -43,8 +44,12 @@ impl Plan {
             .options
             .get("stamp")
             .is_some_and(|it| it == "client");
-        self.system.kind == OWN
-            && (self.streams() || says_so && self.replication.options.contains_key("w"))
+        self.system.kind == OWN && (self.streams() || says_so && self.has_quorums())
+    }
+
+    fn has_quorums(&self) -> bool {
+        let is_listed = ENTRIES.iter().any(|it| it.name == self.replication.kind);
+        is_listed && self.replication.options.contains_key("w")
     }
 
     fn nodes_in(&self, site: &str) -> usize {

@@ -33,7 +33,7 @@ use super::requester::returned;
 use crate::context::Context;
 use crate::request::{Request, Ticket};
 use crate::seat::Seat;
-use crate::session::Tokens;
+use crate::session::{Marks, Tokens};
 use crate::versioning::Versioning;
 use crate::view::View;
 use directory::Directory;
@@ -83,7 +83,7 @@ impl Log {
     ) -> Result<Self, OptionError> {
         options.check()?;
         followers.check(&options)?;
-        let tokens = Tokens::new(seat.seed, "log");
+        let tokens = Tokens::new(seat.seed, Marks::Partitions);
         Ok(Self {
             groups: BTreeMap::new(),
             shared: Shared {

@@ -30,6 +30,8 @@ pub(super) struct Header {
     pub(super) shared: Vec<Target>,
     /// The key's replicas on the other side of a membership change.
     pub(super) there: PreferenceList,
+    /// Whether only the coordinator's site is asked.
+    pub(super) is_local: bool,
     pub(super) session: Option<Box<Session>>,
     /// The time of a write by its client's clock.
     pub(super) timestamp: Option<Timestamp>,
@@ -51,6 +53,7 @@ impl Header {
         (self.replicas, self.targets) = (route.replicas, route.targets);
         self.left_out.clear();
         self.shared.clear();
+        self.is_local = false;
         if shares {
             let hosts = self.unserved().zip(self.targets.iter().rev().cycle());
             let place = |(replica, host): (NodeId, &Target)| Target {
@@ -79,9 +82,9 @@ impl Header {
         places.filter_map(|it| it.stands_for)
     }
 
-    pub(super) fn leave_out(&mut self, is_left_out: impl Fn(NodeId) -> bool) {
-        (self.left_out).extend(self.targets.iter().filter(|it| is_left_out(it.node)));
-        self.targets.retain(|it| !is_left_out(it.node));
+    pub(super) fn leave_out(&mut self, is_left_out: impl Fn(&Target) -> bool) {
+        (self.left_out).extend(self.targets.iter().filter(|it| is_left_out(it)));
+        self.targets.retain(|it| !is_left_out(it));
     }
 
     /// Counts a target's answer, once for each replica that it stands for.
@@ -203,7 +206,13 @@ impl Header {
     /// Replaces `down` with the first node of `route` that is not yet a target, and returns its index.
     pub(super) fn replace(&mut self, down: NodeId, route: &Route) -> Option<usize> {
         let place = self.place_of(down)?;
-        let is_new = |target: &&Target| self.place_of(target.node).is_none();
+        let is_known = |node| {
+            self.targets
+                .iter()
+                .chain(&self.left_out)
+                .any(|it| it.node == node)
+        };
+        let is_new = |target: &&Target| !is_known(target.node);
         let mut new = *route.targets.iter().find(is_new)?;
         // A route covers only the side of a membership change that serves reads.
         if self.targets[place].side == Side::There {

@@ -34,7 +34,10 @@ impl QuorumOptions {
             header.targets.sort_by_key(|target| is_far(target.node));
         }
         if level.is_some_and(Level::is_local) && !planted!("local-read-goes-anywhere") {
-            header.leave_out(is_far);
+            let is_for_others = |it: &Target| is_far(it.node) || it.stands_for.is_some_and(is_far);
+            header.leave_out(is_for_others);
+            header.shared.retain(|it| !is_for_others(it));
+            header.is_local = true;
         }
         self.skip_down(context, header);
         header.check_reach(reading.need, &[])?;
@@ -79,7 +82,7 @@ impl QuorumOptions {
     /// Leaves out the targets that are believed to be down, if the options say so.
     pub(super) fn skip_down(&self, context: &Context<'_>, header: &mut Header) {
         if self.further.skip_down {
-            header.leave_out(|node| !context.view.is_up(node));
+            header.leave_out(|it| !context.view.is_up(it.node));
         }
     }
 }
@@ -116,9 +119,15 @@ impl Writing {
         let lack = |site: &'a str, holders: &[NodeId], other: Side| {
             let is_there = |node: &NodeId| sites.name(*node) == site;
             let holders = holders.iter().filter(|node| is_there(node)).count();
-            let counts = |it: &&Target| it.side != other && is_there(&it.node) && votes(it.node);
-            let voters = header.targets.iter().filter(counts);
-            let votes = voters.map(|it| 1 + header.shared_by(it.node).count()).sum();
+            let is_for_site =
+                |it: &Target| is_there(&it.node) && it.stands_for.iter().all(is_there);
+            let counts = |it: &&Target| it.side != other && is_for_site(it) && votes(it.node);
+            let votes = header
+                .targets
+                .iter()
+                .chain(&header.shared)
+                .filter(counts)
+                .count();
             let needed = level.of(holders);
             (holders > 0 && votes < needed).then_some(Lack {
                 site,

@@ -28,7 +28,7 @@ use crate::replication::requester::{Requester, returned, unanswered};
 use crate::replication::{Replication, admission};
 use crate::request::{Refusal, Reply, Request, Terms, Ticket};
 use crate::seat::Seat;
-use crate::session::Tokens;
+use crate::session::{Marks, Tokens};
 use crate::view::Belief;
 use counters::Counters;
 use header::Header;
@@ -84,7 +84,7 @@ impl Coordinator {
         };
         Self {
             sessions: options.further.session.map(|behind| Sessions {
-                tokens: Tokens::new(seat.seed, "keys"),
+                tokens: Tokens::new(seat.seed, Marks::Keys),
                 behind,
                 most: options.session_keys(),
             }),
@@ -284,6 +284,9 @@ impl Replication for Coordinator {
     }
 
     fn believed(&mut self, context: &mut Context<'_>, node: NodeId, belief: Belief) {
+        if belief == Belief::Up {
+            self.outages.end(node);
+        }
         if !self.options.quorums.retarget || belief != Belief::Down {
             return;
         }

@@ -32,7 +32,8 @@ pub struct Further {
     /// What happens if a write succeeds, but a replica does not acknowledge it in time.
     #[serde(skip_serializing_if = "is_default")]
     pub missed_write: MissedWrite,
-    /// Whether requests leave out replicas that are believed to be down, and are refused at once if too few are left.
+    /// Whether requests leave out replicas that are believed to be down, and are refused at once if too few are left. It needs a
+    /// `membership` that detects failures.
     #[serde(skip_serializing_if = "is_default")]
     pub skip_down: bool,
     /// Whether a read asks one more replica after `speculate_after`, if `read_set` is `digest` or `quorum`.

@@ -254,7 +254,14 @@ impl Read {
         down: NodeId,
         route: &Route,
     ) {
-        if let Some(place) = self.header.replace(down, route) {
+        let mut route = route.clone();
+        if self.header.is_local {
+            let sites = &context.view.sites;
+            route
+                .targets
+                .retain(|it| sites.are_together(it.node, context.id));
+        }
+        if let Some(place) = self.header.replace(down, &route) {
             self.fetch(context, number, place);
         }
     }

@@ -90,15 +90,23 @@ impl Session {
             number,
         };
         let mut marks: Vec<_> = self.marks.into_iter().map(sealed).collect();
-        let most = self.rules.most;
-        if marks.len() > most {
+        let bytes = |mark: &SessionMark| mark.name.len() + mark.clock.len();
+        if marks.len() > self.rules.most || marks.iter().map(bytes).sum::<usize>() > MOST_BYTES {
             marks.sort_by_key(|mark| std::cmp::Reverse(mark.number));
-            marks.truncate(most);
+            marks.truncate(self.rules.most);
+            let mut used = 0;
+            marks.retain(|mark| {
+                let before = used;
+                used += bytes(mark);
+                before <= MOST_BYTES
+            });
             context.refuse(operation, FORGOTTEN);
         }
         self.rules.tokens.seal(marks)
     }
 }
 
+/// A token takes no further key once it has this many bytes, so that it fits into a request.
+const MOST_BYTES: usize = 512 << 10;
 const FORGOTTEN: &str =
     "warning: the request succeeded, but its session forgot a key; raise replication.session_keys";

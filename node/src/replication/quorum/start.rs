@@ -154,7 +154,9 @@ impl Coordinator {
             quorum,
             ..ReadNeeds::default()
         };
-        let reading = options.reading(context, &mut header, needs, None)?;
+        // A local write must not wait for another site to read.
+        let level = level.filter(|level| level.is_local() && quorum.is_none());
+        let reading = options.reading(context, &mut header, needs, level)?;
         self.read(
             context,
             header,

@@ -41,7 +41,7 @@ impl Coordinator {
         // The key may have changed hands during the read. Its old holders may have handed it over already.
         let roll = context.view.roll().number;
         header.targets.extend(header.left_out.drain(..));
-        if header.roll != roll {
+        if header.roll != roll || header.is_local {
             self.route(context, &mut header);
         }
         self.options.check_reach(context, &header, &writing)?;

@@ -14,6 +14,8 @@ mod serve;
 
 pub(super) use options::Bounded;
 pub use options::StreamOptions;
+#[cfg(feature = "server")]
+pub(crate) use outbox::MOST_BYTES as STRETCH_BYTES;
 
 use super::Replication;
 use super::duplicates::Duplicates;
@@ -24,7 +26,7 @@ use crate::context::Context;
 use crate::durability::Sync;
 use crate::request::{Request, Terms, Ticket};
 use crate::seat::Seat;
-use crate::session::Tokens;
+use crate::session::{Marks, Tokens};
 use crate::versioning::Versioning;
 use outbox::Outbox;
 use past::{ByTime, Past};
@@ -94,7 +96,7 @@ impl Streams {
     pub(super) fn new(options: StreamOptions, seat: Seat) -> Self {
         Self {
             options,
-            tokens: Tokens::new(seat.seed, "causal"),
+            tokens: Tokens::new(seat.seed, Marks::Nodes),
             members: Vec::new(),
             own: None,
             site: 0,
@@ -138,9 +140,10 @@ impl Streams {
         let (storage, count) = (&*context.shelf.storage, self.members.len());
         self.received = records::received(storage);
         self.received.resize(count, 0);
-        // The storage may be lost, but no number may be used twice.
+        // No number may be used twice, even if the storage is lost. And the tokens of an earlier cluster must lie in the past.
         if let Some(own) = self.own {
-            self.received[own] = self.received[own].max(u64::from(context.life - 1) << 32);
+            let first = context.now.wall.0 / 1_000 + (u64::from(context.life) << 32);
+            self.received[own] = self.received[own].max(first);
         }
         self.durable = self.received.clone();
         for (node, write) in UNSENT.load(storage).filter(|(node, _)| *node < count) {

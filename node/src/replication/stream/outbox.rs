@@ -1,6 +1,7 @@
 //! A node's stream to one node of another site: its writes in order, each kept until it is acknowledged.
 
 use super::options::StreamOptions;
+use prost::Message as _;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_proto::wire::{Stream, StreamWrite};
@@ -46,8 +47,7 @@ impl Outbox {
             && bytes < MOST_BYTES
             && let Some(write) = unsent.next()
         {
-            bytes +=
-                write.key.len() + write.clock.len() + write.value.as_ref().map_or(0, |it| it.len());
+            bytes += write.encoded_len();
             writes.push(write.clone());
         }
         let last = writes.last().filter(|_| unsent.next().is_some());
@@ -81,4 +81,4 @@ impl Outbox {
 }
 
 /// A message takes no further write once it has this many bytes, so that it stays within what nodes accept of each other.
-const MOST_BYTES: usize = 256 << 10;
+pub(crate) const MOST_BYTES: usize = 256 << 10;

@@ -41,7 +41,7 @@ impl Streams {
         &mut self,
         context: &mut Context<'_>,
         requester: Requester,
-        (request, terms): (Request, Terms),
+        (mut request, terms): (Request, Terms),
     ) -> Result<(), Refusal> {
         admission::check(context, &request, self.open.len())?;
         let takes = Takes {
@@ -61,7 +61,8 @@ impl Streams {
             Call::Changes { .. } => return Err(Refusal::new(Code::FailedPrecondition, NO_LOG)),
             Call::Get { .. } | Call::Put { .. } | Call::Delete { .. } | Call::Update { .. } => {}
         }
-        let deadline = context.now.elapsed + request.timeout.unwrap_or(self.options.timeout.0);
+        let timeout = request.timeout.unwrap_or(self.options.timeout.0);
+        let deadline = context.now.elapsed + timeout;
         let replicas = context
             .view
             .preference(&request.key, self.options.replicas());
@@ -78,6 +79,8 @@ impl Streams {
                     "this node does not hold the key",
                 ));
             }
+            // The replica gives up first, so that the client learns why.
+            request.timeout = Some(timeout - timeout / 10);
             let call = Some(terms.call(request)?);
             let request = self
                 .open
@@ -166,7 +169,11 @@ impl Streams {
         let (mut past, mut is_raised) = (Past::default(), false);
         for mark in self.tokens.open(token)? {
             let part = Past::read(&mark.clock).filter(|it| it.numbers.len() <= self.members.len());
-            let part = part.ok_or_else(foreign)?;
+            let is_of_future = |it: &Past| {
+                self.own
+                    .is_some_and(|own| it.numbers.get(own) > self.received.get(own))
+            };
+            let part = part.filter(|it| !is_of_future(it)).ok_or_else(foreign)?;
             if mark.number == self.site {
                 let numbers = part.numbers.iter().zip(&self.received);
                 for (member, (number, received)) in self.members.iter_mut().zip(numbers) {

@@ -3,6 +3,7 @@
 use super::messages::{Incoming, answer, exhausted};
 use super::sizes::Sizes;
 use crate::limits::Limits;
+use crate::replication::stream::STRETCH_BYTES;
 use crate::server::driver::Inbox;
 use crate::server::{Reporter, link};
 use bytes::Bytes;
@@ -184,10 +185,12 @@ fn unknown(message: &Message) -> Option<u64> {
         .or(within)
 }
 
-/// The size limit for a peer message: all siblings of a key, each with a clock up to the maximum value size.
+/// The size limit for a peer message: all siblings of a key, each with a clock up to the maximum value size, or a stretch of
+/// a stream.
 fn envelope_bytes(limits: &Limits) -> usize {
     let version = 2 * limits.value_bytes as usize + ROOM;
-    limits.key_bytes as usize + version.saturating_mul(limits.siblings.max(1) as usize)
+    let siblings = version.saturating_mul(limits.siblings.max(1) as usize);
+    limits.key_bytes as usize + siblings.max(version + STRETCH_BYTES)
 }
 
 /// Bytes allowed for a small clock and all other fields.

@@ -78,6 +78,9 @@ impl Write {
         operation: OperationId,
     ) {
         (self.header.operation, self.header.may_repeat) = (operation, false);
+        let after = (context.shelf.versioning).time_after(&self.sent, context.now.wall);
+        self.header.timestamp =
+            (self.header.timestamp.is_some() || self.header.session.is_some()).then_some(after);
         let tombstone = Written {
             value: None,
             seen: &self.covered,
