@@ -12,6 +12,8 @@ pub mod proxy;
 pub mod rule;
 pub mod schedule;
 pub mod selector;
+#[doc(hidden)]
+pub mod site;
 #[cfg(feature = "proxy")]
 pub mod timer;
 

@@ -5,6 +5,7 @@ use crate::fate::{Fate, RuleSet};
 use crate::packet::{Packet, travel};
 use crate::rule::{Covers, ENTRIES, Line, Period, Rule, Setting, Side, partition};
 use crate::selector::{LONGEST_NAME, Links, Selector, check_name};
+use crate::site::described;
 use crate::spec::{Part, RuleSpec, Spec, SpecError};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -124,6 +125,7 @@ impl Network {
                 part: Part::Network,
                 kind: "test",
                 selector: Selector::default(),
+                links: String::new(),
                 period: Period::ALWAYS,
                 rule,
             }],
@@ -415,6 +417,8 @@ struct Placed {
     part: Part,
     kind: &'static str,
     selector: Selector,
+    /// The selector's links in words.
+    links: String,
     period: Period,
     rule: Box<dyn Rule>,
 }
@@ -482,6 +486,10 @@ impl Placed {
             part,
             kind: entry.name,
             selector: spec.selector.clone(),
+            links: match &spec.selector.links {
+                Links::Listed(links) if part == Part::Fault => described(links, all),
+                links => links.to_string(),
+            },
             period,
             rule,
         })
@@ -490,8 +498,8 @@ impl Placed {
     fn about(&self) -> String {
         match &self.selector.links {
             Links::All => self.rule.about(),
-            links @ (Links::Peers | Links::Clients | Links::Listed(_)) => {
-                format!("{} ({links})", self.rule.about())
+            Links::Peers | Links::Clients | Links::Listed(_) => {
+                format!("{} ({})", self.rule.about(), self.links)
             }
         }
     }

@@ -16,7 +16,8 @@ use tidemark_proto::registry::OptionError;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Selector {
     /// The links that the rule applies to; all by default. `peers` selects links between nodes or gateways. A list names links, like
-    /// `["n1 -> n2", "n3 -> *", "c* -> n1"]`. A link goes from the caller to the callee, and carries requests and responses.
+    /// `["n1 -> n2", "n3 -> *", "c* -> n1"]`. A link goes from the caller to the callee, and carries requests and responses. In a plan, an
+    /// end can also be a site with its clients: `"us-east-1 -> eu-west-1"`.
     #[serde(default)]
     pub links: Links,
     /// The methods that the rule applies to, like `["Store"]`; all by default. Methods of other services are named by their full path.
@@ -238,7 +239,7 @@ impl JsonSchema for LinkPattern {
         json_schema!({
             "type": "string",
             "format": "link",
-            "pattern": r"^\s*(\*|[ngc](\*|[1-9][0-9]*))\s*->\s*(\*|[ngc](\*|[1-9][0-9]*))\s*$",
+            "pattern": r"^\s*\S.*->.*\S\s*$",
             "title": "a link like \"n1 -> n2\", \"n3 -> *\" or \"c* -> n1\""
         })
     }

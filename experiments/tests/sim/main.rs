@@ -19,6 +19,7 @@ mod overload;
 mod predictions;
 mod replays;
 mod scripts;
+mod site_faults;
 mod sweeps;
 mod updates;
 mod wars;

@@ -1,11 +1,12 @@
-//! Cuts links: isolates nodes, splits them into groups, or silences one direction.
+//! Cuts links: isolates nodes or sites, splits them into groups, or silences one direction.
 
 use super::spec::Spec;
 use super::{Build, Built, Line, Period, Rule, Setting, Side};
 use crate::draw::Draw;
 use crate::fate::Fate;
 use crate::packet::Packet;
-use crate::selector::{End, LinkPattern, check_participant, has_client, joined};
+use crate::selector::{check_participant, has_client, joined};
+use crate::site::{SiteLink, Target, check_site};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_proto::id::{NodeId, Role};
@@ -16,22 +17,23 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Partition {
-    /// Participants to cut off from all others, and from each other: `"n3"` or a list.
+    /// Participants or sites to cut off from all others, and from each other: `"n3"`, `"eu-west-1"` or a list. Links within a site stay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     isolate: Option<OneOrMore>,
-    /// Groups of participants to cut off from each other. A participant in no group keeps all its links.
+    /// Groups of participants or sites to cut off from each other. A participant in no group keeps all its links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    groups: Option<Vec<Vec<NodeId>>>,
+    groups: Option<Vec<Vec<Target>>>,
     /// How to split the nodes. Gateways and clients keep all their links. Spare nodes are split evenly between the first group and the
     /// last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     split: Option<Split>,
-    /// Links to cut in one direction only: `["n1 -> n2", "n3 -> *"]`.
+    /// Links to cut in one direction only: `["n1 -> n2", "n3 -> *", "us-east-1 -> eu-west-1"]`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    one_way: Option<Vec<LinkPattern>>,
-    /// Whether to cut links with clients too.
-    #[serde(default)]
-    clients: bool,
+    one_way: Option<Vec<SiteLink>>,
+    /// Whether to cut links with clients too. By default true if the partition names a site, so that clients reach only the nodes on
+    /// their site's side; otherwise false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    clients: Option<bool>,
     /// What happens to messages that are in flight when the cut begins, and would arrive before it ends.
     #[serde(default)]
     in_flight: InFlight,
@@ -40,11 +42,11 @@ struct Partition {
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
-    expecting = "write one participant like \"n3\", or a list of them"
+    expecting = "write one participant like \"n3\", one site, or a list of them"
 )]
 enum OneOrMore {
-    One(NodeId),
-    More(Vec<NodeId>),
+    One(Target),
+    More(Vec<Target>),
 }
 
 /// Ways to split all nodes, as Jepsen names them.
@@ -91,6 +93,9 @@ struct Placed {
     /// In the order in which it splits them.
     nodes: Vec<NodeId>,
     spares: Vec<NodeId>,
+    participants: Vec<NodeId>,
+    sites: Vec<String>,
+    cuts_clients: bool,
 }
 
 #[derive(Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -102,7 +107,7 @@ enum InFlight {
 }
 
 impl Partition {
-    fn isolated(&self) -> &[NodeId] {
+    fn isolated(&self) -> &[Target] {
         match &self.isolate {
             None => &[],
             Some(OneOrMore::One(id)) => std::slice::from_ref(id),
@@ -110,30 +115,30 @@ impl Partition {
         }
     }
 
-    fn group_of(&self, participant: NodeId) -> Option<usize> {
-        let groups = self.groups.iter().flatten();
-        groups
-            .into_iter()
-            .position(|group| group.contains(&participant))
+    fn names_a_site(&self) -> bool {
+        (self.named().iter()).any(|(_, target)| matches!(target, Target::Site(_)))
     }
 
-    /// Returns every participant that the options name, with the path of the option.
-    fn named(&self) -> Vec<(String, NodeId)> {
-        let isolated = self.isolated().iter().enumerate();
-        let isolated = isolated.map(|(i, id)| match self.isolate {
-            Some(OneOrMore::More(_)) => (format!("isolate[{i}]"), *id),
-            Some(OneOrMore::One(_)) | None => ("isolate".to_owned(), *id),
+    fn cuts_clients(&self) -> bool {
+        self.clients.unwrap_or_else(|| self.names_a_site())
+    }
+
+    /// Returns every participant and site that the options name, with the path of the option.
+    fn named(&self) -> Vec<(String, Target)> {
+        let isolated = self.isolated().iter().cloned().enumerate();
+        let isolated = isolated.map(|(i, target)| match self.isolate {
+            Some(OneOrMore::More(_)) => (format!("isolate[{i}]"), target),
+            Some(OneOrMore::One(_)) | None => ("isolate".to_owned(), target),
         });
         let groups = self.groups.iter().flatten().enumerate();
         let grouped = groups.flat_map(|(i, group)| {
-            let place = move |(j, id): (usize, &NodeId)| (format!("groups[{i}][{j}]"), *id);
-            group.iter().enumerate().map(place)
+            let place = move |(j, target)| (format!("groups[{i}][{j}]"), target);
+            group.iter().cloned().enumerate().map(place)
         });
         let links = self.one_way.iter().flatten().enumerate();
-        let ends = links.flat_map(|(i, link)| [(i, link.from), (i, link.to)]);
-        let ends = ends.filter_map(|(i, end)| match end {
-            End::One(id) => Some((format!("one_way[{i}]"), id)),
-            End::Anyone | End::Role(_) => None,
+        let ends = links.flat_map(|(i, link)| {
+            link.targets()
+                .map(move |end| (format!("one_way[{i}]"), end))
         });
         isolated.chain(grouped).chain(ends).collect()
     }
@@ -151,10 +156,18 @@ impl Partition {
             ));
         }
         let named = self.named();
-        for (place, id) in &named {
+        let cuts_clients = self.cuts_clients();
+        for (place, target) in &named {
             let refuse = |reason| OptionError::of(place, reason);
+            let id = match target {
+                Target::One(id) => id,
+                Target::Site(site) => {
+                    check_site(site, spec).map_err(refuse)?;
+                    continue;
+                }
+            };
             check_participant(*id, &spec.participants).map_err(refuse)?;
-            if id.role() == Role::Client && !self.clients {
+            if id.role() == Role::Client && !cuts_clients {
                 let reason =
                     format!("{id} is a client, but clients is false; write clients = true");
                 return Err(refuse(reason));
@@ -169,7 +182,7 @@ impl Partition {
                 );
                 return Err(OptionError::of("split", reason));
             }
-            if self.clients {
+            if self.cuts_clients() {
                 let reason = "clients is true, but split leaves clients all their links; leave it out, or use groups";
                 return Err(OptionError::of("clients", reason));
             }
@@ -181,10 +194,21 @@ impl Partition {
                     format!("groups has {} group, but needs 2 or more", groups.len()),
                 ));
             }
-            for (i, (place, id)) in named.iter().enumerate() {
-                if named[..i].iter().any(|(_, other)| other == id) {
-                    return Err(OptionError::of(place, format!("{id} is listed twice")));
-                }
+        }
+        for (i, (place, target)) in named.iter().enumerate() {
+            let reason = named[..i]
+                .iter()
+                .find_map(|(_, other)| match (target, other) {
+                    _ if self.one_way.is_some() => None,
+                    (Target::One(id), site @ Target::Site(_))
+                    | (site @ Target::Site(_), Target::One(id)) => site
+                        .contains(*id, &spec.sites)
+                        .then(|| format!("{id} is listed twice: it is in {site}")),
+                    _ => (target == other && self.groups.is_some())
+                        .then(|| format!("{target} is listed twice")),
+                });
+            if let Some(reason) = reason {
+                return Err(OptionError::of(place, reason));
             }
         }
         Ok(())
@@ -192,6 +216,34 @@ impl Partition {
 }
 
 impl Placed {
+    fn is_among(&self, id: NodeId, targets: &[Target]) -> bool {
+        targets
+            .iter()
+            .any(|target| target.contains(id, &self.sites))
+    }
+
+    fn group_of(&self, id: NodeId) -> Option<usize> {
+        let mut groups = self.partition.groups.iter().flatten();
+        groups.position(|group| self.is_among(id, group))
+    }
+
+    /// Which of the isolated participants and sites has this participant.
+    fn island_of(&self, id: NodeId) -> Option<usize> {
+        let mut isolated = self.partition.isolated().iter();
+        isolated.position(|target| target.contains(id, &self.sites))
+    }
+
+    /// The participants that pass this test and whose links can be cut.
+    fn side(&self, is_inside: impl Fn(NodeId) -> bool) -> Side {
+        let is_cut =
+            |id: &NodeId| is_inside(*id) && (self.cuts_clients || id.role() != Role::Client);
+        let nodes: Vec<_> = self.participants.iter().copied().filter(is_cut).collect();
+        Side {
+            reached: nodes.clone(),
+            nodes,
+        }
+    }
+
     /// The place of a node among those that are split. A spare node shares the place of the first or the last.
     fn place(&self, id: NodeId) -> Option<usize> {
         let among = |nodes: &[NodeId]| nodes.iter().position(|node| *node == id);
@@ -211,13 +263,20 @@ impl Placed {
 impl Rule for Placed {
     fn about(&self) -> String {
         let partition = &self.partition;
-        let everyone = if partition.clients {
+        let everyone = if self.cuts_clients {
             "everybody"
         } else {
             "all peers"
         };
-        let sides = self.sides().into_iter().map(|side| joined(&side.nodes));
-        let sides: Vec<_> = sides.collect();
+        let sides: Vec<_> = match (&partition.groups, partition.split) {
+            (Some(groups), _) => groups.iter().map(|group| joined(group)).collect(),
+            (None, Some(_)) => self
+                .sides()
+                .iter()
+                .map(|side| joined(&side.nodes))
+                .collect(),
+            (None, None) => Vec::new(),
+        };
         match (partition.split, &sides[..], &partition.one_way) {
             (Some(Split::MajoritiesRing), ..) => {
                 "each node reaches a different majority".to_owned()
@@ -227,23 +286,31 @@ impl Rule for Placed {
             }
             (_, [_, ..], _) => sides.join(" | "),
             (_, [], Some(links)) => format!("no message {}", joined(links)),
+            (_, [], None) if partition.names_a_site() => {
+                let clients = match self.cuts_clients {
+                    true => "clients included",
+                    false => "except from clients",
+                };
+                format!("{} cut off, {clients}", joined(partition.isolated()))
+            }
             (_, [], None) => format!("{} cut off from {everyone}", joined(partition.isolated())),
         }
     }
 
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
         let partition = &self.partition;
-        if has_client(sender, receiver) && !partition.clients {
+        if has_client(sender, receiver) && !self.cuts_clients {
             return false;
         }
-        let isolated = partition.isolated();
-        let apart = match (partition.group_of(sender), partition.group_of(receiver)) {
+        let apart = match (self.group_of(sender), self.group_of(receiver)) {
             (Some(one), Some(other)) => one != other,
             (None, _) | (_, None) => false,
         };
-        let silenced = |link: &LinkPattern| link.matches(sender, receiver);
-        isolated.contains(&sender)
-            || isolated.contains(&receiver)
+        let silenced = |link: &SiteLink| link.matches(sender, receiver, &self.sites);
+        let islands = [sender, receiver].map(|id| self.island_of(id));
+        let is_alone = |id| partition.isolated().contains(&Target::One(id));
+        islands[0] != islands[1]
+            || is_alone(sender)
             || apart
             || partition.one_way.iter().flatten().any(silenced)
             || self.is_split(sender, receiver)
@@ -267,12 +334,19 @@ impl Rule for Placed {
     }
 
     fn sides(&self) -> Vec<Side> {
-        let groups = self.partition.groups.iter().flatten();
-        let side = |group: &Vec<NodeId>| Side {
-            nodes: group.clone(),
-            reached: group.clone(),
+        if self.partition.isolate.is_some() && self.partition.names_a_site() {
+            let islands = (0..self.partition.isolated().len()).map(Some).chain([None]);
+            let sides = islands.map(|island| self.side(|id| self.island_of(id) == island));
+            return sides.filter(|side| !side.nodes.is_empty()).collect();
+        }
+        let side = |group: &Vec<Target>| {
+            let mut side = self.side(|id| self.is_among(id, group));
+            let place = |id: &NodeId| group.iter().position(|one| one.contains(*id, &self.sites));
+            side.nodes.sort_by_key(place);
+            side.reached.sort_by_key(place);
+            side
         };
-        let mut sides: Vec<Side> = groups.map(side).collect();
+        let mut sides: Vec<Side> = self.partition.groups.iter().flatten().map(side).collect();
         let Some(split) = self.partition.split else {
             return sides;
         };
@@ -302,10 +376,21 @@ fn build(options: &Options, setting: Setting<'_>) -> Built {
     }
     let spares = setting.spec.spares.clone();
     Ok(Box::new(Placed {
+        cuts_clients: partition.cuts_clients(),
         partition,
         nodes,
         spares,
+        participants: setting.spec.participants.clone(),
+        sites: setting.spec.sites.clone(),
     }))
+}
+
+/// Fills in the defaults, of which that of `clients` depends on the other options.
+fn resolved(options: &Options) -> Result<Options, OptionError> {
+    let mut options = options.clone();
+    let clients = parse::<Partition>(&options)?.cuts_clients();
+    options.insert("clients".to_owned(), clients.into());
+    resolve::<Partition>(&options)
 }
 
 /// The nodes that hold keys from the start.
@@ -316,9 +401,9 @@ fn nodes(spec: &Spec) -> impl Iterator<Item = NodeId> {
 
 pub(crate) const ENTRY: Entry<Build> = Entry {
     name: "partition",
-    about: "cuts links: isolates nodes, splits the cluster into groups, or silences one direction",
+    about: "cuts links: isolates nodes or sites, splits the cluster into groups, or silences one direction",
     promises: &[],
-    resolve: resolve::<Partition>,
+    resolve: resolved,
     schema: schema::<Partition>,
     build: Build {
         shorthand: None,

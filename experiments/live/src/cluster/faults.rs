@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_harness::backend::Breakable;
 use tidemark_netfuzz::Network;
-use tidemark_plan::plan::machine::{Harm, Strike, Whom, strikes};
+use tidemark_plan::plan::machine::{Harm, Strike, Whom, replace_sites, strikes};
 use tidemark_plan::plan::members::MemberChange;
 use tidemark_plan::plan::{Fault, Plan};
 use tidemark_proto::event::{Event, FaultSpan};
@@ -151,6 +151,10 @@ impl Faults {
             table.insert(length.to_owned(), Value::from(left.to_string()));
         }
         table.insert("at".to_owned(), Value::from(at.to_string()));
+        let path = tidemark_support::diagnostic::path::Path::default();
+        if let Some(error) = replace_sites(&mut table, &self.plan.spec(), &path).first() {
+            bail!("{error}");
+        }
         let mut fault = Fault::try_from(table)?;
         match &mut fault {
             Fault::Machine(fault) => {

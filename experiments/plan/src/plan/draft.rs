@@ -248,6 +248,11 @@ fn resolve(table: &Table) -> Result<Plan, Vec<PlanError>> {
         .map_err(|error| unreadable(Path::default(), error.to_string()))?;
     let mut errors = Vec::new();
     read_files(&mut value, &Path::default(), &mut errors);
+    let of_sites = machine::sites::replace_all(&mut value);
+    if !of_sites.is_empty() {
+        errors.extend(of_sites);
+        return Err(errors);
+    }
     errors.extend(shape::check(schema::whole(), &value));
     if !errors.is_empty() {
         return Err(errors);

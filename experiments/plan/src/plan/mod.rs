@@ -227,6 +227,10 @@ impl Plan {
                 }
             }
         }
+        let of_sites = machine::sites::replace_all(&mut table);
+        if !of_sites.is_empty() {
+            return Err(of_sites);
+        }
         let plan: Result<Self, _> = serde_path_to_error::deserialize(table);
         let mut plan = plan.map_err(|error| {
             let (path, reason) = (error.path().to_string(), error.inner().to_string());

@@ -1,9 +1,12 @@
 //! Machine faults as written in plans: what they do to which machines, when, and how often.
 
 pub(super) mod check;
+pub(super) mod sites;
 mod strike;
 mod whom;
 
+#[doc(hidden)]
+pub use sites::replace_sites;
 pub use strike::{Blow, Strike, strikes};
 pub use whom::{Lot, Whom};
 

@@ -3,7 +3,7 @@
 use crate::plan::Plan;
 use crate::request::below;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use schemars::JsonSchema;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use tidemark_proto::id::NodeId;
 
@@ -17,10 +17,29 @@ use tidemark_proto::id::NodeId;
 pub enum Whom {
     /// Machines drawn at random.
     Drawn(Lot),
-    /// One machine.
-    One(NodeId),
+    /// One machine. In a plan's file, a site stands for all its nodes and gateways.
+    One(#[schemars(with = "Machine")] NodeId),
     /// These machines.
-    These(Vec<NodeId>),
+    These(#[schemars(with = "Vec<Machine>")] Vec<NodeId>),
+}
+
+/// The schema of a machine's name. Editors must also accept a site, which is replaced before the plan is checked.
+struct Machine;
+
+impl JsonSchema for Machine {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "Machine".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut schema = NodeId::json_schema(generator);
+        schema.remove("pattern");
+        schema
+    }
 }
 
 /// How machines are drawn, from those not already struck. The random stream depends on the fault's name.
