@@ -20,6 +20,7 @@ mod predictions;
 mod replays;
 mod scripts;
 mod site_faults;
+mod site_figures;
 mod sweeps;
 mod updates;
 mod wars;

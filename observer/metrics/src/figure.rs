@@ -1,8 +1,12 @@
 //! Figures: the numbers of a run, each defined once, with one name and one label for files, plans, reports and the terminal.
 //!
-//! Metrics that produce only plain numbers define their figures in their own file. The others are here.
+//! Metrics that produce only plain numbers define their figures in their own file. The others are in `figure/others.rs`.
 
-use std::time::Duration;
+mod others;
+
+pub(crate) use others::OTHERS;
+
+use crate::metric::remote_visible::TIMES;
 use tidemark_proto::span::Span;
 use tidemark_stats::rate::FEW;
 
@@ -96,15 +100,29 @@ pub enum OverSeeds {
 
 impl<'a> Figure<'a> {
     /// Finds a figure by name: one of [`Figure::all`]; `fresh_at_` or `fresh_after_` followed by an age such as `50ms`; or one of
-    /// [`Figure::all`] followed by [`DURING`] and the name of a phase.
+    /// [`Figure::all`] followed by [`DURING`] and the name of a phase. Availability, stale reads and latencies can be limited to the
+    /// clients of a site, as in `stale in eu-west-1` and `stale in eu-west-1 during partition-1`.
     #[must_use]
     pub fn named(name: &'a str) -> Option<Self> {
         let known = Figure::all().find(|figure| figure.name == name);
         known.copied().or_else(|| {
             if let Some((of_whole, _)) = name.split_once(DURING) {
-                let figure = Figure::all().find(|figure| figure.name == of_whole)?;
+                let figure = Figure::named(of_whole)?;
                 return figure.has_phases().then_some(Figure {
                     name,
+                    over_seeds: OverSeeds::Mean,
+                    shown: Shown::IfAsked,
+                    ..figure
+                });
+            }
+            if let Some((of_all, _)) = name.split_once(IN) {
+                let figure = Figure::all().find(|figure| figure.name == of_all)?;
+                return OF_SITES.contains(&of_all).then_some(Figure {
+                    name,
+                    meaning: match figure.unit {
+                        Unit::Milliseconds => "latency of the successful operations of the site's clients, averaged over seeds",
+                        _ => figure.meaning,
+                    },
                     over_seeds: OverSeeds::Mean,
                     shown: Shown::IfAsked,
                     ..*figure
@@ -128,25 +146,39 @@ impl<'a> Figure<'a> {
     #[must_use]
     pub fn has_phases(&self) -> bool {
         self.shown == Shown::Always && !matches!(self.over_seeds, OverSeeds::FreshAt(_))
+            || self.site().is_some() && !self.name.contains(DURING)
     }
 
-    /// The label shown to people, including the age or the phase if there is one.
+    /// The site to whose clients it is limited.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn site(&self) -> Option<&'a str> {
+        let of_whole = self.name.split(DURING).next()?;
+        Some(of_whole.split_once(IN)?.1)
+    }
+
+    /// The label shown to people, including the age, the site or the phase if there is one.
     #[must_use]
     pub fn about(&self) -> String {
         match self.over_seeds {
             OverSeeds::FreshAt(age) if age.0.is_zero() => format!("{} 0", self.label),
             OverSeeds::FreshAt(age) | OverSeeds::FreshAfter(age) => format!("{} {age}", self.label),
-            OverSeeds::Mean | OverSeeds::Quantile(..) => match self.name.split_once(DURING) {
-                Some((_, phase)) => format!("{} during “{phase}”", self.label),
-                None => self.label.to_owned(),
-            },
+            OverSeeds::Mean | OverSeeds::Quantile(..) => {
+                let site = self
+                    .site()
+                    .map_or_else(String::new, |site| format!("{IN}{site}"));
+                match self.name.split_once(DURING) {
+                    Some((_, phase)) => format!("{}{site} during “{phase}”", self.label),
+                    None => format!("{}{site}", self.label),
+                }
+            }
         }
     }
 
     /// Whether `count` observations are too few: a share needs [`FEW`], and a quantile needs one observation beyond it.
     #[must_use]
     pub fn is_thin(&self, count: u64) -> bool {
-        if let Some((of_whole, _)) = self.name.split_once(DURING) {
+        if let Some((of_whole, _)) = self.name.split_once(DURING).or(self.name.split_once(IN)) {
             return Figure::named(of_whole).is_some_and(|figure| figure.is_thin(count));
         }
         match self.over_seeds {
@@ -175,191 +207,25 @@ impl Figure<'static> {
     }
 }
 
-pub(crate) const OTHERS: &[Figure<'static>] = &[
-    Figure {
-        unit: Unit::PerSecond,
-        compared: Compared::Level,
-        ..share("goodput", "goodput")
-    }
-    .means("operations that succeeded before their client gave up"),
-    available("availability", "availability").means("the share of operations that succeeded"),
-    share("stale", "stale reads").means(
-        "share of reads that missed an already completed write; reads of unwritten keys are excluded",
-    ),
-    time("t_staleness_p99_ms", "t-staleness p99", "t_staleness", 0.99)
-        .means("time from the completion of the oldest missed write to the start of the stale read"),
-    Figure {
-        shown: Shown::Always,
-        ..fresh_at("fresh_at_0ms", Span(Duration::ZERO))
-    },
-    latency(
-        "latency_get_ok_p50_ms",
-        "read latency p50",
-        "latency_get_ok",
-        0.5,
-    ),
-    latency(
-        "latency_get_ok_p99_ms",
-        "read latency p99",
-        "latency_get_ok",
-        0.99,
-    ),
-    latency(
-        "latency_put_ok_p50_ms",
-        "write latency p50",
-        "latency_put_ok",
-        0.5,
-    ),
-    latency(
-        "latency_put_ok_p99_ms",
-        "write latency p99",
-        "latency_put_ok",
-        0.99,
-    ),
-    share("siblings", "reads with siblings")
-        .means("the share of reads that returned several concurrent versions"),
-    share("lost_writes", "lost acknowledged writes")
-        .means("writes that no node holds at the end, and that no later write replaced"),
-    time(
-        "time_to_detect_p50_ms",
-        "detection time p50",
-        "time_to_detect",
-        0.5,
-    )
-    .means("time from a node's crash until another node marks it down"),
-    Figure {
-        unit: Unit::PerMinute,
-        compared: Compared::Level,
-        ..share("false_positives_per_minute", "false positives per minute")
-    }
-    .means("how often a node declared another down although it was up"),
-    time(
-        "false_positive_p50_ms",
-        "false positive duration p50",
-        "false_positive",
-        0.5,
-    ),
-    fresh_at("fresh_at_10ms", Span(Duration::from_millis(10))),
-    fresh_at("fresh_at_100ms", Span(Duration::from_millis(100))),
-    fresh_at("fresh_at_1s", Span(Duration::from_secs(1))),
-    visible("visible_p50_ms", "t-visibility p50", 0.5),
-    visible("visible_p90_ms", "t-visibility p90", 0.9),
-    visible("visible_p99_ms", "t-visibility p99", 0.99),
-    visible("visible_p999_ms", "t-visibility p99.9", 0.999),
-    asked(
-        "read_your_writes_broken",
-        "read-your-writes violations",
-        Unit::Share,
-    ),
-    asked(
-        "monotonic_reads_broken",
-        "monotonic-reads violations",
-        Unit::Share,
-    ),
-    asked(
-        "monotonic_writes_broken",
-        "monotonic-writes violations",
-        Unit::Share,
-    ),
-    asked(
-        "writes_follow_reads_broken",
-        "writes-follow-reads violations",
-        Unit::Share,
-    ),
-    asked(
-        "gamma_positive",
-        "values that break linearizability",
-        Unit::Share,
-    ),
-    asked("reads_available", "successful reads", Unit::Share),
-    asked("writes_available", "successful writes", Unit::Share),
-    asked("lost_updates", "lost updates", Unit::Share),
-    asked(
-        "lost_with_storage",
-        "writes lost with a node's storage",
-        Unit::Share,
-    ),
-    asked(
-        "overwritten_unseen",
-        "writes overwritten by clients that had not seen them",
-        Unit::Share,
-    ),
-    asked("hints_kept", "hints kept", Unit::Count),
-    asked("hints_delivered", "hints delivered", Unit::Count),
-    asked("hints_dropped", "hints dropped", Unit::Count),
-    asked(
-        "keys_diverged_at_end",
-        "keys whose replicas differ at the end",
-        Unit::Count,
-    ),
-    asked(
-        "sweep_keys_compared_after_heal",
-        "keys compared by anti-entropy",
-        Unit::Count,
-    ),
-    asked(
-        "time_to_failed_probe_whole_s",
-        "time to the first failed probe, in whole seconds",
-        Unit::Seconds,
-    ),
-    asked(
-        "false_probes_per_minute",
-        "failed probes of nodes that are up, per minute",
-        Unit::PerMinute,
-    ),
-    available("side_1_available", "available on side 1"),
-    available("side_2_available", "available on side 2"),
-    available("side_1_placed", "expected availability on side 1"),
-    available("side_2_placed", "expected availability on side 2"),
-    asked(
-        "side_1_excess",
-        "available on side 1, minus expected",
-        Unit::Points,
-    ),
-    asked(
-        "side_2_excess",
-        "available on side 2, minus expected",
-        Unit::Points,
-    ),
-    asked(
-        "side_1_undetected_excess",
-        "measured minus expected availability on side 1, before detection",
-        Unit::Points,
-    ),
-    asked(
-        "side_2_undetected_excess",
-        "measured minus expected availability on side 2, before detection",
-        Unit::Points,
-    ),
-    asked(
-        "side_1_detected_available",
-        "available after detection on side 1",
-        Unit::Share,
-    ),
-    asked(
-        "side_2_detected_available",
-        "available after detection on side 2",
-        Unit::Share,
-    ),
-    asked(
-        "siblings_after",
-        "reads with siblings after the partition",
-        Unit::Share,
-    ),
-    asked(
-        "converged_after_partition_s",
-        "time to converge after the partition",
-        Unit::Seconds,
-    )
-    .means("how long all diverged keys took to converge after the last partition healed; later divergence is ignored"),
-];
-
 /// The prefix of figure names that end with an age.
 pub const FRESH_AT: &str = "fresh_at_";
 /// The prefix of the figures for all greater ages together.
 pub const FRESH_AFTER: &str = "fresh_after_";
 /// Between the name of a figure and the phase of the run that it is limited to.
 pub const DURING: &str = " during ";
+/// Between the name of a figure and the site to whose clients it is limited.
+#[doc(hidden)]
+pub const IN: &str = " in ";
+/// The figures that are also computed for each site.
+#[doc(hidden)]
+pub const OF_SITES: [&str; 6] = [
+    "availability",
+    "stale",
+    "latency_get_ok_p50_ms",
+    "latency_get_ok_p99_ms",
+    "latency_put_ok_p50_ms",
+    "latency_put_ok_p99_ms",
+];
 /// The distribution of t*: how long after a write completes a read sees it.
 #[doc(hidden)]
 pub const T_STAR: &str = "t_star";
@@ -439,4 +305,12 @@ const fn visible(name: &'static str, label: &'static str, quantile: f64) -> Figu
         ..time(name, label, T_STAR, quantile)
     }
     .means("how long until a write is visible to this share of reads")
+}
+
+const fn remote(name: &'static str, label: &'static str, quantile: f64) -> Figure<'static> {
+    Figure {
+        shown: Shown::IfAsked,
+        ..time(name, label, TIMES, quantile)
+    }
+    .means("time from a write's acknowledgement until a replica in another site holds it or a newer write; no value if too many writes never get there")
 }

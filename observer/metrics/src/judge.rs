@@ -44,6 +44,7 @@ pub(crate) use behind::Behind;
 pub use guarantees::{Guarantee, Guarantees};
 pub use known::Known;
 pub use lookahead::Lookahead;
+pub(crate) use order::{Moment, precedes};
 pub use verdict::{Judgement, Lost, Staleness, Verdict};
 
 use answers::{Answer, Answers};
@@ -74,6 +75,8 @@ pub struct Judge {
     answers: Answers,
     guarantees: Guarantees,
     missed: Vec<(OperationId, Duration)>,
+    lacked: Vec<OperationId>,
+    is_unmatched: bool,
     forgotten: u64,
     is_by_hand: bool,
     /// Whether a gap may hold a delete, which may also affect keys not seen yet.
@@ -104,6 +107,8 @@ impl Judge {
             answers: Answers::new(operations),
             guarantees: Guarantees::default(),
             missed: Vec::new(),
+            lacked: Vec::new(),
+            is_unmatched: false,
             forgotten: 0,
             is_by_hand: false,
             has_gap: false,
@@ -115,6 +120,7 @@ impl Judge {
     pub fn observe(&mut self, event: &Event) -> Option<Verdict> {
         self.guarantees = Guarantees::default();
         self.missed.clear();
+        self.lacked.clear();
         match event {
             Event::Invoked(invocation) => {
                 self.begin(invocation);
@@ -167,6 +173,11 @@ impl Judge {
         &self.missed
     }
 
+    /// The writes that the last read neither returned nor superseded, complete or not, oldest first. `None` if it returned an unknown one.
+    pub(crate) fn lacked(&self) -> Option<&[OperationId]> {
+        (!self.is_unmatched).then_some(&self.lacked)
+    }
+
     /// Whether one write of a key supersedes another, according to the contexts that clients used. For an update, whether it may have.
     #[must_use]
     pub fn supersedes(&self, newer: OperationId, older: OperationId) -> bool {
@@ -217,7 +228,8 @@ impl Judge {
     }
 
     /// The index of a key in [`Judge::keys`].
-    pub(crate) fn number(&self, key: &Bytes) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn number(&self, key: &Bytes) -> Option<usize> {
         self.places.get(key).map(|place| *place as usize)
     }
 
@@ -372,7 +384,8 @@ impl Judge {
         let told = versions.told();
         let writes = &mut self.keys[place as usize].1;
         let verdict = (operation.purpose.is_measured()).then(|| {
-            let (judgement, guarantees) = writes.judge(operation, &told, &mut self.missed);
+            let (judgement, guarantees) =
+                writes.judge(operation, &told, &mut self.missed, &mut self.lacked);
             self.guarantees = guarantees;
             match judgement {
                 None => {
@@ -384,6 +397,7 @@ impl Judge {
                 Some(judgement) => Verdict::Judged(judgement),
             }
         });
+        self.is_unmatched = versions.has_unmatched;
         if versions.has_unmatched {
             self.guarantees = Guarantees::default();
             self.missed.clear();

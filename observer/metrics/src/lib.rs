@@ -6,6 +6,8 @@
 
 pub mod cause;
 #[doc(hidden)]
+pub mod chains;
+#[doc(hidden)]
 pub mod estimate;
 pub mod figure;
 pub mod figures;
@@ -22,5 +24,6 @@ pub mod ring;
 pub mod rows;
 #[doc(hidden)]
 pub mod sample;
+mod site;
 #[doc(hidden)]
 pub mod tally;

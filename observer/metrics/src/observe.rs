@@ -34,6 +34,8 @@ use crate::metric::legs::Legs;
 use crate::metric::lifecycle::Lifecycle;
 use crate::metric::lost_writes::LostWrites;
 use crate::metric::members::Members;
+use crate::metric::per_site::PerSite;
+use crate::metric::remote_visible::RemoteVisible;
 use crate::metric::repair::Repair;
 use crate::metric::sessions::Sessions;
 use crate::metric::siblings::Siblings;
@@ -41,6 +43,7 @@ use crate::metric::sides::Sides;
 use crate::metric::staleness::Staleness;
 use crate::metric::{Metric, Plain, Run, Seen};
 use crate::phases::{Phase, Phases};
+use crate::site::Sites;
 use parts::{excluded, over_time, phase};
 use stale_reads::StaleReads;
 use std::io::Read;
@@ -62,7 +65,18 @@ pub struct Observed {
 /// Computes the results of a run from its events, which must be in order of time.
 #[must_use]
 pub fn observe(facts: &RunFacts, events: impl IntoIterator<Item = Event>) -> Observed {
-    let mut observation = Observation::new(facts.clone());
+    observe_with_sites(facts, &[], events)
+}
+
+/// Like [`observe`], with the figures of the plan's `cluster.sites`.
+#[doc(hidden)]
+#[must_use]
+pub fn observe_with_sites(
+    facts: &RunFacts,
+    sites: &[String],
+    events: impl IntoIterator<Item = Event>,
+) -> Observed {
+    let mut observation = Observation::with_sites(facts.clone(), sites);
     let (mut events, mut ahead) = (events.into_iter(), Lookahead::default());
     while let Some(event) = ahead.next(&mut observation.judge, &mut events) {
         observation.observe(&event);
@@ -75,7 +89,17 @@ pub fn observe_files<R: Read>(
     facts: &RunFacts,
     files: [R; FILES.len()],
 ) -> Result<Observed, HistoryError> {
-    let mut observation = Observation::new(facts.clone());
+    observe_files_with_sites(facts, &[], files)
+}
+
+/// Like [`observe_files`], with the figures of the plan's `cluster.sites`.
+#[doc(hidden)]
+pub fn observe_files_with_sites<R: Read>(
+    facts: &RunFacts,
+    sites: &[String],
+    files: [R; FILES.len()],
+) -> Result<Observed, HistoryError> {
+    let mut observation = Observation::with_sites(facts.clone(), sites);
     let (mut events, mut ahead) = (Events::new(files)?, Lookahead::default());
     while let Some(event) = ahead.try_next(&mut observation.judge, &mut events)? {
         observation.observe(&event);
@@ -121,6 +145,8 @@ pub struct Observation {
     lag: Lag,
     detection: Detection,
     sides: Sides,
+    per_site: PerSite,
+    remote_visible: RemoteVisible,
     divergence: Windows,
     lifecycle: Lifecycle,
     gaps: Gaps,
@@ -141,11 +167,17 @@ impl Observation {
     /// Starts without any events.
     #[must_use]
     pub fn new(facts: RunFacts) -> Self {
+        Self::with_sites(facts, &[])
+    }
+
+    fn with_sites(facts: RunFacts, sites: &[String]) -> Self {
         let clocks = clocks::figures(&facts.corrections);
         let time_scale = facts.time_scale;
         let ages = oracles::ages(&facts.oracles);
         Self {
             sides: Sides::new(&facts.sides),
+            per_site: PerSite::new(Sites::new(sites)),
+            remote_visible: RemoteVisible::new(Sites::new(sites)),
             atomicity: Atomicity::new(clocks::error_ms(&clocks)),
             clocks,
             memory: memory(time_scale),
@@ -228,6 +260,9 @@ impl Observation {
             self.causes.observe(&seen);
         }
         self.lag.observe(&seen);
+        if self.facts.detail >= Detail::Arrivals {
+            self.remote_visible.observe(&seen);
+        }
         self.members.observe(&seen);
         self.convergence.observe(&seen);
         self.divergence.observe(&seen);
@@ -243,6 +278,7 @@ impl Observation {
         self.lost_writes.observe(&seen);
         self.detection.observe(&seen);
         self.sides.observe(&seen);
+        self.per_site.observe(&seen);
         self.lifecycle.observe(&seen);
         self.gaps.observe(&seen);
         self.sessions.observe(&seen);
@@ -342,16 +378,22 @@ impl Observation {
                 ),
                 (
                     "writes left out of the analysis: it tracks at most a million missed or unknown writes",
-                    self.lifecycle.left_out() + self.plain.left_out(),
+                    self.lifecycle.left_out()
+                        + self.plain.left_out()
+                        + self.remote_visible.left_out(),
                 ),
             ]),
         };
+        figures.values.extend(self.remote_visible.report(&run));
+        figures.values.extend(self.per_site.report(&run));
+        figures.excluded.extend(excluded(&self.plain.excluded()));
         figures.oracles = oracles::check_run(&self.facts.oracles, &figures);
         let mut files = self.latency.hgrm();
         let mut distributions = self.latency.distributions();
         distributions.push(("t_staleness".to_owned(), self.staleness.t()));
         distributions.push(("t_star".to_owned(), self.arrivals.t_star()));
         distributions.extend(self.detection.distributions());
+        distributions.extend(self.remote_visible.distribution());
         let log = hlog::write(whole.from, whole.until - whole.from, &distributions);
         files.push((hlog::FILE.to_owned(), log));
         files.push((stale_reads::FILE.to_owned(), self.stale_reads.report(&run)));

@@ -2,10 +2,11 @@
 
 mod reads;
 
-use crate::figure::{FRESH_AFTER, FRESH_AT};
+use crate::figure::{DURING, FRESH_AFTER, FRESH_AT};
 use crate::figures::{
     Figures, Interval, Measured, MemberChange, NamedValue, PhaseFigures, SummaryRow, Value, WHOLE,
 };
+use crate::metric::remote_visible::{SPREAD, is_never};
 use tidemark_stats::rate::{IntervalMethod, Rate, Spread};
 
 /// Returns one row per phase and metric, then those of the whole run. A figure that could not be computed has a row without a value.
@@ -26,6 +27,7 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     for named in &figures.values {
         rows.named(named);
     }
+    rows.phase = WHOLE.to_owned();
     for leg in figures.legs.known().into_iter().flatten() {
         rows.spread(
             &format!("leg_{}", leg.name.to_lowercase()),
@@ -262,6 +264,9 @@ impl Rows {
 
     /// A distribution has the name of its mean, from which the names of its other numbers are made.
     fn named(&mut self, NamedValue { name, value }: &NamedValue) {
+        let (name, phase) = name.split_once(DURING).unwrap_or((name, WHOLE));
+        phase.clone_into(&mut self.phase);
+        let first = self.rows.len();
         match value.known() {
             Some(Value::Share { rate, .. }) => self.rate(name, rate),
             Some(Value::Spread(Some(spread))) => {
@@ -270,6 +275,11 @@ impl Rows {
             }
             Some(value) => self.value(name, value.number(), value.count()),
             None => self.value(name, None, 0),
+        }
+        if name == SPREAD {
+            for row in &mut self.rows[first..] {
+                row.value = row.value.filter(|ms| !is_never(*ms));
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! The story of one operation, message by message. For a stale read, this includes the write that it missed, why the
 //! replicas did not have it, and how they got it later.
 
+mod chain;
 mod course;
 mod narrator;
 mod scene;
@@ -16,6 +17,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 use tidemark_history::history::{Key, Word};
 use tidemark_metrics::cause::{Blame, Cause, Cure, Evidence};
+use tidemark_metrics::chains::{Chains, Finding};
 use tidemark_metrics::judge::{Judge, Lookahead, Staleness, Verdict, View};
 use tidemark_proto::event::{Event, Kind, Operation, Outcome, Stored};
 use tidemark_proto::id::{NodeId, OperationId};
@@ -135,12 +137,17 @@ struct Subject {
     blames: Vec<(NodeId, Blame)>,
     /// The cause under which the report counts the read.
     label: Blame,
+    /// If the read shows an effect before its cause: the chain between them, in words.
+    chain: Option<String>,
 }
 
 /// First pass over the events: judges reads, and keeps the evidence for their causes.
 struct Inquiry {
     judge: Judge,
     evidence: Evidence,
+    chains: Chains,
+    /// The cause that the last event missed.
+    cause: Option<OperationId>,
     /// What nodes stored recently. Some of it may have arrived while a read was under way.
     recent: VecDeque<Stored>,
     /// By which messages nodes got what they hold.
@@ -152,6 +159,8 @@ impl Inquiry {
         Self {
             judge,
             evidence: Evidence::new(time_scale),
+            chains: Chains::default(),
+            cause: None,
             recent: VecDeque::new(),
             brought_by: BTreeSet::new(),
         }
@@ -171,6 +180,15 @@ impl Inquiry {
     ) -> Option<Verdict> {
         self.evidence.observe(event);
         let verdict = self.judge.observe(event);
+        let key = match event {
+            Event::Invoked(write) => self.judge.number(&write.key),
+            Event::Returned(operation) => self.judge.number(&operation.key),
+            _ => None,
+        };
+        self.cause = match self.chains.observe(event, key, &self.judge) {
+            Some(Finding::Misses(cause)) => Some(cause),
+            Some(Finding::Kept | Finding::Unknown) | None => None,
+        };
         if let Event::Stored(stored) = event {
             self.brought_by.insert(stored.method);
             cases
@@ -186,6 +204,22 @@ impl Inquiry {
         verdict
     }
 
+    /// Explains the cause that this read has just missed. The rest of the story says why replicas lacked the write `explained`.
+    fn chain(&self, read: &Operation, explained: Option<OperationId>) -> Option<String> {
+        let cause = self.cause?;
+        let Some(chain) = self.chains.chain(read, cause) else {
+            return Some(format!(
+                "\nIt shows an effect before its cause, {cause}. The chain between them is no longer in memory.\n"
+            ));
+        };
+        let mut text = chain::steps(&chain, read.id, &self.judge);
+        for node in read.answered.iter().filter(|_| explained != Some(cause)) {
+            let blame = self.evidence.blame(read, (cause, chain.known_at), *node);
+            text.push_str(&chain::lacked(*node, cause, &blame));
+        }
+        Some(text)
+    }
+
     /// Opens the case of the operation that has just returned.
     fn open(&mut self, operation: &Operation, verdict: Option<Verdict>) -> Case {
         let missed = self.judge.missed().iter();
@@ -199,6 +233,7 @@ impl Inquiry {
             witnessed: witnessed
                 .filter(|_| missed.is_some() && self.judge.view() == View::OneValue),
             blames: blames.collect(),
+            chain: self.chain(operation, missed.map(|(write, _)| write)),
             label: self.evidence.label(operation, self.judge.missed()).0,
             operation: operation.clone(),
             verdict,
@@ -241,6 +276,7 @@ impl Case {
             true => likely(&self.subject),
             false => reasons(&self.subject, &self.cures, &account.revived),
         });
+        text.extend(self.subject.chain.as_deref());
         if account.siblings.len() > 1 {
             text.push_str(&concurrent(&account.siblings));
         }

@@ -1,4 +1,5 @@
-//! The summary of a run for the terminal: at most 32 lines of 100 columns, with the report's main figures and what they mean.
+//! The summary of a run for the terminal: at most 32 lines of 100 columns, with the report's main figures and what they mean. A run
+//! with several sites has a table of them in addition.
 
 mod comparison;
 mod matrix;
@@ -14,6 +15,7 @@ pub use measured::measured_with;
 pub use oracles::oracles;
 pub use showdown::showdown;
 
+use crate::report::sites;
 use crate::report::verdict::{facts, verdict};
 use crate::style::{BOLD, COLUMNS, DIM, Style, clipped};
 use crate::table::{Table, marked, table};
@@ -45,8 +47,29 @@ pub fn text(figures: &Figures, question: &str, manifest: &Manifest, style: Style
     foot.extend(example(figures, manifest));
 
     lines.extend(phases(figures, LINES - lines.len() - foot.len(), style));
+    lines.extend(of_sites(figures, style));
     lines.extend(foot);
     ended(&lines)
+}
+
+/// The table of sites after an empty line. Empty unless the run has several sites.
+fn of_sites(figures: &Figures, style: Style) -> Vec<String> {
+    let all = sites::names(figures);
+    if all.is_empty() {
+        return Vec::new();
+    }
+    let (shown, rest) = all.split_at(all.len().min(SITES));
+    let mut lines = vec![String::new()];
+    lines.extend(sites::of_phase(figures, shown, None).lines(COLUMNS, style));
+    if !rest.is_empty() {
+        lines.push(style.paint(DIM, &format!("… and {} more in the report", rest.len())));
+    }
+    lines.extend(
+        sites::remote(figures)
+            .iter()
+            .flat_map(|text| wrapped(text, 2)),
+    );
+    lines
 }
 
 /// The command that explains a stale read of the most frequent cause.
@@ -214,6 +237,7 @@ const MEANINGS: [&str; 6] = [
 ];
 const VERDICT_LINES: usize = 6;
 const KINDS: usize = 3;
+const SITES: usize = 8;
 
 #[cfg(test)]
 mod tests {

@@ -1,5 +1,6 @@
 //! Tests of the crates below `observer/`, through their public paths.
 
+mod chains;
 mod checkers;
 mod histories;
 mod laws;

@@ -851,6 +851,10 @@ fn what_is_left_out_is_counted() {
             (1, "reads of values whose writes are unknown"),
             (1, "operations during the warm-up"),
             (1, "writes whose outcome is missing"),
+            (
+                2,
+                "reads not checked for effects before their cause, because earlier operations are unknown or no longer in memory"
+            ),
         ]
     );
 }

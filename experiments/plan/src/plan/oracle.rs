@@ -7,7 +7,7 @@ use super::short::{self, choices};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use tidemark_metrics::figure::{DURING, FRESH_AFTER, FRESH_AT, Figure, Unit};
+use tidemark_metrics::figure::{DURING, FRESH_AFTER, FRESH_AT, Figure, IN, Unit};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_support::diagnostic::error::{PlanError, meant};
 use tidemark_support::diagnostic::path::Path;
@@ -63,7 +63,8 @@ fn listed(
             let is_of_every_cell = oracle.goal && oracle.cell.is_none();
             let cell = cell(&path, oracle, cells).filter(|_| !is_of_every_cell);
             let phase = faults.and_then(|faults| phase(path.key("metric"), &oracle.metric, faults));
-            [expectation, cell, phase].into_iter().flatten()
+            let site = site(draft, path.key("metric"), &oracle.metric);
+            [expectation, cell, phase, site].into_iter().flatten()
         })
         .collect();
     if errors.is_empty() {
@@ -78,16 +79,27 @@ pub(super) fn report(draft: &Layers) -> Result<Vec<String>, Vec<PlanError>> {
     let names: Vec<String> = checked(draft, REPORT, &schema)?;
     let names: Vec<_> = names.iter().map(|text| name(text)).collect();
     let root = Path::default().key(REPORT);
-    let unknown = names.iter().enumerate();
-    let unknown = unknown.filter(|(_, name)| Figure::named(name).is_none());
-    let errors: Vec<_> = unknown
-        .map(|(place, name)| no_metric(root.index(place), name))
-        .collect();
+    let wrong = |(place, name): (usize, &String)| match Figure::named(name) {
+        Some(_) => site(draft, root.index(place), name),
+        None => Some(no_metric(root.index(place), name)),
+    };
+    let errors: Vec<_> = names.iter().enumerate().filter_map(wrong).collect();
     if errors.is_empty() {
         Ok(names)
     } else {
         Err(errors)
     }
+}
+
+/// Refuses a figure of a site that neither the cluster nor any of its variants has.
+fn site(draft: &Layers, path: Path, metric: &str) -> Option<PlanError> {
+    let site = Figure::named(metric)?.site()?;
+    let name = Toml::from(site).to_string();
+    let mut tables = ["cluster", "vary", "on"]
+        .into_iter()
+        .filter_map(|key| draft.table.get(key));
+    let reason = format!("{path} is {metric:?}, but cluster.sites has no {name}");
+    (!tables.any(|table| table.to_string().contains(&name))).then(|| PlanError::new(path, reason))
 }
 
 /// The name of a figure that may be called as reports do: `read latency p99`. An unknown one stays as it is.
@@ -136,6 +148,12 @@ fn checked<T: DeserializeOwned + Default>(
 }
 
 fn no_metric(path: Path, name: &str) -> PlanError {
+    if name.contains(IN)
+        && !name.contains(DURING)
+        && let Err(why) = name.parse::<short::Figure>()
+    {
+        return PlanError::new(path.clone(), format!("{path} is {name:?}, but {why}"));
+    }
     let names = Figure::all().map(|metric| metric.name);
     let reason = format!("{path} is {name:?}, but no metric has that name");
     // Reversed, so that the first of several names with the same beginning is suggested.
@@ -300,6 +318,8 @@ fn figures() -> Value {
     names.push(
         json!({ "type": "string", "pattern": phase, "description": "a metric of one phase" }),
     );
+    let site = format!("^.+{IN}.+$");
+    names.push(json!({ "type": "string", "pattern": site, "description": "a metric of one site" }));
     json!({ "description": "The figure.", "anyOf": names })
 }
 

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 use tidemark_metrics::figure;
-use tidemark_metrics::figure::{DURING, FRESH_AFTER, Shown, Unit};
+use tidemark_metrics::figure::{DURING, FRESH_AFTER, IN, OF_SITES, Shown, Unit};
 use tidemark_proto::span::Span;
 use tidemark_support::diagnostic::error;
 use tidemark_support::program::program;
@@ -49,6 +49,17 @@ impl FromStr for Figure {
             };
         }
         let said = figure::Figure::all().find(|metric| metric.about() == text);
+        if let Some((of_all, site)) = text.split_once(IN).filter(|_| said.is_none())
+            && let Ok(Self(of_all)) = of_all.parse()
+        {
+            return match OF_SITES.contains(&of_all.as_str()) {
+                true => Ok(Self(format!("{of_all}{IN}{}", site.trim()))),
+                false => Err(format!(
+                    "{of_all} is not computed for single sites; choose one of: {}",
+                    OF_SITES.join(", ")
+                )),
+            };
+        }
         let name = said.map_or_else(|| joined(text), |metric| metric.name.to_owned());
         if figure::Figure::named(&name).is_some() {
             return Ok(Self(name));

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tidemark_harness::run_dir::{History, RunRecord};
 use tidemark_history::history::FILES;
 use tidemark_metrics::figures::Figures;
-use tidemark_metrics::observe::{Observed, RunFacts, observe_files};
+use tidemark_metrics::observe::{Observed, RunFacts, observe_files_with_sites};
 use tidemark_metrics::rows::rows;
 use tidemark_proto::event::{Event, Operation};
 use tidemark_report::story::{Scene, scenes};
@@ -123,7 +123,12 @@ impl Folder {
     /// Computes every figure from the history, but writes nothing.
     #[doc(hidden)]
     pub fn observe(&self, record: &RunRecord) -> anyhow::Result<Observed> {
-        Ok(observe_files(&self.facts(record)?, self.history(record)?)?)
+        let (facts, sites) = (self.facts(record)?, &record.plan.cluster.sites);
+        Ok(observe_files_with_sites(
+            &facts,
+            sites,
+            self.history(record)?,
+        )?)
     }
 
     /// What the metrics need to know of the run besides its events.

@@ -46,7 +46,7 @@ impl Folder {
         let is_in_order = Administrator::of(&run.plan).next_due().is_none();
         let is_written = is_kept || needs == Needs::History || !is_in_order;
         let facts = self.facts(record)?;
-        let mut live = is_in_order.then(|| Live::new(facts));
+        let mut live = is_in_order.then(|| Live::with_sites(facts, &record.plan.cluster.sites));
         let mut timeline = (is_in_order && (is_kept || needs != Needs::Figures))
             .then(|| RunningTimeline::new(run.plan.duration.0));
         let mut on_return = |operation: &_, is_stale| {

@@ -5,10 +5,10 @@ use std::time::Duration;
 use tidemark_proto::id::OperationId;
 
 /// When an operation began or finished, and its id.
-pub(super) type Moment = (Duration, OperationId);
+pub(crate) type Moment = (Duration, OperationId);
 
 /// Whether an operation had finished when another began. If both happened at the same time, only operations of one client are ordered.
-pub(super) fn precedes(finished: Moment, begun: Moment) -> bool {
+pub(crate) fn precedes(finished: Moment, begun: Moment) -> bool {
     let (first, second) = (finished.1, begun.1);
     finished.0 < begun.0
         || finished.0 == begun.0

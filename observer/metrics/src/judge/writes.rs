@@ -262,16 +262,19 @@ impl Writes {
         session.read(read, returned, &covered);
     }
 
-    /// Judges a read that returned these versions, unless no write was complete when it began. Adds the writes it missed to `missing`.
+    /// Judges a read that returned these versions, unless no write was complete when it began. Adds the writes it missed to `missing`,
+    /// and to `lacked` all that it lacks in the multi-value view, even if they were not complete.
     pub(super) fn judge(
         &self,
         read: &Operation,
         told: &Told<'_>,
         missing: &mut Vec<(OperationId, Duration)>,
+        lacked: &mut Vec<OperationId>,
     ) -> (Option<Judgement>, Guarantees) {
         let (begun, read) = (read.invoked, (read.invoked, read.id));
         let answer = self.single_value_answer(told);
         let uncovered = self.uncovered(told);
+        lacked.extend(self.lacked(&uncovered, told.versions).map(|write| write.id));
         let reading = Reading {
             writes: self,
             begun: read,
@@ -380,8 +383,18 @@ impl Writes {
         }
     }
 
-    /// The acknowledged writes among `uncovered`. A delete counts only if it deleted one of these versions.
+    /// The acknowledged writes among those that these versions [lack](Self::lacked).
     pub(super) fn missed<'a>(
+        &'a self,
+        uncovered: &'a Uncovered<'a>,
+        versions: &'a [u32],
+    ) -> impl Iterator<Item = &'a Write> {
+        let lacked = self.lacked(uncovered, versions);
+        lacked.filter(|write| matches!(write.state, State::Complete(_)))
+    }
+
+    /// The writes among `uncovered`. A delete counts only if it deleted one of these versions.
+    fn lacked<'a>(
         &'a self,
         uncovered: &'a Uncovered<'a>,
         versions: &'a [u32],
@@ -394,10 +407,7 @@ impl Writes {
                 .any(|version| delete.ancestors.contains(version))
         };
         let writes = uncovered.writes.iter().map(|(_, write)| *write);
-        writes.filter(move |write| {
-            matches!(write.state, State::Complete(_))
-                && (write.kind != Kind::Delete || is_back(write))
-        })
+        writes.filter(move |write| write.kind != Kind::Delete || is_back(write))
     }
 
     fn complete_until(&self, time: Duration) -> usize {

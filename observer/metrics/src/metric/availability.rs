@@ -37,9 +37,7 @@ impl Metric for Availability {
     type Figures = ServedShares;
 
     fn observe(&mut self, seen: &Seen<'_>) {
-        // A request that no node could ever accept says nothing about the store.
-        let is_valid = |(operation, _): &(&Operation, _)| operation.status != "INVALID_ARGUMENT";
-        let Some((operation, place)) = seen.load().filter(is_valid) else {
+        let Some((operation, place)) = seen.load().filter(|(it, _)| is_valid(it)) else {
             return;
         };
         let counts = self.phases.at(place.phase);
@@ -93,4 +91,9 @@ impl Metric for Availability {
             design_effect: all.design_effect,
         }
     }
+}
+
+/// Whether an operation counts. A request that no node could ever accept says nothing about the store.
+pub(super) fn is_valid(operation: &Operation) -> bool {
+    operation.status != "INVALID_ARGUMENT"
 }

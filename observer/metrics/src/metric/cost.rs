@@ -18,11 +18,10 @@ pub(super) const DEFINITION: Definition = Definition {
             Unit::Count,
         )
         .means(
-            "all messages between nodes, background work included, divided by the number of \
-            operations",
+            "all messages of nodes and clients, background work included, divided by the number of operations",
         ),
         Figure::plain("bytes_per_operation", "bytes per operation", Unit::Count).means(
-            "the payload bytes of all messages between nodes, divided by the number of operations",
+            "the payload bytes of all messages of nodes and clients, background work and lost messages included, divided by the number of operations",
         ),
     ],
     needs: Detail::All,

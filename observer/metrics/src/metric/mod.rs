@@ -13,6 +13,7 @@ pub(crate) mod convergence;
 mod cost;
 pub(crate) mod detection;
 pub(crate) mod divergence;
+pub mod effect_before_cause;
 pub(crate) mod exposure;
 mod failed_seen;
 mod false_concurrency;
@@ -32,10 +33,12 @@ pub(crate) mod lost_writes;
 pub(crate) mod members;
 mod never_won;
 mod outage;
+pub mod per_site;
 mod phi;
 mod read_requests;
 mod read_share;
 mod regular;
+pub mod remote_visible;
 pub(crate) mod repair;
 mod resurrected;
 mod seen_then_gone;
@@ -71,6 +74,11 @@ pub(crate) trait Metric {
     /// How many times an operation was not followed because [`MOST_KEPT`] others were.
     fn left_out(&self) -> u64 {
         0
+    }
+
+    /// What else the figures leave out, and how many of it.
+    fn excluded(&self) -> Option<(&'static str, u64)> {
+        None
     }
 
     /// The name and content of a file with details that the figures leave out.
@@ -161,6 +169,7 @@ pub const DEFINITIONS: &[Definition] = &[
     regular::DEFINITION,
     resurrected::DEFINITION,
     seen_then_gone::DEFINITION,
+    effect_before_cause::DEFINITION,
     unacknowledged_seen::DEFINITION,
     false_not_found::DEFINITION,
     thin_air::DEFINITION,
@@ -218,6 +227,11 @@ impl Plain {
     pub(crate) fn left_out(&self) -> u64 {
         let folds = self.folds.iter().filter_map(|(_, fold)| fold.as_ref());
         folds.map(|fold| fold.left_out()).sum()
+    }
+
+    pub(crate) fn excluded(&self) -> Vec<(&'static str, u64)> {
+        let folds = self.folds.iter().filter_map(|(_, fold)| fold.as_ref());
+        folds.filter_map(|fold| fold.excluded()).collect()
     }
 
     pub(crate) fn files(&self, run: &Run<'_>) -> Vec<(String, String)> {

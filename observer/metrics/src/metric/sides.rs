@@ -1,6 +1,7 @@
 //! Availability on each side of a partition, before and after its nodes believed all others to be down.
 //!
-//! An operation belongs to the side of the node that it asked, if it began while the partition was in force.
+//! An operation counts if it began while the partition was in force. It belongs to the side of its client if the partition cuts that off
+//! too, and otherwise to the side of the node that it asked.
 //!
 //! Reference: Brewer, CAP twelve years later, IEEE Computer 45(2), 2012: a partition is what a node believes to be one.
 
@@ -22,6 +23,8 @@ struct Half {
     side: Side,
     /// The nodes that hold keys on the other sides of the partition.
     others: BTreeSet<NodeId>,
+    /// The clients on any side of the partition, and whether each is on this one.
+    clients: BTreeMap<NodeId, bool>,
     /// When each node of this side last believed all of these to be down: from, and until if that is over.
     aware: BTreeMap<NodeId, (Duration, Option<Duration>)>,
     undetected: Tally,
@@ -35,7 +38,12 @@ impl Sides {
                 .iter()
                 .filter(|other| other.fault == side.fault && other.nodes != side.nodes)
                 .flat_map(|other| other.holders());
+            let all = sides.iter().filter(|other| other.fault == side.fault);
+            let clients = all
+                .flat_map(|other| &other.nodes)
+                .filter(|id| id.role() == Role::Client);
             Half {
+                clients: clients.map(|id| (*id, side.nodes.contains(id))).collect(),
                 others: others.collect(),
                 side: side.clone(),
                 aware: BTreeMap::new(),
@@ -67,6 +75,11 @@ impl Sides {
 }
 
 impl Half {
+    fn has(&self, operation: &Operation) -> bool {
+        let client = self.clients.get(&operation.id.issuer()).copied();
+        client.unwrap_or_else(|| self.side.nodes.contains(&operation.asked))
+    }
+
     fn is_aware(&self, operation: &Operation) -> bool {
         let begun = operation.invoked;
         let aware = self.aware.get(&operation.asked);
@@ -102,7 +115,7 @@ impl Metric for Sides {
             let is_split = seen.phases.spans().iter().any(|span| {
                 span.name == half.side.fault && span.from <= begun && begun < span.until
             });
-            if !is_split || !half.side.nodes.contains(&operation.asked) {
+            if !is_split || !half.has(operation) {
                 continue;
             }
             let is_ok = operation.outcome == Outcome::Ok;
@@ -118,7 +131,14 @@ impl Metric for Sides {
         let figures = self.sides.iter().enumerate().map(|(number, half)| {
             let tallies = [half.undetected.clone(), half.detected.clone()];
             let shares = shares(&tallies, run.seed, &format!("side {number}"));
-            let nodes: Vec<_> = half.side.nodes.iter().map(NodeId::to_string).collect();
+            let (clients, nodes): (Vec<_>, Vec<_>) =
+                (half.side.nodes.iter()).partition(|id| id.role() == Role::Client);
+            let mut nodes: Vec<_> = nodes.into_iter().map(NodeId::to_string).collect();
+            match clients[..] {
+                [] => {}
+                [client] => nodes.push(NodeId::to_string(client)),
+                _ => nodes.push(format!("{} clients", clients.len())),
+            }
             SideFigures {
                 fault: half.side.fault.clone(),
                 nodes: nodes.join(", "),
@@ -137,7 +157,7 @@ impl Metric for Sides {
 pub struct Side {
     /// The plan's name for the partition.
     pub fault: String,
-    /// The nodes on this side.
+    /// The nodes on this side, and the clients that are cut off with them.
     pub nodes: Vec<NodeId>,
     /// The share of requests whose keys have enough replicas on this side; `None` if the store has no quorums.
     pub expected: Option<f64>,

@@ -26,8 +26,15 @@ impl Live {
     /// Starts without any events.
     #[must_use]
     pub fn new(facts: RunFacts) -> Self {
+        Self::with_sites(facts, &[])
+    }
+
+    /// Like [`Self::new`], with the figures of the plan's `cluster.sites`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_sites(facts: RunFacts, sites: &[String]) -> Self {
         Self {
-            observation: Some(Observation::new(facts)),
+            observation: Some(Observation::with_sites(facts, sites)),
             now: Duration::ZERO,
             waiting: Default::default(),
             ahead: Lookahead::default(),

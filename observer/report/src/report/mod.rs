@@ -11,6 +11,7 @@ pub mod promises;
 mod reads;
 mod section;
 mod showdown;
+pub(crate) mod sites;
 mod sweep;
 pub mod verdict;
 
@@ -83,9 +84,10 @@ pub fn page_with_plots(
         ),
         ("Availability", section::service(figures, plots)),
         ("Latency", section::latency(figures, plots)),
+        ("Sites", sites::section(figures)),
         (FIRST_FOLDED, timed(section::freshness(figures, plots))),
         ("Siblings and clocks", section::versions(figures, plots)),
-        ("Anomalies", plain::table(figures, Section::Oddities)),
+        ("Anomalies", plain::anomalies(figures, manifest)),
         ("Session guarantees", reads::guarantees(figures)),
         ("Write stability", reads::lifecycle(figures)),
         ("Linearizability", reads::atomicity(figures)),

@@ -2,8 +2,10 @@
 
 use crate::table::wordy;
 use maud::{Markup, html};
+use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figure::{Figure, Unit};
 use tidemark_metrics::figures::{Figures, Value};
+use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_metrics::metric::{DEFINITIONS, Section};
 use tidemark_stats::words::{count, milliseconds, number, rate};
 
@@ -36,6 +38,20 @@ pub(super) fn table(figures: &Figures, section: Section) -> Markup {
             p.note {
                 @for (figure, _) in meanings { i { (figure.about()) } ": " (figure.meaning) ". " }
             }
+        }
+    }
+}
+
+/// The table of anomalies, and the command that explains an effect before its cause.
+pub(super) fn anomalies(figures: &Figures, manifest: &Manifest) -> Markup {
+    let example = match figures.value(EFFECT_BEFORE_CAUSE) {
+        Some(Value::Share { examples, .. }) => examples.first().and_then(|id| id.parse().ok()),
+        Some(Value::Mean { .. } | Value::Spread(_)) | None => None,
+    };
+    html! {
+        (table(figures, Section::Oddities))
+        @if let Some(read) = example {
+            p { "To see the chain behind an effect that was seen before its cause, run " code { (manifest.why(read)) } "." }
         }
     }
 }

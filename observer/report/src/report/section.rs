@@ -246,7 +246,8 @@ pub(super) fn sides(figures: &Figures) -> Markup {
         @if !figures.sides.is_empty() {
             (table(["side", "available", "expected", "before detection", "after detection", "operations"], rows))
             p.note {
-                "Each row covers the operations sent to one side during the partition. Expected: the share of requests whose key has \
+                "Each row covers the operations of one side during the partition: those of its clients if the partition cuts clients off too, \
+                 and otherwise those sent to its nodes. Expected: the share of requests whose key has \
                  enough replicas on this side. After detection: requests made after the contacted node had marked all nodes across the partition as down."
             }
             @if let Some(after) = figures.convergence.known().and_then(|known| known.after_partition_s) {

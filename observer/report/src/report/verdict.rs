@@ -10,6 +10,7 @@ use tidemark_metrics::figures::{
     CauseRow, Causes, Convergence, Detection, FaultFigures, Figures, GapFigures, GuaranteeFigures,
     Hints, LostWrites, Measured, PhaseFigures, Value,
 };
+use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_metrics::metric::lateness::LATENESS;
 use tidemark_proto::event::{Gap, Milestone};
 use tidemark_stats::rate::{FEW, Rate, Spread};
@@ -49,6 +50,7 @@ pub fn verdict(figures: &Figures) -> Vec<String> {
     sentences.extend(figures.lost_writes.known().map(lost));
     sentences.extend(wrong(figures));
     sentences.extend(guarantees(&figures.guarantees));
+    sentences.extend(effects(figures));
     sentences.extend(members::verdict(figures));
     sentences.extend(figures.detection.known().into_iter().flat_map(detection));
     sentences.extend(clocks(&figures.clocks));
@@ -416,6 +418,16 @@ fn wrong(figures: &Figures) -> impl Iterator<Item = String> {
             _ => None,
         }
     })
+}
+
+fn effects(figures: &Figures) -> Option<String> {
+    let Value::Share { rate, examples } = figures.value(EFFECT_BEFORE_CAUSE)? else {
+        return None;
+    };
+    let (broken, of, example) = (count(rate.count), count(rate.of), examples.first()?);
+    Some(format!(
+        "{broken} of {of} reads showed an effect before its cause, such as {example}."
+    ))
 }
 
 /// Says how often each session guarantee was broken, not counting the single-value view.

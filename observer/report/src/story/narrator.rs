@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_history::history::Key;
 use tidemark_metrics::cause::Blame;
+use tidemark_metrics::chains::Chains;
 use tidemark_metrics::judge::{Judge, Lookahead, Verdict, View};
 use tidemark_proto::event::{Event, FaultSpan};
 use tidemark_proto::id::{NodeId, OperationId};
@@ -42,6 +43,7 @@ impl Narrator {
     pub fn new(view: View, time_scale: f64) -> Self {
         let mut inquiry = Inquiry::new(Judge::with_horizon(view, HORIZON), time_scale);
         inquiry.evidence.most_writes = HORIZON;
+        inquiry.chains = Chains::new(HORIZON);
         Self {
             inquiry,
             recent: VecDeque::new(),

@@ -3,7 +3,8 @@
 //! The histories of a metric are in `metrics/<metric>.txt`. Each has a title after `== `, a comment that works out the numbers,
 //! events in the format of [`script`], and the expected rows of `summary.csv`: `= metric value of count`. The value may be a
 //! fraction, `= metric -` expects no value, and `cut/stale` is the metric in one phase. `side <partition> <by placement> <node> …`
-//! describes a side of a partition, and `one value` a store that keeps no siblings.
+//! describes a side of a partition, and `one value` a store that keeps no siblings. `sites <name> …` lists the sites, and `stale@eu` is
+//! the metric in one of them.
 
 mod judged;
 
@@ -13,7 +14,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use tidemark_observer::figures::{SummaryRow, WHOLE};
 use tidemark_observer::judge::View;
-use tidemark_observer::observe::{RunFacts, Side, observe};
+use tidemark_observer::observe::{RunFacts, Side, observe_with_sites};
 use tidemark_observer::rows::rows;
 use tidemark_proto::event::Detail;
 
@@ -60,7 +61,7 @@ fn check(history: &str) -> Vec<String> {
     let lines = |start: &'static str| body.lines().filter_map(move |it| it.strip_prefix(start));
     let events = body.lines();
     let is_event = |line: &&str| {
-        !["= ", "side ", ONE_VALUE]
+        !["= ", "side ", "sites ", ONE_VALUE]
             .iter()
             .any(|it| line.starts_with(it))
     };
@@ -78,7 +79,11 @@ fn check(history: &str) -> Vec<String> {
         },
         ..RunFacts::default()
     };
-    let rows = rows(&observe(&facts, script.events).figures);
+    let sites: Vec<_> = lines("sites ")
+        .flat_map(str::split_whitespace)
+        .map(str::to_owned)
+        .collect();
+    let rows = rows(&observe_with_sites(&facts, &sites, script.events).figures);
     let expected: Vec<&str> = lines("= ").collect();
     assert!(!expected.is_empty(), "{title}: nothing is expected");
     let wrong = expected.into_iter().filter_map(|expected| {
@@ -94,7 +99,7 @@ fn compare(expected: &str, rows: &[SummaryRow]) -> Option<String> {
     let (phase, metric) = words[0].split_once('/').unwrap_or((WHOLE, words[0]));
     let row = rows
         .iter()
-        .find(|row| row.phase == phase && row.metric == metric);
+        .find(|row| row.phase == phase && row.metric == metric.replace('@', " in "));
     let found = row.and_then(|row| Some((row.value?, row.count)));
     let is_it = match (&words[1..], found) {
         (["-"], found) => found.is_none(),

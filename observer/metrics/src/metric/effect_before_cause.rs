@@ -1,0 +1,71 @@
+//! Effects before their causes: a read misses a write on which something depends that its client had read, of any key.
+//!
+//! The share is of all answered reads. [`crate::chains`] has the definition.
+//!
+//! Reference: Lloyd et al., “Don't settle for eventual”, SOSP 2011, §3.
+
+use super::{Definition, Metric, Phased, Run, Section, Seen, Wants};
+use crate::chains::{Chains, Finding};
+use crate::figure::{Figure, Unit};
+use crate::figures::{EXAMPLES, Value};
+use crate::tally::{Tally, shares};
+use tidemark_proto::event::Detail;
+use tidemark_proto::id::OperationId;
+
+/// The figure's name.
+pub const EFFECT_BEFORE_CAUSE: &str = "effect_before_cause";
+
+pub(super) const DEFINITION: Definition = Definition {
+    section: Section::Oddities,
+    figures: &[Figure::plain(
+        EFFECT_BEFORE_CAUSE,
+        "effects seen before their cause",
+        Unit::Share,
+    )
+    .means(
+        "share of answered reads that missed a write although their client had already read a write that depends on it",
+    )],
+    needs: Detail::None,
+    wants: &[Wants::Operations, Wants::Others],
+    start: || Box::new(EffectBeforeCause::default()),
+};
+
+#[derive(Default)]
+struct EffectBeforeCause {
+    chains: Chains,
+    reads: Phased<Tally>,
+    examples: Vec<OperationId>,
+    unknown: u64,
+}
+
+impl Metric for EffectBeforeCause {
+    type Figures = Vec<Value>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let finding = self.chains.observe(seen.event, seen.key, seen.judge);
+        let Some((finding, (read, place))) = finding.zip(seen.answered_read()) else {
+            return;
+        };
+        let is_broken = match finding {
+            Finding::Kept => false,
+            Finding::Misses(_) => true,
+            Finding::Unknown => return self.unknown += 1,
+        };
+        self.reads.at(place.phase).add(place.block, is_broken);
+        if is_broken && self.examples.len() < EXAMPLES {
+            self.examples.push(read.id);
+        }
+    }
+
+    fn report(&self, run: &Run<'_>) -> Vec<Value> {
+        vec![Value::Share {
+            rate: shares(&self.reads.all(run), run.seed, EFFECT_BEFORE_CAUSE).whole,
+            examples: self.examples.iter().map(OperationId::to_string).collect(),
+        }]
+    }
+
+    fn excluded(&self) -> Option<(&'static str, u64)> {
+        let what = "reads not checked for effects before their cause, because earlier operations are unknown or no longer in memory";
+        Some((what, self.unknown))
+    }
+}

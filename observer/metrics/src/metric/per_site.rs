@@ -1,0 +1,100 @@
+//! Availability, stale reads and latency for the clients of each site, over the whole run and in each phase.
+//!
+//! An operation belongs to the site of its client, whichever node it asked.
+
+use super::{Metric, Phased, Run, Seen};
+use crate::figure::{DURING, IN};
+use crate::figures::{Measured, NamedValue, Value};
+use crate::judge::Verdict;
+use crate::site::Sites;
+use crate::tally::{Tally, shares};
+use tidemark_proto::event::{Kind, Outcome};
+use tidemark_stats::spread::{Distribution, MS};
+
+/// The names of a site's values, without the site. The other numbers of a distribution are named after its mean.
+pub const VALUES: [&str; 4] = [
+    "availability",
+    "stale",
+    "latency_get_ok_mean_ms",
+    "latency_put_ok_mean_ms",
+];
+
+#[derive(Default)]
+pub(crate) struct PerSite {
+    sites: Sites,
+    counts: Vec<Counts>,
+}
+
+#[derive(Clone, Default)]
+struct Counts {
+    served: Phased<Tally>,
+    stale: Phased<Tally>,
+    gets: Phased<Distribution>,
+    puts: Phased<Distribution>,
+}
+
+impl PerSite {
+    pub(crate) fn new(sites: Sites) -> Self {
+        let counts = vec![Counts::default(); sites.names().len()];
+        Self { sites, counts }
+    }
+}
+
+impl Metric for PerSite {
+    type Figures = Vec<NamedValue>;
+
+    fn observe(&mut self, seen: &Seen<'_>) {
+        let Some((operation, place)) = seen.load() else {
+            return;
+        };
+        let Some(site) = self.sites.of(operation.id.issuer()) else {
+            return;
+        };
+        let counts = &mut self.counts[site];
+        if super::availability::is_valid(operation) {
+            (counts.served.at(place.phase)).add(place.block, operation.is_served());
+        }
+        if let Some(Verdict::Judged(judgement)) = seen.verdict {
+            (counts.stale.at(place.phase)).add(place.block, judgement.staleness.is_some());
+        }
+        let latencies = match (operation.kind, operation.outcome) {
+            (Kind::Get, Outcome::Ok) => &mut counts.gets,
+            (Kind::Put, Outcome::Ok) => &mut counts.puts,
+            (Kind::Delete, _) | (_, Outcome::Failed | Outcome::Unknown) => return,
+        };
+        let latency = operation.returned.saturating_sub(operation.intended);
+        latencies.at(place.phase).add_time(latency);
+    }
+
+    fn report(&self, run: &Run<'_>) -> Vec<NamedValue> {
+        let mut values = Vec::new();
+        for (site, counts) in self.sites.names().iter().zip(&self.counts) {
+            let of_shares = |tallies: &Phased<Tally>, name: &str| -> Vec<Value> {
+                let shares = shares(&tallies.all(run), run.seed, &format!("{name}{IN}{site}"));
+                let all = [shares.whole].into_iter().chain(shares.parts);
+                all.map(Value::from).collect()
+            };
+            let of_times = |times: &Phased<Distribution>| -> Vec<Value> {
+                let whole = Distribution::merged(times.values());
+                let all = [&whole].into_iter().chain(times.values());
+                all.map(|times| Value::Spread(times.spread(MS))).collect()
+            };
+            let found = [
+                of_shares(&counts.served, VALUES[0]),
+                of_shares(&counts.stale, VALUES[1]),
+                of_times(&counts.gets),
+                of_times(&counts.puts),
+            ];
+            for (name, found) in VALUES.into_iter().zip(found) {
+                let phases = run.phases.iter();
+                let phases = phases.map(|phase| format!("{DURING}{}", phase.name));
+                let parts = [String::new()].into_iter().chain(phases).zip(found);
+                values.extend(parts.map(|(phase, value)| NamedValue {
+                    name: format!("{name}{IN}{site}{phase}"),
+                    value: Measured::Known(value),
+                }));
+            }
+        }
+        values
+    }
+}

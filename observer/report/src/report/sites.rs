@@ -1,0 +1,94 @@
+//! The figures of each site, and how long writes took to become visible in other sites.
+
+use crate::table::{Table, table};
+use maud::{Markup, html};
+use tidemark_metrics::figure::{DURING, IN};
+use tidemark_metrics::figures::{Figures, Value};
+use tidemark_metrics::metric::per_site::VALUES;
+use tidemark_metrics::metric::remote_visible::{NEVER_VISIBLE, SPREAD, is_never};
+use tidemark_stats::words::{count, milliseconds, none, rate, share, spread_ms};
+
+/// Empty unless the run has several sites.
+pub(super) fn section(figures: &Figures) -> Markup {
+    let sites = names(figures);
+    let faults = figures.phases.iter().filter(|phase| phase.fault);
+    html! {
+        @if !sites.is_empty() {
+            (of_phase(figures, &sites, None))
+            @for phase in faults.take(MOST_PHASES) {
+                h3 { "During “" (phase.name) "”" }
+                (of_phase(figures, &sites, Some(&phase.name)))
+            }
+            p.note { "An operation belongs to the site of its client, whichever node it asked. Latencies are of successful operations." }
+            @if let Some(sentence) = remote(figures) {
+                p { (sentence) }
+                p.note {
+                    "The time counts from a write's acknowledgement until the first replica in another site holds that write or a newer one. \
+                     A write counts once for each other site that has a replica of its key."
+                }
+            }
+        }
+    }
+}
+
+/// The names of the run's sites; empty unless it has several.
+pub(crate) fn names(figures: &Figures) -> Vec<&str> {
+    let names = figures.values.iter().map(|named| named.name.as_str());
+    let sites = names.filter_map(|name| name.strip_prefix(VALUES[0])?.strip_prefix(IN));
+    sites.filter(|site| !site.contains(DURING)).collect()
+}
+
+/// A row for each of these sites, over one phase or the whole run.
+pub(crate) fn of_phase(figures: &Figures, sites: &[&str], phase: Option<&str>) -> Table {
+    let phase = phase.map_or_else(String::new, |phase| format!("{DURING}{phase}"));
+    let rows = sites.iter().map(|site| {
+        let [served, stale, gets, puts] = VALUES.map(|name| format!("{name}{IN}{site}{phase}"));
+        let times = |name| match figures.value(name) {
+            Some(Value::Spread(spread)) => spread_ms(spread.as_ref()),
+            Some(Value::Share { .. } | Value::Mean { .. }) | None => none(),
+        };
+        let (served, stale) = (figures.rate(&served), figures.rate(&stale));
+        [
+            (*site).to_owned(),
+            served.map_or_else(none, share),
+            stale.map_or_else(none, |stale| count(stale.of)),
+            stale.map_or_else(none, rate),
+            times(&gets),
+            times(&puts),
+        ]
+    });
+    table(HEADS, rows)
+}
+
+/// Says how long writes took to become visible in other sites; `None` if that is not known.
+pub(crate) fn remote(figures: &Figures) -> Option<String> {
+    let Value::Spread(Some(spread)) = figures.value(SPREAD)? else {
+        return None;
+    };
+    let [p50, p99] = [spread.p50, spread.p99].map(|ms| match is_never(ms) {
+        true => "never".to_owned(),
+        false => milliseconds(ms),
+    });
+    let never = figures.rate(NEVER_VISIBLE).filter(|never| never.count > 0);
+    let never = never.map_or_else(String::new, |never| {
+        format!(
+            " Never visible: {} of {}.",
+            count(never.count),
+            count(never.of)
+        )
+    });
+    Some(format!(
+        "Time until a write is visible in another site: p50 {p50}, p99 {p99}.{never}"
+    ))
+}
+
+const HEADS: [&str; 6] = [
+    "clients in",
+    "available",
+    "reads",
+    "stale",
+    "get p50 / p99",
+    "put p50 / p99",
+];
+/// The most phases with a table of their own. `summary.csv` has all of them.
+const MOST_PHASES: usize = 6;
