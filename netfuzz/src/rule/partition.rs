@@ -187,13 +187,9 @@ impl Partition {
                 return Err(OptionError::of("clients", reason));
             }
         }
-        if let Some(groups) = &self.groups {
-            if groups.len() < 2 {
-                return Err(OptionError::of(
-                    "groups",
-                    format!("groups has {} group, but needs 2 or more", groups.len()),
-                ));
-            }
+        if let Some(groups) = self.groups.as_ref().filter(|groups| groups.len() < 2) {
+            let reason = format!("groups has {} group, but needs 2 or more", groups.len());
+            return Err(OptionError::of("groups", reason));
         }
         for (i, (place, target)) in named.iter().enumerate() {
             let reason = named[..i]

@@ -1,5 +1,7 @@
 //! Effects before their causes: the observer agrees with a literal implementation of the definition, and `why` shows the chain.
 
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
 use crate::script::Script;
 use proptest::collection::vec;
 use proptest::prelude::*;
