@@ -344,6 +344,7 @@ fn written(cluster: &mut Cluster, key: &str) -> Vec<StoredVersion> {
 /// Gives `KEEPER` a hint for `TARGET`.
 fn hint(cluster: &mut Cluster, key: &str, versions: &[StoredVersion]) -> Vec<Output> {
     let store = wire::Store {
+        also_for: Vec::new(),
         request: 1,
         key: Bytes::copy_from_slice(key.as_bytes()),
         versions: versions.to_vec(),

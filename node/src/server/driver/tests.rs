@@ -23,7 +23,7 @@ fn a_reply_waits_for_the_sync_and_a_request_to_a_peer_does_not() {
     let deliveries = delivered(&driver);
     assert!(matches!(
         deliveries[..],
-        [Delivery::Reply(_, Reply::Written(_))]
+        [Delivery::Reply(_, (Reply::Written(_), _))]
     ));
 }
 
@@ -42,9 +42,9 @@ fn what_stores_nothing_does_not_wait_for_the_sync_of_its_batch() {
         deliveries[..],
         [
             Delivery::Send(_, Message::Fetch(_)),
-            Delivery::Reply(_, Reply::Got(_)),
+            Delivery::Reply(_, (Reply::Got(_), _)),
             Delivery::Send(_, Message::Store(_)),
-            Delivery::Reply(_, Reply::Written(_)),
+            Delivery::Reply(_, (Reply::Written(_), _)),
         ]
     ));
 }
@@ -61,7 +61,7 @@ fn nothing_waits_where_nothing_is_to_be_synced() {
         let deliveries = delivered(&driver);
         assert!(matches!(
             deliveries[..],
-            [_, Delivery::Reply(_, Reply::Written(_))]
+            [_, Delivery::Reply(_, (Reply::Written(_), _))]
         ));
     }
 }
@@ -109,7 +109,7 @@ fn under_overload_what_has_waited_too_long_is_refused_if_a_client_asks_it() {
     let deliveries = delivered(&driver);
     let [
         Delivery::Send(_, Message::FetchReply(_)),
-        Delivery::Reply(_, Reply::Refused(refusal)),
+        Delivery::Reply(_, (Reply::Refused(refusal), _)),
     ] = &deliveries[..]
     else {
         panic!("{} deliveries", deliveries.len());
@@ -203,7 +203,7 @@ fn many_inputs_and_slow_syncs_are_left_to_the_thread() {
 }
 
 /// Queues a write for each ticket.
-fn queue(driver: &Driver, tickets: std::ops::Range<u64>) -> Vec<oneshot::Receiver<Reply>> {
+fn queue(driver: &Driver, tickets: std::ops::Range<u64>) -> Vec<oneshot::Receiver<Replied>> {
     let (orders, callers): (Vec<_>, _) = tickets.map(|ticket| asked(ticket, put())).unzip();
     for order in orders {
         assert!(driver.orders.push(order).is_ok());
@@ -212,19 +212,19 @@ fn queue(driver: &Driver, tickets: std::ops::Range<u64>) -> Vec<oneshot::Receive
 }
 
 /// Makes the driver handle a client request immediately.
-fn ask_now(driver: &mut Driver, request: Request) -> oneshot::Receiver<Reply> {
+fn ask_now(driver: &mut Driver, request: Request) -> oneshot::Receiver<Replied> {
     let (order, caller) = asked(1, request);
     driver.carry_out(Duration::ZERO, order);
     caller
 }
 
 /// A client's order that has been queued since the clock's epoch.
-fn asked(ticket: u64, request: Request) -> (Order, oneshot::Receiver<Reply>) {
+fn asked(ticket: u64, request: Request) -> (Order, oneshot::Receiver<Replied>) {
     let (ticket, (reply, caller)) = (Ticket(ticket), oneshot::channel());
     let order = Order {
         since: Duration::ZERO,
         input: Input::Request(ticket, request),
-        caller: Some((ticket, Caller::Client(reply))),
+        caller: Some((ticket, Caller::Client(reply, None))),
     };
     (order, caller)
 }

@@ -31,8 +31,8 @@ pub(crate) struct Layout {
 
 impl Layout {
     pub(crate) fn configs(&self) -> impl Iterator<Item = Config> + '_ {
-        // A log has its own versioning and repair.
-        let has_quorums = |entry: &&Entry<_>| !entry.promises.contains(&Promise::OneLog);
+        // Logs and streams have their own versioning and repair.
+        let has_quorums = |entry: &&Entry<_>| !entry.promises.contains(&Promise::NoSiblings);
         let quorums: Vec<_> = replication::ENTRIES.iter().filter(has_quorums).collect();
         let replication = *self.replication.get(&quorums);
         let configs = versioning::ENTRIES.iter();

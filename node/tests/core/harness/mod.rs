@@ -274,6 +274,7 @@ pub(crate) fn options<B>(entry: &Entry<B>, shape: Shape) -> Options {
         json!({ "n": n, "r": r, "w": w }),
         json!({ "n": n, "r": r, "w": 0 }),
         json!({ "n": n }),
+        json!({ "max_staleness": "1s" }),
     ];
     let mut tables = candidates
         .into_iter()

@@ -170,6 +170,7 @@ fn message() -> impl Strategy<Value = Message> {
             let refusal = (request % 3 == 0).then(wire::Refusal::default);
             match class {
                 0 => Message::Store(wire::Store {
+                    also_for: Vec::new(),
                     request,
                     key,
                     versions,

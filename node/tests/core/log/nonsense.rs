@@ -1,4 +1,4 @@
-//! Messages about logs that have valid checksums, but make no sense.
+//! Messages about logs and streams that have valid checksums, but make no sense.
 
 use crate::log::net::{Net, n};
 use rand::Rng as _;
@@ -12,15 +12,23 @@ use xxhash_rust::xxh3::xxh3_64;
 /// If this fails, a peer can crash a node, at once or at its next start.
 #[test]
 fn a_message_that_means_nothing_ends_no_node() {
+    assert_eq!(garble(&options()).len(), 8);
+    let each = json!({ "a": 1, "b": 1 });
+    let causal = json!({ "kind": "causal", "n": each, "sites": ["a", "b"], "period": "1ms", "retry": "10ms", "timeout": "50ms" });
+    assert_eq!(garble(&causal).len(), 4);
+}
+
+/// Sends changed messages to clusters with these options. Returns the kinds that were heard.
+fn garble(options: &serde_json::Value) -> BTreeSet<Method> {
     let mut said: BTreeMap<Method, Vec<Message>> = BTreeMap::new();
-    for parcel in busy().delivered {
+    for parcel in busy(options).delivered {
         let messages = said.entry(parcel.message.method()).or_default();
         messages.push(parcel.message);
     }
     let said: Vec<_> = said.into_iter().collect();
     let mut heard = BTreeSet::new();
     for seed in 0..40 {
-        let (mut net, mut chance) = (Net::new(3, options()), stream(seed, "nonsense", n(1)));
+        let (mut net, mut chance) = (Net::new(3, options.clone()), stream(seed, "nonsense", n(1)));
         for round in 0..200 {
             let (method, messages) = &said[below(&mut chance, said.len())];
             let mut envelope = messages[below(&mut chance, messages.len())].seal();
@@ -46,12 +54,12 @@ fn a_message_that_means_nothing_ends_no_node() {
             net.run(1);
         }
     }
-    assert_eq!(heard.len(), 8, "{heard:?}");
+    heard
 }
 
-/// A cluster that has elected leaders, split, and sent snapshots.
-fn busy() -> Net {
-    let mut net = Net::new(3, options());
+/// A cluster that has been through cuts. With a log, it has elected leaders, split, and sent snapshots.
+fn busy(options: &serde_json::Value) -> Net {
+    let mut net = Net::new(3, options.clone());
     for key in 0..40 {
         net.cut_off(&[1 + key / 14]);
         net.put(n(1 + key % 4), &key.to_string(), "v");

@@ -234,6 +234,7 @@ fn made_up() -> Vec<Message> {
     for versions in [Versions::new(), several.clone()] {
         for hint_for in [None, Some(1), Some(u32::MAX), Some(u32::from(SPARE.bits()))] {
             messages.push(Message::Store(wire::Store {
+                also_for: Vec::new(),
                 request: u64::MAX,
                 key: Bytes::new(),
                 versions: versions.clone(),
