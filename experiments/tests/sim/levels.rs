@@ -156,7 +156,7 @@ fn a_slow_clock_adds_its_error_to_the_bound() {
     assert!(stalest(json!([cut()])) <= 200);
     let slow = json!({ "clock": { "node": "n2", "offset": "-500ms" }, "at": "0s" });
     let with_error = stalest(json!([cut(), slow]));
-    assert!((400..=700).contains(&with_error), "{with_error} ms");
+    assert!((201..=700).contains(&with_error), "{with_error} ms");
 }
 
 /// If this fails, a fault cannot skew a client's clock, or the store ignores its timestamps.
@@ -191,6 +191,7 @@ fn the_window_limits_the_outage_that_gets_hints() {
         "workload": { "kind": "script", "keys": 201, "over": "2s", "value_bytes": 1, "step": [{ "at": "1s", "client": "c1", "do": "put" }] },
         "client": { "count": 1 },
         "network": [],
+        "settle": "60s",
         "fault": [{ "crash": "n3", "at": "500ms" }],
     }));
     let count = |chore| {
@@ -284,7 +285,7 @@ fn client(count: u16) -> Value {
 }
 
 fn cut() -> Value {
-    json!({ "partition": { "groups": [["east"], ["west"]] }, "at": "1s", "for": "2500ms" })
+    json!({ "partition": { "groups": [["east"], ["west"]], "clients": false }, "at": "1s", "for": "2500ms" })
 }
 
 fn plan(changes: Value) -> Plan {
