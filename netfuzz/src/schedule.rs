@@ -1,5 +1,7 @@
 //! The network of a run: its rules, when each is in force, and the fate of every message.
 
+mod names;
+
 use crate::draw::{Draw, LaneSeed};
 use crate::fate::{Fate, RuleSet};
 use crate::packet::{Packet, travel};
@@ -7,9 +9,9 @@ use crate::rule::{Covers, ENTRIES, Line, Period, Rule, Setting, Side, partition}
 use crate::selector::{LONGEST_NAME, Links, Selector, check_name};
 use crate::site::described;
 use crate::spec::{Part, RuleSpec, Spec, SpecError};
+use names::interned;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_proto::event::{Direction, FaultSpan, Passage};
 use tidemark_proto::id::NodeId;
@@ -386,21 +388,6 @@ fn asked(from: NodeId, to: NodeId, method: &str) -> (NodeId, NodeId, &str) {
     let answered = method.parse().ok().and_then(Method::answers);
     answered.map_or((from, to, method), |request| (to, from, request.name()))
 }
-
-/// Keeps a name for as long as the process runs, so that reports about messages need no copies of it. Only the first
-/// [`MOST_INTERNED`] names are kept, since a proxy may be given any number of them.
-fn interned(name: String) -> Cow<'static, str> {
-    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    if !names.contains(name.as_str()) && names.len() < MOST_INTERNED {
-        names.insert(name.clone().leak());
-    }
-    names
-        .get(name.as_str())
-        .map_or(name.into(), |kept| (*kept).into())
-}
-
-const MOST_INTERNED: usize = 1 << 10;
 
 struct Lane {
     from: NodeId,
