@@ -135,4 +135,32 @@ vary = { "replication.r" = [1, 2], seed = [1, 2] }
     }
 }
 
+/// If this fails, the figure blames a causal store for its skewed clocks, or overlooks what an eventual store does.
+#[test]
+fn only_the_eventual_store_shows_effects_before_their_causes() {
+    let faults = "fault=[{ at = '2s', for = '2s', partition = { isolate = 'eu-west-1' } }, \
+        { at = '1s', clock = { node = 'SKEWED', offset = '200ms' } }]";
+    let broken = |replication: &str, skewed: &str| {
+        let faults = faults.replace("SKEWED", skewed);
+        let folder = tempfile::tempdir().unwrap();
+        let sets = [
+            replication,
+            &faults,
+            "workload={ kind = 'references', keys = 20, reads = 0.5, value_bytes = 8 }",
+            "versioning={ kind = 'last-write' }",
+            "repair=[]",
+            "client.move_after=20",
+        ];
+        let sets = sets.into_iter().flat_map(|set| ["--set", set]);
+        let arguments: Vec<_> = ["run", "regions.toml"].into_iter().chain(sets).collect();
+        let (is_ok, said) = tidemark(folder.path(), "", &arguments);
+        assert!(is_ok, "{said}");
+        let rate = *figures(folder.path()).rate("effect_before_cause").unwrap();
+        assert!(rate.of > 500, "{said}");
+        rate.count
+    };
+    assert_eq!(broken("replication={ kind = 'causal' }", "c1"), 0);
+    assert!(broken("replication.r=1", "n1") > 0);
+}
+
 const RUN: &str = "results/latest";
