@@ -101,9 +101,4 @@ pub const LEVEL_BUGS: &[LevelBug] = &[
         about: "a crash loses the writes that wait for their causes",
         breaks: LevelPromise::Causal,
     },
-    LevelBug {
-        name: "streams-before-sync",
-        about: "a write is sent to other sites before it is on the disk",
-        breaks: LevelPromise::Causal,
-    },
 ];

@@ -31,7 +31,7 @@ use tidemark_node::request::{Code, ReadNeeds, Refusal, Reply, Request, WriteNeed
 use tidemark_plan::plan::Plan;
 use tidemark_plan::workload;
 use tidemark_plan::workload::{Deed, Workload};
-use tidemark_proto::event::{Event, Kind, Operation, Purpose};
+use tidemark_proto::event::{Event, Kind, MachineChange, Operation, Purpose};
 use tidemark_proto::id::{NodeId, OperationId};
 
 /// What the clients ask the back-end to do.
@@ -111,6 +111,7 @@ enum Task {
     },
     Step(Box<Deed>),
     Retry(Box<Flight>),
+    Clock(NodeId, MachineChange),
     Conclude(Box<Flight>, Box<Reply>),
 }
 
@@ -156,6 +157,7 @@ impl Clients {
         for (key, index) in keys.into_iter().zip(0u32..) {
             clients.plan(pace.saturating_mul(index), Task::Preload(key));
         }
+        clients.plan_clock_faults();
         clients.plan_closing(plan.duration.0);
         if !clients.plan_script()? {
             clients.arrival = clients.arrivals.after(first);
@@ -223,9 +225,11 @@ impl Clients {
         let tasks = std::mem::take(&mut self.tasks).into_values();
         let waiting = tasks.filter_map(|task| match task {
             Task::Retry(flight) | Task::Conclude(flight, _) => Some(flight),
-            Task::Preload(_) | Task::ProbeWrite { .. } | Task::ProbeRead { .. } | Task::Step(_) => {
-                None
-            }
+            Task::Preload(_)
+            | Task::ProbeWrite { .. }
+            | Task::ProbeRead { .. }
+            | Task::Step(_)
+            | Task::Clock(..) => None,
         });
         let under_way = std::mem::take(&mut self.flights).into_values();
         wants.extend(
@@ -262,6 +266,11 @@ impl Clients {
                 self.get(read, wants);
             }
             Task::Step(deed) => self.step(now, intended, *deed, wants),
+            Task::Clock(node, change) => wants.push(Want::Note(Event::Machine {
+                at: now,
+                node,
+                change,
+            })),
             Task::Retry(flight) => self.send(now, flight, wants),
             Task::Conclude(flight, reply) => self.conclude(now, flight, *reply, wants),
         }

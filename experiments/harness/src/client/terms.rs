@@ -1,13 +1,14 @@
 //! What clients send beside a request: the token of their session, and the time of their clock.
 
 use super::flight::Flight;
-use super::{Clients, Want};
+use super::{Clients, Task, Want};
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_node::request::{Call, Reply, Terms};
 use tidemark_node::session::joined;
 use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::machine::{Blow, Strike, strikes};
+use tidemark_proto::event::MachineChange;
 use tidemark_proto::id::{NodeId, Role};
 use tidemark_proto::time::{Now, Timestamp};
 
@@ -44,6 +45,17 @@ impl Clients {
     pub fn set_epoch(&mut self, epoch: Timestamp) {
         if let Some(watches) = &mut self.watches {
             watches.epoch = epoch;
+        }
+    }
+
+    /// Plans the events that tell when a client's clock is wrong.
+    pub(super) fn plan_clock_faults(&mut self) {
+        let faults = self.watches.iter().flat_map(|watches| &watches.faults);
+        for Strike { nodes, span, .. } in faults.cloned().collect::<Vec<_>>() {
+            for node in nodes.into_iter().filter(|id| id.role() == Role::Client) {
+                self.plan(span.from, Task::Clock(node, MachineChange::ClockSkewed));
+                self.plan(span.until, Task::Clock(node, MachineChange::ClockMended));
+            }
         }
     }
 

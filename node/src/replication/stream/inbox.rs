@@ -78,7 +78,7 @@ impl Streams {
         write: StreamWrite,
     ) -> Result<(), Full> {
         if !self.is_causal() {
-            return show(context, &write);
+            return store(context, &write, Method::Append);
         }
         if self.members[from].unshown >= self.options.backlog {
             return Err(Full);
@@ -127,7 +127,7 @@ impl Streams {
                         .awaited_by
                         .insert((needed, from, number), write);
                     self.members[from].unshown -= u32::from(twice.is_some());
-                } else if show(context, &write).is_ok() {
+                } else if store(context, &write, Method::Store).is_ok() {
                     UNSHOWN.remove(&mut *context.shelf.storage, from, number);
                     self.members[from].unshown -= 1;
                 } else {
@@ -153,11 +153,8 @@ impl Streams {
     }
 }
 
-/// Stores another node's write, unless the key holds a later one. It replaces a damaged copy.
-fn show(context: &mut Context<'_>, write: &StreamWrite) -> Result<(), Full> {
-    store(context, write, Method::Append)
-}
-
+/// Stores a write, unless the key holds a later one. It replaces a damaged copy. `by` is `Append` only if the message that is being
+/// handled has brought the write.
 pub(super) fn store(
     context: &mut Context<'_>,
     write: &StreamWrite,

@@ -163,10 +163,7 @@ impl Streams {
     /// Ends an input.
     fn finish(&mut self, context: &Context<'_>) {
         let storage = &context.shelf.storage;
-        if storage.durability().sync == Sync::Off
-            || !storage.is_dirty()
-            || planted!("streams-before-sync")
-        {
+        if storage.durability().sync == Sync::Off || !storage.is_dirty() {
             self.synced();
         }
     }
