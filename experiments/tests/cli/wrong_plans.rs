@@ -58,32 +58,30 @@ fn a_change_on_the_command_line_is_told_what_is_wrong_with_it() {
 fn a_durable_quorum_needs_storage_that_syncs_before_it_acknowledges() {
     let step = "workload={ kind = 'script', keys = 1, value_bytes = 1, \
         step = [{ at = '2s', client = 'c1', do = 'put', durable = 1 }] }";
-    for (plan, set, reason) in [
+    let two = "replication.durable_write=2";
+    for (plan, sets, reason) in [
         (
             "systems/riak",
-            "storage.sync=off",
+            &[two, "storage.sync=off"][..],
             "replication.durable_write is 2, but storage.sync is \"off\"",
         ),
+        ("systems/riak", &[two], "but storage.sync is \"interval\""),
         (
             "systems/riak",
-            "storage.sync=interval",
-            "but storage.sync is \"interval\"",
-        ),
-        (
-            "systems/riak",
-            "storage.kind=memory",
+            &[two, "storage={ kind = 'memory' }"],
             "but storage.kind is \"memory\"",
         ),
         (
             "quickstart",
-            step,
+            &[step],
             "workload.step[0].durable is 1, but storage.kind",
         ),
     ] {
-        let error = refused(plan, &[set.to_owned()]);
+        let sets: Vec<_> = sets.iter().map(|set| (*set).to_owned()).collect();
+        let error = refused(plan, &sets);
         assert!(error.contains(reason), "{error}");
     }
-    let cured = ["storage.sync=off", "replication.durable_write=0"].map(str::to_owned);
+    let cured = [two, "storage.sync=batch"].map(str::to_owned);
     tidemark::plan::load("systems/riak", "sim", &cured).unwrap();
 }
 
