@@ -17,6 +17,7 @@ mod negative;
 mod overlay;
 mod overload;
 mod predictions;
+mod questions;
 mod replays;
 mod scripts;
 mod site_faults;
