@@ -29,6 +29,10 @@ pub struct Showdown {
     pub took: String,
 }
 
+/// Where each preset departs from its original, by the name of its row.
+#[doc(hidden)]
+pub type Departures = BTreeMap<&'static str, Vec<String>>;
+
 /// A fault.
 #[derive(Clone, Debug)]
 pub struct Column {
@@ -245,7 +249,7 @@ pub(crate) const MEANINGS: [(&str, &str); 6] = [
     ),
     (
         "p99",
-        "latency of successful operations; a write that needs a context includes its read",
+        "latency of successful operations; a write includes the read before it",
     ),
     (
         NOT_POSSIBLE,

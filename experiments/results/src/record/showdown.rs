@@ -1,4 +1,4 @@
-//! A showdown's folder, `results/showdown/<UTC time>-<seed>/`. It holds a sweep for each system and for each plan that tests a claim.
+//! A showdown's folder, `results/showdown/<UTC time>-<seed>/`. It holds a sweep for each system and for each claim.
 
 use super::{Folder, SweepFolder, SweepRecord, fresh, manifest, utc_now};
 use anyhow::Context as _;
@@ -7,8 +7,8 @@ use std::path::Path;
 use tidemark_harness::run_dir::History;
 use tidemark_history::manifest::Manifest;
 use tidemark_plan::plan::Sweep;
-use tidemark_report::report::{Links, showdown_markdown, showdown_page};
-use tidemark_report::showdown::Showdown;
+use tidemark_report::report::{Links, showdown_markdown_with, showdown_page_with};
+use tidemark_report::showdown::{Departures, Showdown};
 
 /// The folder of one showdown.
 #[derive(Clone, Debug)]
@@ -50,14 +50,24 @@ impl ShowdownFolder {
 
     /// Writes the reports and the table, and a compact copy that needs no other file.
     pub fn write(&self, showdown: &Showdown) -> anyhow::Result<()> {
+        self.write_with(showdown, &Departures::new())
+    }
+
+    /// Like [`Self::write`], with a section on where the presets depart from their originals.
+    #[doc(hidden)]
+    pub fn write_with(&self, showdown: &Showdown, departures: &Departures) -> anyhow::Result<()> {
         let Self { folder, manifest } = self;
         let compact = self.folder_for("compact")?;
-        folder.write("report.html", showdown_page(showdown, manifest))?;
+        folder.write(
+            "report.html",
+            showdown_page_with(showdown, departures, manifest),
+        )?;
         for (folder, name, links) in [
             (folder, "report.md", Links::Runs),
             (&compact, "README.md", Links::Sections),
         ] {
-            folder.write(name, showdown_markdown(showdown, manifest, links))?;
+            let text = showdown_markdown_with(showdown, departures, manifest, links);
+            folder.write(name, text)?;
             folder.write_csv("matrix.csv", showdown.rows())?;
         }
         Ok(())

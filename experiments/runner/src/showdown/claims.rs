@@ -5,8 +5,8 @@ use std::num::NonZeroUsize;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::Figure;
 use tidemark_metrics::oracle::{Oracle, Verdict};
-use tidemark_plan::plan::Plan;
 use tidemark_plan::plan::machine::strikes;
+use tidemark_plan::plan::{Draft, Plan, Sweep};
 use tidemark_report::showdown;
 use tidemark_report::showdown::Witness;
 use tidemark_report::table::{Table, table};
@@ -14,24 +14,33 @@ use tidemark_stats::words::{count, counted, level};
 use tidemark_support::program::program;
 use tidemark_sweep::sweep::words::{estimate, value};
 
-/// A claim about a system.
-pub(super) struct Claim {
-    pub(super) system: &'static str,
+/// A claim that the authors of a system made.
+struct Claim {
+    system: &'static str,
     text: &'static str,
-    pub(super) evidence: Evidence,
+    /// The authors' words, and what they assumed.
+    source: &'static str,
+    evidence: Evidence,
 }
 
 /// The runs that decide a claim.
 #[derive(Clone, Copy)]
-pub(super) enum Evidence {
-    /// The system's row of the matrix, which must be linearizable.
-    Matrix,
+enum Evidence {
+    /// The system under the faults of the matrix, with plain writes. Every history must be linearizable.
+    Faults {
+        /// The name of the sweep.
+        name: &'static str,
+        /// The overrides that the claim assumes.
+        sets: &'static [&'static str],
+        /// The faults that break the authors' assumptions.
+        without: &'static [&'static str],
+    },
     /// A built-in plan, and the function that judges its runs.
     Plan(&'static str, fn(&Swept) -> Finding),
 }
 
 /// What the runs of a sweep say about a claim.
-pub(super) struct Finding {
+struct Finding {
     verdict: Verdict,
     reason: String,
     table: Table,
@@ -39,15 +48,49 @@ pub(super) struct Finding {
     witness: Option<(usize, u64)>,
 }
 
+/// The sweeps that the claims need beside the matrix.
+pub(super) fn sweeps(request: &Request) -> anyhow::Result<Vec<Sweep>> {
+    let mut sweeps = Vec::new();
+    for system in &request.systems {
+        for claim in CLAIMS.iter().filter(|claim| claim.system == system.name) {
+            match claim.evidence {
+                Evidence::Faults {
+                    name,
+                    sets,
+                    without,
+                } => {
+                    let faults = request.faults.iter().copied();
+                    let faults: Vec<_> = faults.filter(|it| !without.contains(&it.name)).collect();
+                    if !faults.is_empty() {
+                        let sets = [[PLAIN_WRITES].as_slice(), sets].concat();
+                        let draft = system.draft(name, &sets, &faults, request.runs)?;
+                        sweeps.push(draft.sweep(&request.backend)?);
+                    }
+                }
+                Evidence::Plan(plan, _) => {
+                    let Runs { seed, seeds, .. } = request.runs;
+                    let sets = [format!("vary.seed={{ from = {seed}, count = {seeds} }}")];
+                    sweeps.push(Draft::read(plan, &sets)?.sweep(SIM)?);
+                }
+            }
+        }
+    }
+    Ok(sweeps)
+}
+
 /// Judges every claim whose sweep is complete.
 pub(super) fn judged(request: &Request, done: &[Swept]) -> Vec<showdown::Claim> {
     let judge = |claim: &Claim| {
-        let (name, judge): (_, fn(&Swept) -> Finding) = match claim.evidence {
-            Evidence::Matrix => (claim.system, linearizable),
-            Evidence::Plan(name, judge) => (name, judge),
-        };
+        let (Evidence::Faults { name, .. } | Evidence::Plan(name, _)) = claim.evidence;
         let swept = named(done, name)?;
-        let finding = judge(swept);
+        let finding = match claim.evidence {
+            Evidence::Faults { without, .. } => linearizable(swept, FAULTS.len() - without.len()),
+            Evidence::Plan(_, judge) => judge(swept),
+        };
+        let load = match claim.evidence {
+            Evidence::Faults { .. } => " Unlike in the matrix, no read precedes a write.",
+            Evidence::Plan(..) => "",
+        };
         let witness = finding.witness.map(|(cell, seed)| Witness {
             name: format!("“{}” with seed {seed}", swept.sweep.cells[cell].label),
             report: swept.report(cell, seed),
@@ -56,7 +99,7 @@ pub(super) fn judged(request: &Request, done: &[Swept]) -> Vec<showdown::Claim> 
         Some(showdown::Claim {
             text: claim.text.to_owned(),
             verdict: finding.verdict,
-            reason: finding.reason,
+            reason: format!("{}{load} {}", claim.source, finding.reason),
             table: finding.table,
             witness,
         })
@@ -83,8 +126,9 @@ impl Claim {
     }
 }
 
-/// A single violation refutes strong consistency. The claim is confirmed only if no fault in the matrix causes a violation.
-fn linearizable(swept: &Swept) -> Finding {
+/// A single violation refutes strong consistency. The claim is confirmed only if all of the `required` conditions ran without a
+/// violation.
+fn linearizable(swept: &Swept, required: usize) -> Finding {
     let hits = |cell: usize, metric: &str| swept.counted(cell, metric).hits.unwrap_or(0);
     // Report the simplest kind of violation, under the first fault that causes it.
     let violation = VIOLATIONS.iter().find_map(|(metric, what)| {
@@ -117,16 +161,15 @@ fn linearizable(swept: &Swept) -> Finding {
         let counts = swept.cells().map(|cell| swept.estimate(cell, metric).count);
         counts.sum::<u64>()
     });
-    let is_complete = all == FAULTS.len() && !observed.contains(&0);
+    let is_complete = all == required && !observed.contains(&0);
     let (verdict, caveat) = match is_complete {
         true => (Verdict::Holds, "Runs cannot prove that it always holds."),
         false => (Verdict::Unknown, "The other faults may still refute it."),
     };
     let [reads, writes, _] = observed.map(count);
     let reason = format!(
-        "None of {reads} reads was stale, none of {writes} acknowledged writes was lost, and every history was linearizable, in {all} of {} \
-         conditions. {caveat}",
-        FAULTS.len()
+        "None of {reads} reads was stale, none of {writes} acknowledged writes was lost, and every history was linearizable, in {all} of {required} \
+         conditions. {caveat}"
     );
     let available = |cell: &usize| swept.estimate(*cell, "availability").value.unwrap_or(0.0);
     let hardest = swept
@@ -183,13 +226,13 @@ fn survives_a_majority(swept: &Swept) -> Finding {
 }
 
 /// Compares the leader changes of Harpoon with those of Raft, in each network partition.
-fn steadier(swept: &Swept, is_rival: fn(&Plan) -> bool) -> Finding {
+fn steadier(swept: &Swept) -> Finding {
     let cells = &swept.sweep.cells;
     let faults = |cell: usize| serde_json::to_value(&cells[cell].plan.fault).ok();
     let pairs = swept.cells().filter_map(|harpoon| {
         let plan = &cells[harpoon].plan;
         let is_pair =
-            |rival: &usize| is_rival(&cells[*rival].plan) && faults(*rival) == faults(harpoon);
+            |rival: &usize| is_plain_raft(&cells[*rival].plan) && faults(*rival) == faults(harpoon);
         let is_tested = plan.replication.kind == "harpoon" && !plan.fault.is_empty();
         Some([swept.cells().find(is_pair).filter(|_| is_tested)?, harpoon])
     });
@@ -251,10 +294,10 @@ fn fewer(pairs: &[[&Estimate; 2]]) -> Verdict {
     }
 }
 
-/// Whether a plan's Raft has pre-vote; `None` if it has no Raft.
-fn pre_vote(plan: &Plan) -> Option<bool> {
-    let option = plan.replication.options.get("pre_vote")?;
-    option.as_bool().filter(|_| plan.replication.kind == "raft")
+/// Whether a plan has Raft without pre-vote.
+fn is_plain_raft(plan: &Plan) -> bool {
+    let pre_vote = plan.replication.options.get("pre_vote");
+    plan.replication.kind == "raft" && pre_vote.is_some_and(|it| it.as_bool() == Some(false))
 }
 
 fn heads(metrics: &[&str]) -> Vec<String> {
@@ -278,49 +321,62 @@ impl Swept {
     }
 }
 
-pub(super) const CLAIMS: &[Claim] = &[
+const CLAIMS: &[Claim] = &[
     Claim {
         system: "cassiopeia",
-        text: "Cassiopeia has “strong consistency”.",
-        evidence: Evidence::Matrix,
+        text: "Cassiopeia can be tuned to strong consistency.",
+        source: "Its README offers “tune-able strong consistency”, so these runs have its strictest setting: a read needs all 3 replicas.",
+        evidence: Evidence::Faults {
+            name: "cassiopeia-claim",
+            sets: &["replication.r=3"],
+            without: &[],
+        },
     },
     Claim {
         system: "dht-node",
-        text: "The consistency of dht-node is “strong, quorum”.",
-        evidence: Evidence::Matrix,
+        text: "dht-node is strongly consistent if its clocks are synchronized.",
+        source: "Its README says “Consistency type: Strong, Quorum based”. It assumes that clocks are “in sync”, so the clock error does \
+            not count.",
+        evidence: Evidence::Faults {
+            name: "dht-node-claim",
+            sets: &[],
+            without: &["clock"],
+        },
     },
     Claim {
         system: "go-fish",
         text: "go-fish survives the loss of n/2 + 1 nodes.",
+        source: "Its README says that a cluster “would sustain the loss of up to (n/2)+1 nodes at any time, for all n > 2, without loss \
+            of uptime”.",
         evidence: Evidence::Plan("failed-nodes", survives_a_majority),
     },
     Claim {
         system: "rasputin",
         text: "Rasputin is linearizable.",
-        evidence: Evidence::Matrix,
+        source: "Its README calls it a “linearizable distributed store”.",
+        evidence: Evidence::Faults {
+            name: "rasputin-claim",
+            sets: &[],
+            without: &[],
+        },
     },
     Claim {
         system: "rasputin",
         text: "Under a partial partition, Harpoon changes its leader less often than Raft.",
-        evidence: Evidence::Plan(PARTIAL, |swept| {
-            steadier(swept, |plan| pre_vote(plan) == Some(false))
-        }),
-    },
-    Claim {
-        system: "rasputin",
-        text: "Harpoon also changes its leader less often than Raft with pre-vote.",
-        evidence: Evidence::Plan(PARTIAL, |swept| {
-            steadier(swept, |plan| pre_vote(plan) == Some(true))
-        }),
+        source: "Rasputin's README says that “Raft is vulnerable to rapid leader churn” in a partial partition, and that Harpoon \
+            prevents it. It describes Raft without pre-vote.",
+        evidence: Evidence::Plan("partial-partitions", steadier),
     },
 ];
+/// A client whose read fails does not write, so read-modify-writes would spare a store the writes that reach only a minority.
+const PLAIN_WRITES: &str =
+    "workload={ kind = 'zipf', keys = 100, exponent = 0.99, reads = 0.5, value_bytes = 100 }";
 /// Figures that are 0 in a linearizable store, each with what it counts.
 const VIOLATIONS: [(&str, &str); 3] = [
     ("stale", "reads were stale"),
     ("lost_writes", "acknowledged writes were lost"),
     ("gamma_positive", "values were read out of order"),
 ];
-const PARTIAL: &str = "partial-partitions";
 const WRITES: &str = "writes_available";
 const GOODPUT: &str = "goodput";
 const CHANGES: &str = "leader_changes_per_minute";

@@ -1,11 +1,13 @@
 //! The systems and the faults of a showdown, and the sweep that runs one system under these faults.
 
+use super::SIM;
 use std::fmt::Write as _;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 use tidemark_plan::plan::{Draft, Plan, Sweep};
 use tidemark_proto::span::Span;
 use tidemark_store::system::{Nodes, build, installed};
+use tidemark_support::bundle::plans;
 
 /// A system that takes part.
 #[derive(Debug)]
@@ -26,7 +28,8 @@ pub struct Fault {
     /// Its name in reports.
     pub(super) label: &'static str,
     about: &'static str,
-    /// The keys of its `[[fault]]`, with `{time}` as a placeholder for its duration; empty if nothing goes wrong.
+    /// The keys of its `[[fault]]`; empty if nothing goes wrong. `{time}` stands for its duration, and `{clocks}` for the clocks on
+    /// the machine of n1.
     keys: &'static str,
     extent: Extent,
 }
@@ -74,7 +77,26 @@ impl System {
         sweep.transpose()
     }
 
+    /// Where a preset departs from its original, as the head of its plan lists it.
+    pub(super) fn departures(&self) -> Vec<String> {
+        let name = format!("{PRESETS}{}", self.name);
+        let plan = plans().iter().find(|(plan, _)| *plan == name);
+        plan.map_or_else(Vec::new, |(_, text)| departures(text))
+    }
+
     fn under(&self, faults: &[&Fault], runs: Runs, backend: &str) -> anyhow::Result<Sweep> {
+        self.draft(self.name, self.store, faults, runs)?
+            .sweep(backend)
+    }
+
+    /// The plan that runs this system, with the overrides `sets`, under each of the faults.
+    pub(super) fn draft(
+        &self,
+        name: &str,
+        sets: &[&str],
+        faults: &[&Fault],
+        runs: Runs,
+    ) -> anyhow::Result<Draft> {
         let Runs {
             duration,
             seed,
@@ -89,12 +111,21 @@ impl System {
             "extends = {base:?}\nevents = {events:?}\nduration = \"{duration}\"\nseed = {seed}\n{CONDITIONS}\n\
              [vary]\nseed.count = {seeds}\n"
         );
+        // A plan may name a client's clock only if clients stamp their writes.
+        let clocks =
+            match self.is_preset() && Draft::read(&base, &[])?.sweep(SIM)?.plan.clients_stamp() {
+                true => "['n1', 'c1']",
+                false => "'n1'",
+            };
         for fault in faults {
-            let (label, list) = (fault.label, fault.list(duration));
+            let (label, list) = (
+                fault.label,
+                fault.list(duration).replace("{clocks}", clocks),
+            );
             writeln!(text, "condition.{label:?} = {{ fault = {list} }}")?;
         }
-        let sets: Vec<_> = self.store.iter().map(|set| (*set).to_owned()).collect();
-        Draft::inner(self.name, &text, &sets)?.sweep(backend)
+        let sets: Vec<_> = sets.iter().map(|set| (*set).to_owned()).collect();
+        Draft::inner(name, &text, &sets)
     }
 }
 
@@ -147,15 +178,33 @@ pub(super) fn missing(plan: &Plan) -> anyhow::Result<Option<String>> {
 /// The conditions that all systems share, in words.
 pub(super) fn conditions(plan: &Plan) -> String {
     format!(
-        "Every system has {} nodes and gets {} operations per second for {} s, after a warm-up of {} s. Half of the operations are \
-         reads, and keys follow a Zipf distribution. A message between nodes takes 2 ms on average. Clients stay with their node, even if \
-         it fails, and do not retry, so losing one node costs a fifth of the operations while it lasts. Faults strike n1, which is the primary of Redis and Postgres; their reads go to the replicas, and they do not fail over. Figures \
-         cover the whole load, including the time before and after a fault.",
+        "Every system has {} nodes and gets the same {} requests per second for {} s, after a warm-up of {} s. Half of them are reads. \
+         The others read a key and then write it, which counts as two operations; if the read fails, so does the write. Keys follow a \
+         Zipf distribution. A message between nodes takes 2 ms on average. Clients wait {} s for an answer and do not retry. They stay \
+         with their node, even if it fails, so losing one node costs a fifth of the operations while it lasts. Clients of Redis and \
+         Postgres instead write to the primary, n1, and read from the replicas; these stores do not fail over. Figures cover the whole \
+         load, including the time before and after a fault.",
         plan.cluster.nodes,
         plan.client.rate,
         (plan.duration.0 - plan.warmup.0).as_secs_f64(),
         plan.warmup.0.as_secs_f64(),
+        plan.client.timeout.0.as_secs_f64(),
     )
+}
+
+/// The items of the list that follows [`DEPARTS`] in a plan's comments.
+fn departures(plan: &str) -> Vec<String> {
+    let mut items: Vec<String> = Vec::new();
+    for line in plan.lines().skip_while(|line| *line != DEPARTS).skip(1) {
+        if let Some(item) = line.strip_prefix("# - ") {
+            items.push(item.to_owned());
+        } else if let Some((rest, item)) = line.strip_prefix("#  ").zip(items.last_mut()) {
+            item.push_str(rest);
+        } else {
+            break;
+        }
+    }
+    items
 }
 
 const fn preset(name: &'static str, about: &'static str) -> System {
@@ -170,13 +219,13 @@ const fn preset(name: &'static str, about: &'static str) -> System {
 pub const SYSTEMS: &[System] = &[
     preset("dynamo-course", "sloppy quorum, first replica leads"),
     preset("cassiopeia", "W = 0, reads take a vote"),
-    preset("dht-node", "quorum, each replica's wall clock"),
-    preset("go-fish", "Raft per partition, reads anywhere"),
+    preset("dht-node", "quorum, the coordinator's clock"),
+    preset("go-fish", "one Raft log, reads anywhere"),
     preset("rasputin", "Harpoon, reads under a lease"),
     preset("dynamo-2007", "sloppy quorum, vector clocks"),
     preset("riak", "sloppy quorum, dotted versions"),
     preset("voldemort", "prefers 2 replicas, requires 1"),
-    preset("cassandra", "quorum, the last write wins"),
+    preset("cassandra", "quorum, the client's clock"),
     System {
         name: "redis",
         about: "asynchronous, no persistence",
@@ -228,6 +277,13 @@ pub const FAULTS: &[Fault] = &[
         extent: Extent::MiddleHalf,
     },
     Fault {
+        name: "split",
+        label: "split into 2 and 3",
+        about: "n1 and n2 are cut off from n3, n4 and n5, but not from their clients",
+        keys: "for = {time}, partition = { split = 'halves' }",
+        extent: Extent::MiddleHalf,
+    },
+    Fault {
         name: "bridge",
         label: "bridge partition",
         about: "n1 and n2 are cut off from n4 and n5, while n3 reaches all nodes",
@@ -244,8 +300,8 @@ pub const FAULTS: &[Fault] = &[
     Fault {
         name: "clock",
         label: "clock error",
-        about: "the wall clock of n1 is 1 s ahead",
-        keys: "for = {time}, clock = { node = 'n1', offset = '1s' }",
+        about: "the wall clocks of n1 and of its client are 1 s ahead",
+        keys: "for = {time}, clock = { node = {clocks}, offset = '1s' }",
         extent: Extent::MiddleHalf,
     },
     Fault {
@@ -263,3 +319,16 @@ pub const PRESETS: &str = "systems/";
 pub(super) const WARMUP: Duration = Duration::from_secs(1);
 const CONDITIONS: &str = include_str!("conditions.toml");
 const REAL: &str = "real";
+const DEPARTS: &str = "# Departs from the original:";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, the report cuts a departure short, or takes other comments for departures.
+    #[test]
+    fn departures_are_the_list_at_the_head_of_a_plan() {
+        let plan = format!("# - No.\n{DEPARTS}\n# - One\n#   more.\n# - Two.\nn = 3\n# - No.");
+        assert_eq!(departures(&plan), ["One more.", "Two."]);
+    }
+}

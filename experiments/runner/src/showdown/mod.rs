@@ -1,6 +1,6 @@
 //! `tidemark showdown`: runs every preset and every installed store under the same faults, and tests what the originals claimed.
 //!
-//! Each system is an ordinary sweep over the faults. Claims are judged by these sweeps, or by a built-in plan of their own.
+//! Each system is an ordinary sweep over the faults. Each claim is judged by a sweep of its own.
 
 mod claims;
 mod entrants;
@@ -11,7 +11,6 @@ use crate::run::style;
 use crate::sweep;
 use crate::sweep::Jobs;
 use anyhow::{Context as _, anyhow};
-use claims::{CLAIMS, Evidence};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,8 +18,8 @@ use std::time::{Duration, Instant};
 use tidemark_harness::backend::{Progress, jobs};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_plan::plan;
+use tidemark_plan::plan::Sweep;
 use tidemark_plan::plan::cost::{duration, time};
-use tidemark_plan::plan::{Draft, Sweep};
 use tidemark_proto::event::Milestone;
 use tidemark_proto::span::Span;
 use tidemark_report::showdown::{Cell, Column, Counted, FIGURES, Row, Showdown};
@@ -106,7 +105,10 @@ pub fn run(request: &Request, progress: &Arc<Progress>) -> anyhow::Result<Milest
         claims: claims::judged(request, &done),
         took: time(started.elapsed().as_secs_f64()),
     };
-    folder.write(&showdown).class(Class::File)?;
+    let departures = request.systems.iter();
+    let departures = departures.map(|system| (system.name, system.departures()));
+    let written = folder.write_with(&showdown, &departures.collect());
+    written.class(Class::File)?;
     print(&summary::showdown(&showdown, &folder.manifest, style()))?;
     ended
 }
@@ -134,21 +136,8 @@ impl Request {
                 None => sweeps.push(sweep),
             }
         }
-        for claim in CLAIMS.iter().filter(|claim| self.has(claim.system)) {
-            let Evidence::Plan(plan, _) = claim.evidence else {
-                continue;
-            };
-            if sweeps.iter().all(|sweep| sweep.name != plan) {
-                let Runs { seed, seeds, .. } = self.runs;
-                let sets = [format!("vary.seed={{ from = {seed}, count = {seeds} }}")];
-                sweeps.push(Draft::read(plan, &sets)?.sweep(SIM)?);
-            }
-        }
+        sweeps.extend(claims::sweeps(self)?);
         Ok((sweeps, left_out))
-    }
-
-    fn has(&self, system: &str) -> bool {
-        self.systems.iter().any(|asked| asked.name == system)
     }
 
     fn jobs(&self) -> Jobs {

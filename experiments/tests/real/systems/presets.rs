@@ -17,6 +17,19 @@ fn every_option_has_a_comment() {
     }
 }
 
+/// If this fails, a reader of the showdown takes a preset for its original.
+#[test]
+fn every_preset_says_where_it_departs_from_its_original() {
+    let folder = tempfile::tempdir().unwrap();
+    let names = presets().join(",");
+    let arguments = format!("showdown --systems {names} --faults calm --seeds 1 --duration 2s");
+    printed(folder.path(), &arguments);
+    let report = std::fs::read_to_string(folder.path().join("results/latest/report.md")).unwrap();
+    for name in presets() {
+        assert!(report.contains(&format!("**{name}**\n\n- ")), "{name}");
+    }
+}
+
 #[test]
 fn every_preset_is_in_the_showdown() {
     let systems = SYSTEMS.iter().filter(|system| system.is_preset());

@@ -2,7 +2,7 @@
 
 use super::printed;
 use crate::missing::missing;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::read_to_string;
 use std::path::Path;
 
@@ -17,7 +17,7 @@ fn a_showdown_has_figures_verdicts_and_links() {
     for verdict in [
         "refuted: Cassiopeia",
         // Its flaw shows only under other faults.
-        "inconclusive: The consistency of dht-node",
+        "inconclusive: dht-node",
         "refuted: go-fish",
     ] {
         assert!(said.contains(verdict), "{verdict:?} is not in:\n{said}");
@@ -28,7 +28,7 @@ fn a_showdown_has_figures_verdicts_and_links() {
     assert_eq!(figures.len(), 3 * 2 * 6);
     assert_eq!(figure("dht-node calm availability"), 1.0);
     assert!(figure("dht-node cut-off availability") < 0.95);
-    assert!(figure("cassiopeia cut-off stale") > 0.0);
+    assert!(figure("go-fish cut-off stale") > 0.0);
 
     for (file, before, after) in [("report.html", "href=\"", '"'), ("report.md", "](", ')')] {
         let links = between(&read_to_string(folder.join(file)).unwrap(), before, after);
@@ -52,6 +52,45 @@ fn a_showdown_has_figures_verdicts_and_links() {
     assert!(again.iter().all(|(name, value)| figures[name] == *value));
 }
 
+/// If this fails, sloppy quorums pass for strongly consistent, or one column mixes different operations.
+#[test]
+fn every_system_gets_the_same_operations_and_the_split() {
+    let place = tempfile::tempdir().unwrap();
+    printed(
+        place.path(),
+        "showdown --systems dynamo-course,dynamo-2007,riak,voldemort,cassandra --faults split,clock --seeds 1",
+    );
+    let folder = place.path().join("results/latest");
+    let figures = matrix(&folder);
+    let stale = |cell: &str| figures[&format!("{cell} stale")].parse::<f64>().unwrap();
+    for system in ["dynamo-course", "dynamo-2007", "riak", "voldemort"] {
+        assert!(stale(&format!("{system} split")) > 0.1, "{system}");
+    }
+    assert_eq!(stale("cassandra split"), 0.0);
+    assert!(stale("cassandra clock") > 0.0, "no client's clock is wrong");
+    let counts = column(&folder, "count").into_iter();
+    let counts = counts.filter(|(name, _)| name.ends_with("availability"));
+    let counts: BTreeSet<_> = counts.map(|(_, count)| count).collect();
+    assert_eq!(counts.len(), 1, "{counts:?}");
+}
+
+/// If this fails, a claim is refuted by a fault that its author has ruled out.
+#[test]
+fn a_claim_is_judged_under_the_assumptions_of_its_author() {
+    let place = tempfile::tempdir().unwrap();
+    let verdict = |faults: &str| {
+        let arguments = format!("showdown --systems dht-node --faults {faults} --seeds 2");
+        printed(place.path(), &arguments)
+    };
+    let said = verdict("calm,clock");
+    assert!(said.contains("inconclusive: dht-node"), "{said}");
+    let figures = matrix(&place.path().join("results/latest"));
+    assert!(figures["dht-node clock stale"].parse::<f64>().unwrap() > 0.0);
+    let said = verdict("clock,bridge");
+    assert!(said.contains("refuted: dht-node"), "{said}");
+    assert!(said.contains("dht-node-claim/runs/bridge"), "{said}");
+}
+
 /// If this fails, an unsupported fault aborts the showdown, or is reported as if the store had withstood it.
 #[test]
 fn a_real_store_skips_the_faults_that_it_cannot_have() {
@@ -73,11 +112,15 @@ fn a_real_store_skips_the_faults_that_it_cannot_have() {
 
 /// The values in `matrix.csv`, by system, fault and figure.
 fn matrix(folder: &Path) -> BTreeMap<String, String> {
+    column(folder, "value")
+}
+
+fn column(folder: &Path, column: &str) -> BTreeMap<String, String> {
     let mut table = csv::Reader::from_path(folder.join("matrix.csv")).unwrap();
     let rows = table.deserialize().map(|row| {
         let row: BTreeMap<String, String> = row.unwrap();
         let name = format!("{} {} {}", row["system"], row["fault"], row["metric"]);
-        (name, row["value"].clone())
+        (name, row[column].clone())
     });
     rows.collect()
 }

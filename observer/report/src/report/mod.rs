@@ -16,6 +16,8 @@ mod sweep;
 pub mod verdict;
 
 pub use showdown::{Links, showdown_markdown, showdown_page};
+#[doc(hidden)]
+pub use showdown::{showdown_markdown_with, showdown_page_with};
 pub use sweep::{sweep_markdown, sweep_page};
 
 pub(crate) use overlay::text as overlay_text;

@@ -2,7 +2,8 @@
 
 use super::{contents, document, section};
 use crate::showdown::{
-    BACKENDS, Cell, Claim, Counted, FIGURES, MEANINGS, NOT_POSSIBLE, QUESTION, Row, Showdown,
+    BACKENDS, Cell, Claim, Counted, Departures, FIGURES, MEANINGS, NOT_POSSIBLE, QUESTION, Row,
+    Showdown,
 };
 use crate::table::table;
 use maud::{Markup, PreEscaped, html};
@@ -24,6 +25,17 @@ pub enum Links {
 /// Renders the report of a showdown as HTML that links to the reports of its runs.
 #[must_use]
 pub fn showdown_page(showdown: &Showdown, manifest: &Manifest) -> String {
+    showdown_page_with(showdown, &Departures::new(), manifest)
+}
+
+/// Like [`showdown_page`], with a section on where the presets depart from their originals.
+#[doc(hidden)]
+#[must_use]
+pub fn showdown_page_with(
+    showdown: &Showdown,
+    departures: &Departures,
+    manifest: &Manifest,
+) -> String {
     let overview = html! {
         (grid(showdown, "overview", &overview))
         p.note { (CELL) " Each cell links to the report of its first run, and each name to a comparison of that system's cells." }
@@ -33,6 +45,11 @@ pub fn showdown_page(showdown: &Showdown, manifest: &Manifest) -> String {
     let conditions = html! {
         p { (showdown.conditions) }
         dl.terms { @for fault in &showdown.faults { div { dt { (fault.label) } dd { (fault.about) } } } }
+    };
+    let departed = html! {
+        @for (name, items) in listed(showdown, departures) {
+            dl.terms { div { dt { (name) } dd { ul { @for item in items { li { (item) } } } } } }
+        }
     };
     let figures = html! {
         p.note { (INTERVALS) }
@@ -56,6 +73,7 @@ pub fn showdown_page(showdown: &Showdown, manifest: &Manifest) -> String {
             html! { @for one in &showdown.claims { (claim(one)) } },
         ),
         ("Conditions", conditions),
+        (DEPARTURES, departed),
         ("Counts and intervals", figures),
         ("Reproduce this showdown", section::again(manifest)),
     ];
@@ -74,6 +92,18 @@ pub fn showdown_page(showdown: &Showdown, manifest: &Manifest) -> String {
 /// Renders the report of a showdown as Markdown.
 #[must_use]
 pub fn showdown_markdown(showdown: &Showdown, manifest: &Manifest, links: Links) -> String {
+    showdown_markdown_with(showdown, &Departures::new(), manifest, links)
+}
+
+/// Like [`showdown_markdown`], with a section on where the presets depart from their originals.
+#[doc(hidden)]
+#[must_use]
+pub fn showdown_markdown_with(
+    showdown: &Showdown,
+    departures: &Departures,
+    manifest: &Manifest,
+    links: Links,
+) -> String {
     let Manifest {
         replay,
         version,
@@ -117,9 +147,14 @@ pub fn showdown_markdown(showdown: &Showdown, manifest: &Manifest, links: Links)
         "## Conditions".to_owned(),
         showdown.conditions.clone(),
         list(faults.map(|fault| (fault.label, fault.about.as_str()))),
-        "## Counts and intervals".to_owned(),
-        INTERVALS.to_owned(),
     ]);
+    let mut departed = listed(showdown, departures).peekable();
+    parts.extend(departed.peek().map(|_| format!("## {DEPARTURES}")));
+    for (name, items) in departed {
+        let items = items.iter().map(|item| format!("\n- {item}"));
+        parts.push(format!("**{name}**\n{}", items.collect::<String>()));
+    }
+    parts.extend(["## Counts and intervals".to_owned(), INTERVALS.to_owned()]);
     for system in &showdown.systems {
         parts.push(format!("### {}", system.name));
         parts.push(format!("{}; {}.", system.about, system.place()));
@@ -150,11 +185,12 @@ fn findings(showdown: &Showdown) -> Vec<String> {
     };
     let systems = showdown.systems.iter();
     let clean = systems.filter(|system| system.cells.iter().flatten().all(is_clean));
-    let clean: Vec<_> = clean.map(|system| system.name).collect();
+    let clean: Vec<_> = clean.map(|system| qualified(showdown, system)).collect();
     let clean = match clean.as_slice() {
         [] => "No system was free of both stale reads and lost writes.".to_owned(),
         names => format!(
-            "{} of {} had no stale read and lost no write: {}.",
+            "In {}, {} of {} had no stale read and lost no write: {}.",
+            counted(showdown.faults.len() as u64, "conditions"),
             names.len(),
             counted(showdown.systems.len() as u64, "systems"),
             names.join(", ")
@@ -162,6 +198,27 @@ fn findings(showdown: &Showdown) -> Vec<String> {
     };
     let notes = showdown.notes.iter().cloned();
     std::iter::once(clean).chain(claims).chain(notes).collect()
+}
+
+/// A system's name, with the conditions that it was spared.
+fn qualified(showdown: &Showdown, system: &Row) -> String {
+    let cells = showdown.faults.iter().zip(&system.cells);
+    let spared = cells.filter(|(_, cell)| cell.is_none());
+    let spared: Vec<_> = spared.map(|(fault, _)| fault.label).collect();
+    match spared.as_slice() {
+        [] => system.name.to_owned(),
+        labels => format!("{} (not tested: {})", system.name, labels.join(", ")),
+    }
+}
+
+/// The systems that depart from their originals, in the order of the rows.
+fn listed<'a>(
+    showdown: &'a Showdown,
+    departures: &'a Departures,
+) -> impl Iterator<Item = (&'static str, &'a Vec<String>)> {
+    let systems = showdown.systems.iter();
+    let all = systems.filter_map(|system| Some((system.name, departures.get(system.name)?)));
+    all.filter(|(_, items)| !items.is_empty())
 }
 
 /// A table of systems and faults. `draw` renders the cells that are possible.
@@ -320,5 +377,6 @@ const CELL: &str = "A cell shows availability, then the p99 latency of reads / w
     only where there were any.";
 const INTERVALS: &str = "Shares are means over seeds, and percentiles are taken over all seeds together. Brackets hold 95% intervals over \
     seeds; there are none if all seeds agree. Counts are sums over seeds.";
+const DEPARTURES: &str = "Where presets depart from their originals";
 const SHADES: [f64; 4] = [0.0, 0.01, 0.05, 0.2];
 const STYLE: &str = include_str!("showdown.css");

@@ -37,7 +37,7 @@ pub fn showdown(showdown: &Showdown, manifest: &Manifest, style: Style) -> Strin
     lines.extend([
         String::new(),
         format!(
-            "report  {}/report.html, with counts and intervals",
+            "report  {}/report.html, with counts, intervals and the limits of each preset",
             manifest.folder
         ),
         format!("replay  {}", manifest.replay),
