@@ -123,7 +123,10 @@ fn replications() -> Vec<Row> {
                 (LevelPromise::FreshInEverySite, AS_OVERLAP),
                 session,
             ],
-            "causal" => &[(LevelPromise::Causal, "")],
+            "causal" => &[
+                (LevelPromise::Causal, ""),
+                (LevelPromise::StaysAvailable, ""),
+            ],
             "bounded" => &[(LevelPromise::Bounded, "")],
             "raft" | "harpoon" => &[session, (LevelPromise::Bounded, "needs max_staleness")],
             _ => &[session],

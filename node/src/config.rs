@@ -13,6 +13,7 @@ use crate::replication::quorum::QuorumOptions;
 use crate::replication::stream::StreamOptions;
 use crate::sites::{BySite, Quotas, per_site};
 use crate::storage::{self, Storage, modelled};
+use crate::versioning::Versioning;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -253,6 +254,27 @@ pub fn simulated_storage(config: &Config, id: NodeId) -> Result<Box<dyn Storage>
         seam: "storage",
         kind: choice.kind.clone(),
         error,
+    })
+}
+
+/// Refuses sessions on quorums whose versions cannot tell which replica is ahead.
+pub(crate) fn check_sessions(
+    config: &Config,
+    versioning: &dyn Versioning,
+) -> Result<(), ConfigError> {
+    let choice = &config.replication;
+    if !choice.has_sessions()
+        || choice.quorums().is_none()
+        || versioning.join_marks(&[], &[]).is_some()
+    {
+        return Ok(());
+    }
+    let reason = "session is set, but with this versioning no replica can tell whether it is behind; use dotted, vector without prune, or \
+        last-write with a stamp other than \"replica\"";
+    Err(ConfigError::Options {
+        seam: "replication",
+        kind: choice.kind.clone(),
+        error: OptionError::of("session", reason),
     })
 }
 

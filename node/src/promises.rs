@@ -61,6 +61,8 @@ pub enum LevelPromise {
     Session,
     /// Causal consistency across keys, with one order of all writes.
     Causal,
+    /// Causal consistency costs a client nothing while it stays in its site.
+    StaysAvailable,
     /// Bounded staleness.
     Bounded,
 }
@@ -82,6 +84,9 @@ impl LevelPromise {
             Self::Causal => {
                 "no session sees an effect before its cause, and all agree on the order of writes, unless a node loses its storage"
             }
+            Self::StaysAvailable => {
+                "a client that stays in its site never waits for another site, unless a node loses its storage"
+            }
             Self::Bounded => {
                 "a read misses no write that completed more than max_staleness before it, if clocks agree and no node loses its storage"
             }
@@ -97,6 +102,7 @@ pub fn level_promises(config: &Config, deletes: bool) -> BTreeSet<LevelPromise> 
     if let Some(stream) = choice.stream() {
         made = vec![
             (LevelPromise::Causal, stream.bound.is_none()),
+            (LevelPromise::StaysAvailable, stream.bound.is_none()),
             (LevelPromise::Bounded, stream.bound.is_some()),
         ];
     } else if let Some((log, reads)) = choice.log().zip(choice.follower_reads()) {

@@ -5,7 +5,7 @@ mod inventory;
 mod terms;
 
 use crate::admission::Admission;
-use crate::config::{Config, ConfigError, Layout, build, partitioner};
+use crate::config::{Config, ConfigError, Layout, build, check_sessions, partitioner};
 use crate::context::Context;
 use crate::deletion::{self, Deletion};
 use crate::durability::Durability;
@@ -24,7 +24,6 @@ use crate::replication::{self, Replication};
 use crate::request::{Code, Enrolled, Refusal, Reply, Terms, Ticket};
 use crate::roll::{ROLL, Roll};
 use crate::seat::Seat;
-use crate::session;
 use crate::shelf::Shelf;
 use crate::shelf::forest::Forest;
 use crate::shelf::hints::Hints;
@@ -136,7 +135,7 @@ impl Replica {
         })?;
         replication.start(&config.nodes);
         let versioning = replication.versioning().unwrap_or(chosen);
-        session::check(config, &*versioning)?;
+        check_sessions(config, &*versioning)?;
         let replicas = replication.replicas();
         let mover = match replication.has_moved(&view) {
             Some(_) => Mover::Strategy,

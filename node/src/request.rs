@@ -1,6 +1,7 @@
 //! Client requests and replies, as the core represents them.
 
 mod changes;
+mod encoding;
 mod feed;
 mod terms;
 mod update;

@@ -4,14 +4,11 @@
 //!
 //! Reference: Terry et al., Session guarantees for weakly consistent replicated data, PDIS 1994, §4, §5.
 
-use crate::config::{Config, ConfigError};
 use crate::request::{Code, Refusal};
-use crate::versioning::Versioning;
 use bytes::Bytes;
 use prost::Message as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tidemark_proto::registry::OptionError;
 use tidemark_proto::wire::{Envelope, SessionMark, SessionPart, SessionToken};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -83,24 +80,6 @@ impl Tokens {
         }
         Ok(marks)
     }
-}
-
-/// Refuses sessions on quorums whose versions cannot tell which replica is ahead.
-pub(crate) fn check(config: &Config, versioning: &dyn Versioning) -> Result<(), ConfigError> {
-    let choice = &config.replication;
-    if !choice.has_sessions()
-        || choice.quorums().is_none()
-        || versioning.join_marks(&[], &[]).is_some()
-    {
-        return Ok(());
-    }
-    let reason = "session is set, but with this versioning no replica can tell whether it is behind; use dotted, vector without prune, or \
-        last-write with a stamp other than \"replica\"";
-    Err(ConfigError::Options {
-        seam: "replication",
-        kind: choice.kind.clone(),
-        error: OptionError::of("session", reason),
-    })
 }
 
 /// The refusal of a token that this cluster did not make.

@@ -69,7 +69,7 @@ pub const LEVEL_BUGS: &[LevelBug] = &[
     LevelBug {
         name: "causes-not-awaited",
         about: "a write is shown before the writes of other nodes that it depends on",
-        breaks: LevelPromise::Causal,
+        breaks: LevelPromise::StaysAvailable,
     },
     LevelBug {
         name: "session-not-awaited",

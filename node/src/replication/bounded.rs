@@ -9,7 +9,7 @@ use tidemark_proto::registry::{Entry, schema};
 
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
-    name: StreamOptions::BOUNDED,
+    name: "bounded",
     about: "bounded staleness: each site has one replica of a key, takes writes at once, and answers no read that could be too stale",
     promises: PROMISES,
     resolve: Bounded::resolve,

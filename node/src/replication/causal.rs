@@ -8,7 +8,7 @@ use tidemark_proto::registry::{Entry, resolve, schema};
 
 /// See the module.
 pub(super) const ENTRY: Entry<Build> = Entry {
-    name: StreamOptions::CAUSAL,
+    name: "causal",
     about: "causal+: each site has one replica of a key, takes writes at once, and shows no effect before its cause; the last write wins",
     promises: PROMISES,
     resolve: resolve::<StreamOptions>,

@@ -6,7 +6,6 @@ mod others;
 
 pub(crate) use others::OTHERS;
 
-use crate::metric::remote_visible::TIMES;
 use tidemark_proto::span::Span;
 use tidemark_stats::rate::FEW;
 
@@ -310,7 +309,11 @@ const fn visible(name: &'static str, label: &'static str, quantile: f64) -> Figu
 const fn remote(name: &'static str, label: &'static str, quantile: f64) -> Figure<'static> {
     Figure {
         shown: Shown::IfAsked,
-        ..time(name, label, TIMES, quantile)
+        ..time(name, label, REMOTE_VISIBLE, quantile)
     }
     .means("time from a write's acknowledgement until a replica in another site holds it or a newer write; no value if too many writes never get there")
 }
+
+/// The name in `histograms.hlog` of the times until writes are visible in another site.
+pub(crate) const REMOTE_VISIBLE: &str = "remote_visible";
+pub(crate) const REMOTE_NEVER_VISIBLE: &str = "remote_never_visible";

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidemark_metrics::judge::{Guarantee, Judge, Lookahead, View};
 use tidemark_node::promises::{LevelPromise, level_promises};
 use tidemark_node::sites::Sites;
+use tidemark_plan::plan::client::Route;
 use tidemark_plan::workload;
 use tidemark_proto::event::{Event, Kind, Operation};
 use tidemark_proto::span::Span;
@@ -90,6 +91,7 @@ fn record(trial: &Trial<'_>, promise: LevelPromise) -> Record {
     let plan = trial.plan;
     match promise {
         LevelPromise::Causal => causality(&trial.events, Scope::AllKeys),
+        LevelPromise::StaysAvailable => stays_available(trial),
         // The judge orders the writes of such a store by real time, which a session does not promise.
         LevelPromise::Session if plan.view() == View::OneValue => {
             causality(&trial.events, Scope::EachKey)
@@ -138,6 +140,27 @@ fn record(trial: &Trial<'_>, promise: LevelPromise) -> Record {
             })
         }
     }
+}
+
+/// Checks that no request runs out of time while it waits for its session, if clients stay with their nodes.
+fn stays_available(trial: &Trial<'_>) -> Record {
+    let (plan, mut record) = (trial.plan, Record::default());
+    if plan.client.route != Route::Sticky
+        || plan.client.move_after.is_some()
+        || plan.workload.kind == "script"
+    {
+        return record;
+    }
+    record.chances = operations(trial).count() as u64;
+    record.broken = trial.events.iter().find_map(|event| match event {
+        Event::Refused {
+            operation, reason, ..
+        } if reason.starts_with("the session has seen") => {
+            Some(format!("{operation} failed: {reason}"))
+        }
+        _ => None,
+    });
+    record
 }
 
 /// Checks every read that the judge has a verdict on.

@@ -367,7 +367,9 @@ impl World {
     fn take(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
         let (machine, operation) = (&mut self.machines[to], operation_of(&input));
         let (id, sync_latency) = (machine.id, self.options.sync_latency.as_ref());
+        // If the node is down, its calls are closed, and the ticket may belong to another.
         if let Input::Request(ticket, _) = &input
+            && machine.is_up()
             && let Some(terms) = self.calls.terms.remove(ticket)
         {
             machine.expect(*terms);

@@ -1,10 +1,10 @@
 //! The figures of the metrics that have richer results than plain numbers.
 
+use super::REMOTE_NEVER_VISIBLE;
 use super::{
     Compared, Figure, Shown, Unit, asked, available, fresh_at, latency, remote, share, time,
     visible,
 };
-use crate::metric::remote_visible::NEVER_VISIBLE;
 use std::time::Duration;
 use tidemark_proto::span::Span;
 
@@ -81,7 +81,7 @@ pub(crate) const OTHERS: &[Figure<'static>] = &[
     visible("visible_p999_ms", "t-visibility p99.9", 0.999),
     remote("remote_visible_p50_ms", "remote visibility p50", 0.5),
     remote("remote_visible_p99_ms", "remote visibility p99", 0.99),
-    asked(NEVER_VISIBLE, "writes never visible in another site", Unit::Share)
+    asked(REMOTE_NEVER_VISIBLE, "writes never visible in another site", Unit::Share)
         .means("share of acknowledged writes that another site still lacks when the run ends, counted once for each other site"),
     asked(
         "read_your_writes_broken",

@@ -7,6 +7,7 @@
 //! Reference: Du et al., “GentleRain”, SoCC 2014 (remote update visibility latency).
 
 use super::{MOST_KEPT, Metric, Run, Seen};
+use crate::figure::{REMOTE_NEVER_VISIBLE, REMOTE_VISIBLE};
 use crate::figures::{Measured, NamedValue, Value};
 use crate::judge::{Judge, View};
 use crate::site::Sites;
@@ -19,12 +20,10 @@ use tidemark_stats::lookup::Lookup;
 use tidemark_stats::rate::Spread;
 use tidemark_stats::spread::{Distribution, MS, NEVER};
 
-/// The name of the distribution in `histograms.hlog`.
-pub(crate) const TIMES: &str = "remote_visible";
 /// The name of the distribution among a run's values. A number in it that is [`is_never`] has no value.
 pub const SPREAD: &str = "remote_visible_mean_ms";
 /// The name of the share of writes that a site still lacks at the end.
-pub const NEVER_VISIBLE: &str = "remote_never_visible";
+pub const NEVER_VISIBLE: &str = REMOTE_NEVER_VISIBLE;
 
 /// Whether a number of milliseconds stands for an infinite time.
 #[must_use]
@@ -64,7 +63,7 @@ impl RemoteVisible {
         if self.count > 0 {
             times.add_many(NEVER, self.count as u64);
         }
-        (times.count() > 0).then(|| (TIMES.to_owned(), times))
+        (times.count() > 0).then(|| (REMOTE_VISIBLE.to_owned(), times))
     }
 
     fn acknowledged(&mut self, write: &Operation, block: u32, seen: &Seen<'_>) {

@@ -81,7 +81,8 @@ impl Half {
     }
 
     fn is_aware(&self, operation: &Operation) -> bool {
-        let begun = operation.invoked;
+        // A write begins with the read before it.
+        let begun = operation.intended;
         let aware = self.aware.get(&operation.asked);
         aware.is_some_and(|(from, until)| *from <= begun && until.is_none_or(|end| begun < end))
     }
