@@ -50,7 +50,11 @@ def is_accepted(tidemark: str, awdit: str, replication: str, seed: int) -> bool:
     with tempfile.TemporaryDirectory() as out:
         plan = Path(__file__).with_suffix(".toml")
         run = [tidemark, "run", str(plan), "--seed", str(seed), "--out", out]
-        subprocess.run([*run, "--set", f"replication={replication}"], check=True, capture_output=True)
+        subprocess.run(
+            [*run, "--set", f"replication={replication}"],
+            check=True,
+            capture_output=True,
+        )
         history = Path(out, "history.txt")
         history.write_text(plume(Path(out, "latest", "ops.csv")))
         check = [awdit, "check", "-i", "causal", str(history)]
@@ -67,7 +71,9 @@ def main() -> None:
     seeds = int(sys.argv[3]) if len(sys.argv) == 4 else 100
     accepted = {}
     for level, replication in LEVELS.items():
-        verdicts = (is_accepted(tidemark, awdit, replication, it + 1) for it in range(seeds))
+        verdicts = (
+            is_accepted(tidemark, awdit, replication, it + 1) for it in range(seeds)
+        )
         accepted[level] = sum(verdicts)
         print(f"{level}: AWDIT accepts {accepted[level]} of {seeds} histories")
     sys.exit(accepted["causal"] < seeds or accepted["eventual"] == seeds)

@@ -117,9 +117,15 @@ or use any gRPC client (values are in base64):
 fronts(up)
         ),
     };
-    if plan.replication.stream().is_some() {
+    if let Some(stream) = plan.replication.stream() {
+        let (mut commands, mut outline) = (cut_off(last, out), story.outline);
+        if stream.bound.is_some() {
+            commands.retain(|command| !command.starts_with("why"));
+            outline = "see that it refuses to read once its copy may be too stale";
+        }
         return Ok(Story {
-            commands: cut_off(last, out),
+            outline,
+            commands,
             ..story
         });
     }
