@@ -20,22 +20,30 @@ pub(super) fn read(
     cells: &[&str],
     faults: Option<&BTreeSet<String>>,
 ) -> Result<Vec<Oracle>, Vec<PlanError>> {
-    let goals = listed(draft, GOAL, cells, faults)?
-        .into_iter()
-        .flat_map(|goal| {
-            let cells: Vec<_> = match goal.cell {
-                None if cells.len() > 1 => {
-                    cells.iter().map(|cell| Some((*cell).to_owned())).collect()
-                }
-                _ => vec![goal.cell.clone()],
-            };
-            cells.into_iter().map(move |cell| Oracle {
-                cell,
-                ..goal.clone()
-            })
-        });
+    let goals = listed(draft, GOAL, cells, faults)?;
     let oracles = listed(draft, ORACLE, cells, faults)?;
-    Ok(goals.chain(oracles).collect())
+    let each = goals.into_iter().chain(oracles).flat_map(|oracle| {
+        let cells = match &oracle.cell {
+            None if cells.len() > 1 => cells.iter().copied().map(Some).collect(),
+            None => vec![None],
+            Some(name) => named(name, cells).into_iter().map(Some).collect(),
+        };
+        cells.into_iter().map(move |cell| Oracle {
+            cell: cell.map(str::to_owned),
+            ..oracle.clone()
+        })
+    });
+    Ok(each.collect())
+}
+
+/// The cell with this label, or else all cells that have each of the cases in it.
+fn named<'a>(name: &str, cells: &[&'a str]) -> Vec<&'a str> {
+    if let Some(cell) = cells.iter().find(|cell| **cell == name) {
+        return vec![cell];
+    }
+    let has = |cell: &str, case| cell.split(" · ").any(|own| own == case);
+    let has_all = |cell: &&str| name.split(" · ").all(|case| has(cell, case));
+    cells.iter().copied().filter(has_all).collect()
 }
 
 fn listed(
@@ -250,7 +258,7 @@ fn cell(path: &Path, oracle: &Oracle, cells: &[&str]) -> Option<PlanError> {
             let error = PlanError::new(path.clone(), reason).label("which cell?");
             Some(error.help(choices))
         }
-        Some(label) if cells.contains(&label.as_str()) => None,
+        Some(label) if !named(label, cells).is_empty() => None,
         Some(label) if cells.is_empty() => {
             let reason = format!("{path}.cell is {label:?}, but the plan has only one cell");
             Some(PlanError::new(path.key("cell"), reason).label("leave it out"))
@@ -259,7 +267,8 @@ fn cell(path: &Path, oracle: &Oracle, cells: &[&str]) -> Option<PlanError> {
             let reason = format!("{path}.cell is {label:?}, but no cell has that name");
             let choices = format!("{choices}; or drop all expectations with --set 'oracle=[]'");
             let error = PlanError::new(path.key("cell"), reason).help(choices);
-            Some(suggested(error, label, cells.iter().copied()))
+            let cases = cells.iter().flat_map(|cell| cell.split(" · "));
+            Some(suggested(error, label, cells.iter().copied().chain(cases)))
         }
     }
 }
@@ -269,7 +278,9 @@ pub(super) fn schema() -> Value {
     schema["description"] =
         json!("What theory predicts for a metric. The report says whether it holds.");
     let keys = &mut schema["items"]["properties"];
-    keys["cell"] = text("The label of a cell. Absent if there is only one.");
+    keys["cell"] = text(
+        "The label of a cell, or some of its cases for all cells that have them. Absent if there is only one cell.",
+    );
     keys["value"] =
         number("The expected value: the metric's 95% interval over seeds must contain it.");
     keys["formula"] = text("Where the expectation comes from.");
@@ -287,7 +298,7 @@ pub(super) fn goals() -> Value {
         "items": {
             "type": "object",
             "properties": {
-                "cell": text("The label of a cell. If absent, the goal applies to every cell."),
+                "cell": text("The label of a cell, or some of its cases for all cells that have them. If absent, the goal applies to every cell."),
                 "metric": figures(),
                 "at_least": number("The metric's whole interval must be at or above this value."),
                 "at_most": number("The metric's whole interval must be at or below this value."),

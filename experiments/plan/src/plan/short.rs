@@ -206,6 +206,10 @@ impl FromStr for Goal {
             ));
         };
         let given = text.to_owned();
+        let (bound, cell) = match bound.split_once(WHEN) {
+            Some((bound, cell)) => (bound, format!(", cell = {}", Value::from(cell.trim()))),
+            None => (bound, String::new()),
+        };
         let (Figure(name), bound) = (name.parse()?, bound.trim());
         let unit = figure::Figure::named(&name).map_or(Unit::Share, |metric| metric.unit);
         let (least, most) = unit.bounds();
@@ -223,7 +227,7 @@ impl FromStr for Goal {
             };
             format!("{bound:?} is not a value of {name}; write one like {like}")
         })?;
-        let element = format!("{{ metric = {name:?}, {key} = {bound:?} }}");
+        let element = format!("{{ metric = {name:?}, {key} = {bound:?}{cell} }}");
         Ok(Self { given, element })
     }
 }
@@ -244,6 +248,8 @@ pub fn value(text: &str, unit: Unit) -> Option<f64> {
     value.is_finite().then_some(value)
 }
 
+/// Between a goal and the cases of a sweep that it is limited to.
+const WHEN: &str = " when ";
 const MOST_MEANT: usize = 3;
 
 #[cfg(test)]
