@@ -1,10 +1,14 @@
 //! `tidemark run`: loads a plan, has a back-end carry out its runs, and prints the figures.
 
+mod observe;
 mod progress;
 mod say;
 mod shards;
 mod verdict;
 
+#[doc(hidden)]
+pub use observe::judge;
+pub use observe::observe;
 #[doc(hidden)]
 pub use progress::{ctrlc, stopped_by_ctrlc};
 #[doc(hidden)]
@@ -17,11 +21,12 @@ use tidemark_plan::plan::backends::PLANNED_FOR;
 use tidemark_results::record::simulated::{Computed, Needs};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::program::{program, quoted};
-use tidemark_support::terminal::{escaped, print};
+use tidemark_support::terminal::escaped;
 
 use crate::sweep::{Jobs, carry_out};
 use anyhow::{Context as _, anyhow, bail};
 use indicatif::MultiProgress;
+use observe::say_sweep;
 use progress::Shown;
 use say::say;
 use std::collections::BTreeSet;
@@ -34,14 +39,12 @@ use tidemark_plan::workload::unhonoured;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Options, find};
 use tidemark_report::style::Style;
-use tidemark_report::summary;
 use tidemark_results::fit::warn_of;
 use tidemark_results::prediction::quorums;
 use tidemark_results::record::{Folder, SweepFolder, SweepRecord, point_latest};
 use tidemark_support::shard::Shard;
 use tidemark_sweep::overlay::PREDICT;
-use tidemark_sweep::sweep::Samples;
-use verdict::{complete, equivalent, judged, passed};
+use verdict::{complete, judged, passed};
 
 /// Options of `tidemark run`.
 #[derive(Clone, Debug)]
@@ -381,35 +384,6 @@ fn say_unhonoured<'a>(plans: impl IntoIterator<Item = &'a Plan>) {
         let note = escaped(note);
         eprintln!("tidemark: ignored settings in the workload file: {note}");
     }
-}
-
-/// Recomputes the figures of a run or a sweep from its files, and prints them.
-pub fn observe(path: &Path, how: Say) -> anyhow::Result<()> {
-    if let Some((folder, record)) = SweepFolder::open(path) {
-        let samples = folder.samples(&record).class(Class::File)?;
-        return say_sweep(&folder, &record, &samples, how);
-    }
-    let (folder, record) = Folder::open(path).class(Class::File)?;
-    conclude(&folder, &record, Computed::default(), how)
-}
-
-fn say_sweep(
-    folder: &SweepFolder,
-    record: &SweepRecord,
-    samples: &Samples,
-    how: Say,
-) -> anyhow::Result<()> {
-    let figures = folder.analyse(record, samples).class(Class::File)?;
-    print(&match how {
-        Say::Json => serde_json::to_string_pretty(&figures)? + "\n",
-        Say::Text => {
-            let style = style();
-            let oracles = summary::oracles(&figures.oracles, style);
-            summary::matrix(&figures, &record.manifest, style) + &oracles
-        }
-    })?;
-    judged(&figures.oracles)?;
-    equivalent(&figures)
 }
 
 /// What follows every single run: analyse, verify, render.

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_live::hand::place::{newest, option};
+use tidemark_plan::plan::Goal;
 use tidemark_proto::event::Milestone;
 use tidemark_report::summary;
 use tidemark_results::record::{ClusterRecord, Folder};
-use tidemark_runner::run::{Say, observe, style};
+use tidemark_runner::run::{Say, judge, observe, style};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::name::shortened;
 use tidemark_support::program::program;
@@ -16,6 +17,9 @@ use tidemark_support::terminal::print;
 pub(super) struct Arguments {
     /// The folder of a run or of a sweep; by default the running cluster's, or else the newest result's.
     run: Option<PathBuf>,
+    /// Judge a sweep by this goal instead of its own, like `--goal 'stale <= 1%'`; may be repeated. Its files stay as they are.
+    #[arg(long = "goal", value_name = "GOAL")]
+    goals: Vec<Goal>,
     /// Print the figures as JSON.
     #[arg(long)]
     json: bool,
@@ -26,6 +30,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let run = run.unwrap_or_else(|| newest(Path::new("results")));
     let how = Say::json(arguments.json);
     match up(&run) {
+        _ if !arguments.goals.is_empty() => judge(&run, &arguments.goals, how)?,
         Some(out) => so_far(&run, &out, how)?,
         None => observe(&run, how)?,
     }

@@ -49,7 +49,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             let samples = folder.stored(&record).class(Class::File)?;
             let plots = render_sweep(&SweepFigures::new(record.sweep, &samples));
             let mut plots = plots.into_iter();
-            let plot = plots.find(|plot| plot.name == "cells");
+            let plot = plots.find(|plot| ["choices", "cells"].contains(&plot.name.as_str()));
             plot.ok_or_else(|| anyhow!("nothing to draw: no cell has a value, or there are more cells than a page has room for"))
         }
         None if title.is_some() => {

@@ -1,6 +1,7 @@
 //! The summary of a run for the terminal: at most 32 lines of 100 columns, with the report's main figures and what they mean. A run
 //! with several sites has a table of them in addition.
 
+mod choices;
 mod comparison;
 mod matrix;
 mod measured;

@@ -143,6 +143,11 @@ impl Table {
         self.markdown_with(tidemark_stats::literal::markdown)
     }
 
+    /// Formats the table as GitHub Markdown, from cells that are escaped already.
+    pub(crate) fn escaped_markdown(&self) -> String {
+        self.markdown_with(str::to_owned)
+    }
+
     fn markdown_with(&self, escaped: fn(&str) -> String) -> String {
         let line = |cells: &Vec<String>| {
             let cells: Vec<_> = cells.iter().map(|cell| escaped(cell)).collect();

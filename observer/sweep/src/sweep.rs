@@ -5,6 +5,8 @@
 //! seed itself cancel out.
 
 mod apart;
+#[doc(hidden)]
+pub mod choice;
 mod finding;
 mod headline;
 #[doc(hidden)]
@@ -235,6 +237,7 @@ impl SweepFigures {
             facts,
         };
         all.oracles = oracles::check(&all);
+        choice::adapt(&mut all, samples);
         all
     }
 

@@ -5,6 +5,7 @@ use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::oracles::is_incomplete;
 use tidemark_metrics::oracle::{Checked, Verdict};
 use tidemark_support::exit::{Class, Classed as _};
+use tidemark_sweep::sweep::choice::Choices;
 use tidemark_sweep::sweep::{SweepFigures, parity};
 
 pub(super) fn judged(oracles: &[Checked]) -> anyhow::Result<()> {
@@ -22,6 +23,22 @@ pub(super) fn judged(oracles: &[Checked]) -> anyhow::Result<()> {
         false => format!("missed; all goals are met by “{}”", met.join("”, “")),
     };
     passed(of, goals().count(), "goals", &missed)
+}
+
+/// Fails unless every cell meets its goals. In a sweep of choices, one choice that meets them is enough.
+pub(super) fn met(figures: &SweepFigures) -> anyhow::Result<()> {
+    let Some(choices) = Choices::of(figures) else {
+        return judged(&figures.oracles);
+    };
+    let standings = choices.standings();
+    let any = |verdict| standings.iter().any(|it| it.verdict == verdict);
+    if standings.is_empty() || any(Verdict::Holds) {
+        return Ok(());
+    }
+    match any(Verdict::Unknown) {
+        true => Err(anyhow!("no choice was shown to meet all goals")).class(Class::Untold),
+        false => Err(anyhow!("no choice meets all goals")).class(Class::Missed),
+    }
 }
 
 /// Fails if too many operations of a measurement failed.

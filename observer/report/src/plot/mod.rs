@@ -4,6 +4,7 @@
 mod availability;
 mod axis;
 mod cells;
+mod choices;
 mod clock_distance;
 mod font;
 mod freshness;
@@ -24,6 +25,7 @@ use tidemark_metrics::figures::Figures;
 use tidemark_metrics::ring::RingFigures;
 use tidemark_sweep::overlay::{Overlay, groups};
 use tidemark_sweep::sweep::SweepFigures;
+use tidemark_sweep::sweep::choice::Choices;
 
 /// A finished plot.
 #[derive(Clone, Debug, PartialEq)]
@@ -88,6 +90,17 @@ pub fn render_clock_distance(figures: &Figures, table: &str) -> Option<Plot> {
 #[must_use]
 pub fn render_sweep(figures: &SweepFigures) -> Vec<Plot> {
     let mut plots = drawn(SWEEP_KINDS, figures);
+    if let Some(choices) = Choices::of(figures) {
+        let kind = Kind {
+            name: "choices",
+            applies: choices::applies,
+            size: choices::size,
+            narrow: None,
+            draw: choices::draw,
+        };
+        plots.splice(..0, drawn(&[kind], &choices));
+        return plots;
+    }
     let views = [
         ("overview", figures.overview()),
         ("third-axis", figures.by_third_axis()),

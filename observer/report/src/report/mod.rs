@@ -1,6 +1,7 @@
 //! The report of a run or a sweep: one self-contained HTML page.
 
 mod causes;
+pub(crate) mod choices;
 mod diagram;
 mod explore;
 mod members;

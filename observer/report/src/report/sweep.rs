@@ -1,7 +1,7 @@
 //! The report of a sweep, as one self-contained HTML page or as Markdown.
 
 use super::oracles::{goals, oracles};
-use super::{contents, document, figure, overlay, section};
+use super::{choices, contents, document, figure, overlay, section};
 use crate::plot::{self, Plot};
 use crate::table::{Table, table};
 use maud::{Markup, html};
@@ -9,6 +9,7 @@ use tidemark_history::manifest::Manifest;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_stats::literal::markdown;
 use tidemark_stats::words::{none, number};
+use tidemark_sweep::sweep::choice::Choices;
 use tidemark_sweep::sweep::words::{cell, estimate, facts, said};
 use tidemark_sweep::sweep::{
     Across, Difference, Statement, SweepFigures, headline, statements, summaries, verdict,
@@ -17,7 +18,9 @@ use tidemark_sweep::sweep::{
 /// Renders the report of a sweep as HTML, including its plots.
 #[must_use]
 pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
-    let plan = &figures.facts.plan;
+    if let Some(choices) = Choices::of(figures) {
+        return choices_page(&choices, manifest);
+    }
     let plots = plot::render_sweep(figures);
     let opening = opening(&plots);
     let third = figures.third_axis().filter(|_| !figures.facts.by_backend);
@@ -73,13 +76,56 @@ pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
         ("Plan", section::plan(manifest)),
     ];
     let body = html! {
+        @if let Some((name, words)) = opening { (figure(&plots, name, words)) }
+        (contents(chapters, None))
+    };
+    page(figures, manifest, &body)
+}
+
+/// The goals, one figure and one table. The chapters of other sweeps are folded away.
+fn choices_page(choices: &Choices<'_>, manifest: &Manifest) -> String {
+    let figures = choices.figures;
+    let plots = plot::render_sweep(figures);
+    let chapters = [
+        ("Choices", choices::results(choices)),
+        (
+            "Results",
+            html! {
+                (fitting(&cells(figures)))
+                p.note { (RESULTS) (clock_distance(figures)) }
+            },
+        ),
+        ("Goals", goals(&figures.oracles)),
+        ("Theory", oracles(&figures.oracles)),
+        (
+            "Differences",
+            html! {
+                (fitting(&differences(figures)))
+                p.note { (DIFFERENCES) }
+            },
+        ),
+        ("Cost of freshness", prices(figures)),
+        ("Reproduce this sweep", section::again(manifest)),
+        ("Plan", section::plan(manifest)),
+    ];
+    let body = html! {
+        (choices::goals(choices))
+        @if let Some((name, words)) = opening(&plots) { div.tall { (figure(&plots, name, words)) } }
+        (contents(chapters, Some("Results")))
+    };
+    page(figures, manifest, &body)
+}
+
+/// The page with its header and its headline.
+fn page(figures: &SweepFigures, manifest: &Manifest, rest: &Markup) -> String {
+    let plan = &figures.facts.plan;
+    let body = html! {
         header {
             h1 { (plan) }
             p.muted { (facts(figures, &manifest.started_utc)) }
         }
         (section::verdict(&figures.facts.question, &headline(figures)))
-        @if let Some((name, words)) = opening { (figure(&plots, name, words)) }
-        (contents(chapters, None))
+        (rest)
     };
     document(&format!("{plan} · {}", figures.facts.backend), &body)
 }
@@ -147,7 +193,13 @@ pub fn sweep_markdown(figures: &SweepFigures, manifest: &Manifest) -> String {
     for (name, words) in opening(&plots).into_iter().chain(third.map(|_| THIRD_AXIS)) {
         text += &format!("\n![{words}](plots/{name}.svg)\n");
     }
-    let (summaries, cases) = details(figures);
+    let (summaries, cases) = match Choices::of(figures) {
+        Some(choices) => {
+            text += &choices::markdown(&choices);
+            (Vec::new(), Vec::new())
+        }
+        None => details(figures),
+    };
     if !summaries.is_empty() || !cases.is_empty() {
         text += "\n## Findings\n\n";
     }
@@ -283,7 +335,11 @@ Differences of shares are in percentage points; × is the ratio of two figures. 
 shares differ by less than 3 points, and by less than a fifth of their distance from 0% or 100%. A pooled row takes the rows below it \
 together, and is equivalent only if all of them are.";
 /// The names and descriptions of plots. The first that a sweep has follows its headline.
-const PLOTS: [(&str, &str); 4] = [
+const PLOTS: [(&str, &str); 5] = [
+    (
+        "choices",
+        "Latency against staleness for each choice, and the other figures for each choice under each condition.",
+    ),
     (
         "detection",
         "Time to detect a crash, false positives per minute, and their duration, for every cell.",

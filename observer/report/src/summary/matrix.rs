@@ -1,12 +1,13 @@
 //! The summary of a sweep for the terminal: the headline, a row for each cell, and with a single axis a sentence for each case.
 
-use super::{ended, heading, wrapped};
+use super::{choices, ended, heading, wrapped};
 use crate::report::overlay_text;
 use crate::style::{COLUMNS, DIM, Style};
 use crate::table::{Table, table};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figure::Figure;
 use tidemark_stats::words::count;
+use tidemark_sweep::sweep::choice::Choices;
 use tidemark_sweep::sweep::words::{cell, facts, spread, value};
 use tidemark_sweep::sweep::{SweepFigures, headline, verdict};
 
@@ -23,6 +24,21 @@ pub fn matrix(figures: &SweepFigures, manifest: &Manifest, style: Style) -> Stri
         lines.extend(wrapped(&figures.facts.question, 2));
     }
     lines.push(String::new());
+    lines.extend(match Choices::of(figures) {
+        Some(choices) => choices::body(&choices, style),
+        None => compared(figures, style),
+    });
+    lines.extend([
+        String::new(),
+        format!("report  {}/report.html", manifest.folder),
+        format!("replay  {}", manifest.replay),
+    ]);
+    ended(&lines)
+}
+
+/// The headline and the body.
+fn compared(figures: &SweepFigures, style: Style) -> Vec<String> {
+    let mut lines = Vec::new();
     let headline = headline(figures);
     lines.extend(headline.iter().flat_map(|it| wrapped(it, SENTENCE_LINES)));
     if !headline.is_empty() {
@@ -37,12 +53,7 @@ pub fn matrix(figures: &SweepFigures, manifest: &Manifest, style: Style) -> Stri
     }
     lines.extend(body(figures, &details, style));
     lines.extend(overlay_text(figures).lines().map(str::to_owned));
-    lines.extend([
-        String::new(),
-        format!("report  {}/report.html", manifest.folder),
-        format!("replay  {}", manifest.replay),
-    ]);
-    ended(&lines)
+    lines
 }
 
 /// The table, the sentences, and an explanation of both.

@@ -1,5 +1,6 @@
 //! The one or two sentences that open the report of a sweep. They quote single cells, so that they cannot contradict a table.
 
+use super::choice::Choices;
 use super::finding::{Finding, factor};
 use super::verdict::{about, each};
 use super::words::{self, few, said, value};
@@ -10,8 +11,12 @@ use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{Figure, Unit};
 use tidemark_metrics::oracle::Verdict;
 
-/// At most two sentences: which cells meet the goals, and how far apart the cells are in the first figures that differ.
+/// At most two sentences: which cells meet the goals, and how far apart the cells are in the first figures that differ. A sweep
+/// of choices has its own.
 pub fn headline(figures: &SweepFigures) -> Vec<String> {
+    if let Some(choices) = Choices::of(figures) {
+        return choices.headline();
+    }
     let mut sentences = match figures.facts.by_backend {
         true => backends(figures),
         false => goals(figures).into_iter().chain(cells(figures)).collect(),

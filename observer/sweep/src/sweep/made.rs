@@ -2,6 +2,7 @@
 
 use super::{Axis, Cell, Sample, Samples, SweepFacts, SweepFigures};
 use std::collections::BTreeMap;
+use tidemark_metrics::oracle::Oracle;
 
 pub fn facts() -> SweepFacts {
     let axis = |name: &str, cases: [&str; 2]| Axis {
@@ -64,6 +65,51 @@ pub fn stale(shares: [f64; 4]) -> SweepFigures {
 pub(crate) fn steady(stale: f64) -> BTreeMap<u64, Sample> {
     let run = |seed| (seed, Sample::made(&[("stale", stale)], &[]));
     (1..=3).map(run).collect()
+}
+
+/// Three choices, calm and with a cut. “cheap” is stale, “fresh” fails in the cut, and `<dear>` does neither.
+pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
+    let axis = |name: &str, cases: &[&str]| Axis {
+        name: name.to_owned(),
+        cases: cases.iter().map(|case| (*case).to_owned()).collect(),
+    };
+    let axes = vec![
+        axis("choice", &["<dear>", "fresh", "cheap"]),
+        axis("network", &["calm", "cut"]),
+    ];
+    let rows = [(0.0, 900.0, 1.0), (0.0, 500.0, 0.5), (0.1, 100.0, 1.0)];
+    let (mut cells, mut samples) = (Vec::new(), Vec::new());
+    for (choice, (stale, bytes, available)) in rows.into_iter().enumerate() {
+        for network in 0..2 {
+            cells.push(Cell {
+                label: format!("{} · {}", axes[0].cases[choice], axes[1].cases[network]),
+                slug: format!("{choice}-{network}"),
+                cases: vec![choice, network],
+            });
+            let values = [
+                ("stale", stale),
+                ("bytes_per_operation", bytes),
+                ("availability during cut", available),
+            ];
+            let times = [("latency_get_ok", &[bytes as u64 / 10; 9][..])];
+            let run = |seed| (seed, Sample::made(&values[..2 + network], &times));
+            samples.push((1..=3).map(run).collect());
+        }
+    }
+    let each = goals.iter().flat_map(|goal| {
+        cells.iter().map(|cell| Oracle {
+            cell: Some(cell.label.clone()),
+            goal: true,
+            ..goal.clone()
+        })
+    });
+    let facts = SweepFacts {
+        oracles: each.collect(),
+        axes,
+        cells,
+        ..facts()
+    };
+    SweepFigures::new(facts, &samples)
 }
 
 pub fn figures() -> SweepFigures {

@@ -84,10 +84,7 @@ impl Sample {
     #[must_use]
     pub fn value(&self, figure: &Figure<'_>) -> (Option<f64>, u64) {
         let times = |name| self.histogram(name).filter(|times| times.len() > 0);
-        let known = || {
-            let known = self.values.get(figure.name).copied().unwrap_or_default();
-            (known.value, known.count)
-        };
+        let known = || self.known(figure.name);
         match figure.over_seeds {
             OverSeeds::FreshAt(age) => times(T_STAR).map_or_else(known, |times| {
                 let fresh = times.through(nanoseconds(age.0));
@@ -98,6 +95,17 @@ impl Sample {
             }
             OverSeeds::Quantile(..) | OverSeeds::Mean | OverSeeds::FreshAfter(_) => known(),
         }
+    }
+
+    /// The value that the run reported under this name, and the number of observations behind it.
+    pub(super) fn known(&self, name: &str) -> (Option<f64>, u64) {
+        let known = self.values.get(name).copied().unwrap_or_default();
+        (known.value, known.count)
+    }
+
+    pub(super) fn has_phase(&self, phase: &str) -> bool {
+        let mut phases = self.values.keys().filter_map(|it| it.split_once(DURING));
+        phases.any(|(_, own)| own == phase)
     }
 
     pub(super) fn interval(&self, figure: &Figure<'_>) -> Option<(f64, f64)> {

@@ -1,0 +1,238 @@
+//! The figure of a sweep of choices: latency against staleness under the first condition, and below it a panel for each other figure,
+//! with a row for each choice and a marker for each condition. Markers differ in shape, so that the figure needs no colour.
+
+mod scale;
+mod scatter;
+
+use super::sheet::{Anchor, GRID, INK, MUTED, PAPER, SERIES, Sheet, Type};
+use scale::{Scale, heading};
+use std::f64::consts::TAU;
+use tidemark_metrics::figure::Figure;
+use tidemark_sweep::sweep::choice::Choices;
+use tidemark_sweep::sweep::words::runs;
+
+pub(super) fn applies(choices: &Choices<'_>) -> bool {
+    let is_legible =
+        choices.conditions.len() <= MOST_CONDITIONS && choices.names.len() <= MOST_ROWS;
+    is_legible && !choices.columns().is_empty()
+}
+
+pub(super) fn size(choices: &Choices<'_>) -> (u32, u32) {
+    let layout = Layout::new(choices);
+    let rows = layout.panels.len().div_ceil(ACROSS) as f64;
+    let height = layout.panels_top + rows * layout.panel_height + 26.0;
+    (WIDTH as u32, height as u32)
+}
+
+pub(super) fn draw(sheet: &mut Sheet, choices: &Choices<'_>) {
+    let layout = Layout::new(choices);
+    sheet.title(&sheet.clip(&choices.figures.facts.plan, TITLE, WIDTH - 2.0 * EDGE));
+    let mut letters = ('a'..='z').cycle();
+    let mut letter = || letters.next().unwrap_or_default();
+    let width = (WIDTH - EDGE) / layout.scatters.len().max(1) as f64;
+    for (place, pair) in layout.scatters.iter().enumerate() {
+        let left = EDGE + place as f64 * width;
+        let area = [
+            (left, layout.top),
+            (left + width - EDGE, layout.top + SCATTER),
+        ];
+        scatter::draw(sheet, choices, pair, area, letter());
+    }
+    for (place, (at, label)) in layout.legend.iter().enumerate() {
+        marker(sheet, choices, place, (at.0 + 5.0, at.1));
+        sheet.text((at.0 + 16.0, at.1), label, Anchor::Start, TEXT);
+    }
+    let names = choices.names.iter().map(|name| sheet.room(name, TEXT));
+    let names = names.fold(0.0, f64::max).min(WIDTH / 4.0) + 6.0;
+    let width = (WIDTH - EDGE - names) / layout.panels.len().clamp(1, ACROSS) as f64;
+    for (row, figures) in layout.panels.chunks(ACROSS).enumerate() {
+        let top = layout.panels_top + row as f64 * layout.panel_height + HEAD;
+        for (choice, name) in choices.names.iter().enumerate() {
+            let y = top + choice as f64 * layout.row;
+            if choice % 2 == 0 {
+                sheet.bar((EDGE - 6.0, y), (WIDTH - 8.0, y + layout.row), MUTED, 0.07);
+            }
+            let name = sheet.clip(name, TEXT, names);
+            sheet.text((EDGE, y + layout.row / 2.0), &name, Anchor::Start, TEXT);
+        }
+        for (column, figure) in figures.iter().enumerate() {
+            let left = EDGE + names + column as f64 * width;
+            let title = format!("({}) {}", letter(), heading(figure));
+            let lines = sheet.lines(&title, TEXT, width);
+            for (above, line) in lines.iter().rev().enumerate() {
+                let at = (left + 4.0, top - 13.0 - 16.0 * above as f64);
+                sheet.text(at, line, Anchor::Start, TEXT);
+            }
+            let span = (left + 12.0, left + width - 26.0);
+            panel(sheet, choices, figure, span, (top, layout.row));
+        }
+    }
+    let metrics: Vec<_> = layout.panels.iter().map(|figure| figure.name).collect();
+    let runs = runs(choices.figures, &metrics);
+    let basis = match choices.figures.facts.seeds.len() {
+        1 => format!("Only {runs}, so there are no intervals"),
+        _ => format!("Lines: 95% intervals over {runs}"),
+    };
+    let note = format!("{basis}. A missing marker means that there was nothing to measure.");
+    let at = (EDGE, f64::from(sheet.size.1) - 14.0);
+    sheet.text(at, &note, Anchor::Start, SMALL);
+}
+
+/// What goes where.
+struct Layout<'a> {
+    /// The figures on the x and the y axis of each scatter plot.
+    scatters: Vec<[Figure<'a>; 2]>,
+    panels: Vec<Figure<'a>>,
+    /// The place and the name of each condition.
+    legend: Vec<((f64, f64), String)>,
+    top: f64,
+    panels_top: f64,
+    panel_height: f64,
+    /// The height of a choice's row.
+    row: f64,
+}
+
+impl<'a> Layout<'a> {
+    fn new(choices: &Choices<'a>) -> Self {
+        let mut panels = choices.columns();
+        let is_known = |figure: &&Figure<'_>| {
+            let mut all = 0..choices.names.len();
+            all.any(|it| {
+                choices
+                    .estimate(it, &choices.conditions[0], figure.name)
+                    .is_some()
+            })
+        };
+        let known = || panels.iter().filter(is_known);
+        let staleness = known().find(|it| STALENESS.iter().any(|name| it.name.starts_with(name)));
+        let latencies = known().filter(|it| it.name.starts_with("latency_")).take(2);
+        let scatters: Vec<_> = latencies.filter_map(|y| Some([*staleness?, *y])).collect();
+        panels.retain(|figure| scatters.iter().all(|[_, y]| y != figure));
+        let top = match choices.figures.facts.plan.is_empty() {
+            true => 6.0,
+            false => 44.0,
+        };
+        let (mut x, mut y) = (EDGE, top + 14.0);
+        if !scatters.is_empty() {
+            y += SCATTER + 8.0;
+        }
+        let (ruler, mut legend) = (Sheet::new((0, 0)), Vec::new());
+        let named = choices.conditions.iter().filter(|it| !it.cases.is_empty());
+        let labels: Vec<_> = named
+            .map(|it| ruler.clip(&it.label(), TEXT, WIDTH - 4.0 * EDGE))
+            .collect();
+        let widest = labels
+            .iter()
+            .map(|it| ruler.room(it, TEXT))
+            .fold(0.0, f64::max);
+        for label in labels {
+            if x > EDGE && x + widest + 2.0 * EDGE > WIDTH {
+                (x, y) = (EDGE, y + 20.0);
+            }
+            legend.push(((x, y), label));
+            x += widest + 4.0 * EDGE;
+        }
+        let row = (STEP * choices.conditions.len() as f64 + 6.0).max(22.0);
+        Self {
+            scatters,
+            panels,
+            legend,
+            top,
+            panels_top: y + 14.0,
+            panel_height: HEAD + row * choices.names.len() as f64 + 30.0,
+            row,
+        }
+    }
+}
+
+fn panel(
+    sheet: &mut Sheet,
+    choices: &Choices<'_>,
+    figure: &Figure<'_>,
+    (left, right): (f64, f64),
+    (top, row): (f64, f64),
+) {
+    let conditions = choices.conditions.iter().enumerate();
+    let cells = conditions.flat_map(|(place, condition)| {
+        (0..choices.names.len()).filter_map(move |choice| {
+            Some((
+                choice,
+                place,
+                choices.estimate(choice, condition, figure.name)?,
+            ))
+        })
+    });
+    let cells: Vec<_> = cells.collect();
+    let values: Vec<_> = cells.iter().filter_map(|(.., found)| found.value).collect();
+    let scale = Scale::new(figure, &values, (left, right));
+    let bottom = top + row * choices.names.len() as f64;
+    for (x, name) in scale.ticks() {
+        sheet.line(&[(x, top), (x, bottom)], GRID, 1.0);
+        sheet.text((x, bottom + 13.0), &name, Anchor::Middle, SMALL);
+    }
+    for (from, until) in scale.stretches() {
+        sheet.line(&[(from, bottom), (until, bottom)], MUTED, 1.0);
+    }
+    let middle = (choices.conditions.len() - 1) as f64 / 2.0;
+    for (choice, condition, found) in cells {
+        let y = top + (choice as f64 + 0.5) * row + (condition as f64 - middle) * STEP;
+        if let Some((low, high)) = scale.interval(found) {
+            sheet.line(&[(low, y), (high, y)], MUTED, 1.0);
+        }
+        let x = scale.at(found.value.unwrap_or_default());
+        marker(sheet, choices, condition, (x, y));
+    }
+}
+
+/// Draws the marker of a condition. If the last axis has two cases, they share a shape, and the second is hollow.
+fn marker(sheet: &mut Sheet, choices: &Choices<'_>, condition: usize, at: (f64, f64)) {
+    let all = &choices.conditions;
+    let last = |place: usize| all.get(place).and_then(|it| it.cases.last());
+    let is_paired = all.len() > SHAPES.len() || all.len() > 2 && last(0) == last(2);
+    let (shape, is_hollow) = match is_paired {
+        true => (condition / 2, condition % 2 == 1),
+        false => (condition, false),
+    };
+    let (corners, turn, radius) = SHAPES[shape];
+    let outline = |radius: f64| -> Vec<_> {
+        let angles =
+            (0..corners).map(|corner| TAU * (f64::from(corner) / f64::from(corners) + turn));
+        angles
+            .map(|angle| (at.0 + radius * angle.sin(), at.1 - radius * angle.cos()))
+            .collect()
+    };
+    sheet.area(&outline(radius), SERIES[shape], 1.0);
+    if is_hollow {
+        sheet.area(&outline(radius * 0.6), PAPER, 1.0);
+    }
+}
+
+/// The corners of a marker, the part of a full turn by which it is rotated, and its radius: circle, triangle, square, diamond.
+const SHAPES: [(u32, f64, f64); 4] = [
+    (16, 0.0, 3.9),
+    (3, 0.0, 5.4),
+    (4, 0.125, 4.8),
+    (4, 0.0, 4.8),
+];
+const STALENESS: [&str; 4] = ["stale", "t_staleness", "visible_", "remote_visible_"];
+const WIDTH: f64 = 900.0;
+const EDGE: f64 = 16.0;
+/// The height of a scatter plot with its headings.
+const SCATTER: f64 = 280.0;
+/// The height of a panel's heading.
+const HEAD: f64 = 42.0;
+/// How far apart the markers in a row are.
+const STEP: f64 = 6.5;
+/// The most panels side by side.
+const ACROSS: usize = 4;
+const MOST_CONDITIONS: usize = 2 * SHAPES.len();
+const MOST_ROWS: usize = 24;
+const TEXT: Type = Type::label(INK);
+const SMALL: Type = Type {
+    size: 15.0,
+    ..Type::label(MUTED)
+};
+const TITLE: Type = Type {
+    size: 21.0,
+    ..TEXT.bold()
+};

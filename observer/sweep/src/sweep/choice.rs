@@ -1,0 +1,142 @@
+//! Sweeps with an axis named `choice`. Its cases are alternatives, of which the user picks one. The other axes are the conditions
+//! that this one has to cope with.
+
+mod findings;
+mod goals;
+
+pub(super) use goals::adapt;
+pub use goals::{Requirement, Standing};
+
+use super::{SweepFacts, SweepFigures};
+use std::collections::BTreeMap;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::Figure;
+
+/// The cells of a sweep, by choice and by condition.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Choices<'a> {
+    pub figures: &'a SweepFigures,
+    /// The names of the choices, in the order of the plan.
+    pub names: &'a [String],
+    /// There is at least one. The first is the baseline.
+    pub conditions: Vec<Condition<'a>>,
+}
+
+/// A combination of one case from each of the other axes.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Condition<'a> {
+    /// The names of its cases; empty if the sweep has no other axis.
+    pub cases: Vec<&'a str>,
+    /// The cell of each choice.
+    cells: Vec<usize>,
+}
+
+impl<'a> Choices<'a> {
+    /// `None` if the sweep has no axis of this name, lacks cells, or compares back-ends or stored results.
+    #[must_use]
+    pub fn of(figures: &'a SweepFigures) -> Option<Self> {
+        let facts = &figures.facts;
+        let axis = axis(facts)?;
+        let mut found: BTreeMap<Vec<usize>, Condition<'a>> = BTreeMap::new();
+        for (place, cell) in facts.cells.iter().enumerate() {
+            let others = cell.cases.iter().copied().enumerate();
+            let others = others.filter(|(other, _)| *other != axis);
+            let key = others.clone().map(|(_, case)| case).collect();
+            let names = others.map(|(other, case)| facts.axes[other].cases[case].as_str());
+            let condition = found.entry(key).or_insert_with(|| Condition {
+                cases: names.collect(),
+                cells: Vec::new(),
+            });
+            condition.cells.push(place);
+        }
+        let names = facts.axes[axis].cases.as_slice();
+        let conditions: Vec<_> = found.into_values().collect();
+        let is_whole = conditions.iter().all(|it| it.cells.len() == names.len());
+        (is_whole && !conditions.is_empty()).then_some(Self {
+            figures,
+            names,
+            conditions,
+        })
+    }
+
+    /// The figures to show: those that the plan asks about, or else the usual ones. The cost is always among them.
+    #[must_use]
+    pub fn columns(&self) -> Vec<Figure<'a>> {
+        let mut columns = self.figures.facts.asked();
+        if self.figures.facts.report.is_empty() {
+            columns.splice(..0, USUAL.into_iter().filter_map(Figure::named));
+        }
+        columns.extend(Figure::named(COST));
+        let mut shown: Vec<Figure<'a>> = Vec::new();
+        for figure in columns {
+            if self.figures.has(figure.name) && !shown.contains(&figure) {
+                shown.push(figure);
+            }
+        }
+        shown
+    }
+
+    /// The figure of a choice under a condition; `None` if it has no value.
+    #[must_use]
+    pub fn estimate(
+        &self,
+        choice: usize,
+        condition: &Condition<'_>,
+        metric: &str,
+    ) -> Option<&'a Estimate> {
+        let found = self.figures.figure(condition.cells[choice], metric);
+        found.filter(|found| found.value.is_some())
+    }
+
+    /// The opening sentences of a report: which choice is the cheapest that meets the goals, or else how far apart the choices are.
+    #[must_use]
+    pub fn headline(&self) -> Vec<String> {
+        match self.standings() {
+            standings if standings.is_empty() => self.ranges(),
+            standings => self.recommendation(&standings),
+        }
+    }
+}
+
+impl Condition<'_> {
+    /// The names of its cases, joined as in the name of a cell.
+    #[must_use]
+    pub fn label(&self) -> String {
+        self.cases.join(" · ")
+    }
+
+    /// Its name for the end of a sentence, after a space; empty if it has none.
+    fn aside(&self) -> String {
+        match self.cases.is_empty() {
+            true => String::new(),
+            false => format!(" under “{}”", self.label()),
+        }
+    }
+}
+
+/// The place of the axis of choices.
+fn axis(facts: &SweepFacts) -> Option<usize> {
+    let found = facts.axes.iter().position(|axis| axis.name == AXIS);
+    found.filter(|_| !facts.independent && !facts.by_backend)
+}
+
+/// Joins words as in a sentence: "a, b and c".
+fn listed(words: &[String]) -> String {
+    match words.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => words.concat(),
+    }
+}
+
+const AXIS: &str = "choice";
+/// The figure that says which choice is cheaper.
+const COST: &str = "bytes_per_operation";
+const USUAL: [&str; 5] = [
+    "latency_get_ok_p50_ms",
+    "latency_put_ok_p50_ms",
+    "stale",
+    "t_staleness_p99_ms",
+    "availability",
+];

@@ -1,0 +1,294 @@
+//! Which choices meet the goals, and which of them is the cheapest.
+//!
+//! A choice meets a goal if it does so under every condition that the goal is about. The cheapest choice is the one that sends the
+//! fewest bytes per operation under the first condition. Later conditions have faults, in which a choice saves bytes by failing.
+
+use super::{COST, Choices, Condition, axis, listed};
+use crate::sweep::words::{expected, value};
+use crate::sweep::{Sample, Samples, SweepFigures};
+use std::collections::BTreeMap;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::DURING;
+use tidemark_metrics::oracle::{Checked, Oracle, Verdict};
+
+/// A goal, with the worst result of each choice.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Requirement<'a> {
+    /// The goal in words, with the cases that it is limited to.
+    pub words: String,
+    /// For each choice, its worst condition; `None` if the goal is not about this choice.
+    pub worst: Vec<Option<&'a Checked>>,
+}
+
+/// How a choice does on all its goals together.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Standing<'a> {
+    /// The place of the choice.
+    pub choice: usize,
+    pub verdict: Verdict,
+    /// Bytes per operation under the first condition; `None` if they were not recorded.
+    pub cost: Option<&'a Estimate>,
+}
+
+impl<'a> Choices<'a> {
+    /// Each goal once, in the order of the plan.
+    #[must_use]
+    pub fn requirements(&self) -> Vec<Requirement<'a>> {
+        let mut goals: Vec<Oracle> = Vec::new();
+        for checked in self.figures.oracles.iter().filter(|it| it.oracle.goal) {
+            let goal = anywhere(&checked.oracle);
+            if !goals.contains(&goal) {
+                goals.push(goal);
+            }
+        }
+        goals.iter().map(|goal| self.requirement(goal)).collect()
+    }
+
+    /// The choices that have goals, the cheapest first.
+    #[must_use]
+    pub fn standings(&self) -> Vec<Standing<'a>> {
+        let requirements = self.requirements();
+        let standings = (0..self.names.len()).filter_map(|choice| {
+            let worst = requirements.iter().filter_map(|goal| goal.worst[choice]);
+            Some(Standing {
+                choice,
+                verdict: worst.map(|it| it.verdict).max_by_key(|it| severity(*it))?,
+                cost: self.estimate(choice, &self.conditions[0], COST),
+            })
+        });
+        let mut standings: Vec<_> = standings.collect();
+        let cost = |it: &Standing<'_>| it.cost.and_then(|it| it.value).unwrap_or(f64::INFINITY);
+        standings.sort_by(|one, other| cost(one).total_cmp(&cost(other)));
+        standings
+    }
+
+    /// Says what "cheapest" means.
+    #[must_use]
+    pub fn cost_in_words(&self) -> String {
+        format!("bytes per operation{}", self.conditions[0].aside())
+    }
+
+    pub(super) fn recommendation(&self, standings: &[Standing<'_>]) -> Vec<String> {
+        let with = |verdict| standings.iter().filter(move |it| it.verdict == verdict);
+        let name = |it: &Standing<'_>| format!("“{}”", self.names[it.choice]);
+        let priced = |it: &Standing<'_>| match it.cost {
+            Some(cost) => format!("{} ({})", name(it), value(cost)),
+            None => name(it),
+        };
+        let met: Vec<_> = with(Verdict::Holds).collect();
+        let open: Vec<_> = with(Verdict::Unknown).map(name).collect();
+        let meets = match open.is_empty() {
+            true => "meets",
+            false => "was shown to meet",
+        };
+        let mut sentences = match met[..] {
+            [] => vec![format!("No choice {meets} all goals.")],
+            [only] => vec![format!("Only {} {meets} all goals.", name(only))],
+            _ if met.iter().any(|it| it.cost.is_none()) => {
+                let names: Vec<_> = met.iter().map(|it| name(it)).collect();
+                vec![
+                    format!("{} meet all goals.", listed(&names)),
+                    "They cannot be ranked, because their bytes per operation were not recorded."
+                        .to_owned(),
+                ]
+            }
+            [first, second, ..] => {
+                let all: Vec<_> = met.iter().map(|it| priced(it)).collect();
+                let mut sentences = vec![
+                    format!(
+                        "{} is the cheapest choice that {meets} all goals.",
+                        name(first)
+                    ),
+                    format!(
+                        "By {}, the order is {}.",
+                        self.cost_in_words(),
+                        listed(&all)
+                    ),
+                ];
+                if !is_clearly_cheaper(first, second) {
+                    let [first, second] = [first, second].map(name);
+                    sentences.push(format!("The lead of {first} over {second} may be chance."));
+                }
+                sentences
+            }
+        };
+        if !open.is_empty() {
+            sentences.push(format!("The runs are inconclusive for {}.", listed(&open)));
+        }
+        sentences
+    }
+
+    fn requirement(&self, goal: &Oracle) -> Requirement<'a> {
+        let figures = self.figures;
+        let all = figures.oracles.iter();
+        let all: Vec<_> = all.filter(|it| anywhere(&it.oracle) == *goal).collect();
+        let under = |choice: usize, condition: &Condition<'_>| {
+            let label = &figures.facts.cells[condition.cells[choice]].label;
+            let mut all = all.iter().copied();
+            all.find(|it| it.oracle.cell.as_ref() == Some(label))
+        };
+        let choices = 0..self.names.len();
+        let worst = choices.clone().map(|choice| {
+            let own = self.conditions.iter().filter_map(|it| under(choice, it));
+            own.max_by(|one, other| {
+                let by_verdict = severity(one.verdict).cmp(&severity(other.verdict));
+                by_verdict.then(excess(one).total_cmp(&excess(other)))
+            })
+        });
+        let is_covered = |it: &&Condition<'_>| choices.clone().any(|of| under(of, it).is_some());
+        let covered: Vec<_> = self.conditions.iter().filter(is_covered).collect();
+        Requirement {
+            words: expected(goal) + &self.scope(&covered),
+            worst: worst.collect(),
+        }
+    }
+
+    /// Names these conditions by the cases that they share, or one by one. Empty if they are all.
+    fn scope(&self, covered: &[&Condition<'_>]) -> String {
+        let Some(first) = covered
+            .first()
+            .filter(|_| covered.len() < self.conditions.len())
+        else {
+            return String::new();
+        };
+        let shared = first.cases.iter().copied();
+        let shared: Vec<_> = shared
+            .filter(|case| covered.iter().all(|it| it.cases.contains(case)))
+            .collect();
+        let has_them = |it: &&Condition<'_>| shared.iter().all(|case| it.cases.contains(case));
+        if self.conditions.iter().filter(has_them).count() == covered.len() {
+            return format!(" when {}", shared.join(" · "));
+        }
+        let labels: Vec<_> = covered.iter().map(|it| it.label()).collect();
+        format!(" when {}", labels.join(" or "))
+    }
+}
+
+/// Adapts the goals of a sweep of choices to cells that cannot have their figure.
+///
+/// A goal about a phase or a side of a partition does not apply to cells without that fault, if any cell of the goal has it. A limit on
+/// t-staleness is met if no read was stale.
+pub(in crate::sweep) fn adapt(figures: &mut SweepFigures, samples: &Samples) {
+    if axis(&figures.facts).is_none() {
+        return;
+    }
+    let runs = |goal: &Oracle| {
+        let mut cells = figures.facts.cells.iter().zip(samples);
+        let found = cells.find(|(cell, _)| goal.cell.as_ref() == Some(&cell.label));
+        found.map(|(_, runs)| runs).filter(|runs| !runs.is_empty())
+    };
+    let has_fault = |goal: &Oracle| runs(goal).map(|runs| has_fault(&goal.metric, runs));
+    let is_idle = |goal: &Oracle| {
+        let mut alike = figures.facts.oracles.iter();
+        has_fault(goal) == Some(false)
+            && alike.any(|it| anywhere(it) == anywhere(goal) && has_fault(it) == Some(true))
+    };
+    let mut checked = std::mem::take(&mut figures.oracles);
+    checked.retain(|it| !(it.oracle.goal && is_idle(&it.oracle)));
+    for one in checked.iter_mut().filter(|it| it.oracle.goal) {
+        let Some(phase) = one.oracle.metric.strip_prefix(T_STALENESS) else {
+            continue;
+        };
+        let stale = format!("stale{phase}");
+        let is_fresh = |run: &Sample| run.known(&stale).0 == Some(0.0);
+        let is_fresh = runs(&one.oracle).is_some_and(|runs| runs.values().all(is_fresh));
+        if is_fresh && one.oracle.at_least.is_none() {
+            one.verdict = Verdict::Holds;
+        }
+    }
+    figures.oracles = checked;
+}
+
+/// Whether any run has the fault that a figure is about; true if it is about none.
+fn has_fault(metric: &str, runs: &BTreeMap<u64, Sample>) -> bool {
+    let mut runs = runs.values();
+    match metric.split_once(DURING) {
+        Some((_, phase)) => runs.any(|run| run.has_phase(phase)),
+        None if metric.starts_with("side_") => {
+            runs.any(|run| SIDES.iter().any(|side| run.known(side).1 > 0))
+        }
+        None => true,
+    }
+}
+
+fn anywhere(goal: &Oracle) -> Oracle {
+    Oracle {
+        cell: None,
+        ..goal.clone()
+    }
+}
+
+fn severity(verdict: Verdict) -> u8 {
+    match verdict {
+        Verdict::Holds => 0,
+        Verdict::Unknown => 1,
+        Verdict::Fails => 2,
+    }
+}
+
+/// How far the figure is beyond its bounds; below 0 if it is within them.
+fn excess(checked: &Checked) -> f64 {
+    let (goal, found) = (&checked.oracle, checked.measured.value);
+    let above = found.zip(goal.at_most).map(|(found, most)| found - most);
+    let below = found.zip(goal.at_least).map(|(found, least)| least - found);
+    above.into_iter().chain(below).fold(f64::MIN, f64::max)
+}
+
+/// Whether the intervals of two costs are apart.
+fn is_clearly_cheaper(one: &Standing<'_>, other: &Standing<'_>) -> bool {
+    let high = one.cost.and_then(|cost| cost.high);
+    let low = other.cost.and_then(|cost| cost.low);
+    high.zip(low).is_some_and(|(high, low)| high < low)
+}
+
+const T_STALENESS: &str = "t_staleness_p99_ms";
+const SIDES: [&str; 2] = ["side_1_available", "side_2_available"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sweep::made;
+
+    fn said(goals: &[(&str, Option<f64>, Option<f64>)]) -> String {
+        let goals = goals.iter().map(|(metric, at_least, at_most)| Oracle {
+            metric: (*metric).to_owned(),
+            at_least: *at_least,
+            at_most: *at_most,
+            ..Oracle::default()
+        });
+        let figures = made::choices(goals.collect());
+        let choices = Choices::of(&figures).expect("it has the axis");
+        choices.headline().join(" ")
+    }
+
+    /// If this fails, a report recommends a choice that misses a goal, or a dearer one than needed.
+    #[test]
+    fn the_cheapest_choice_that_meets_every_goal_is_named() {
+        let fresh = ("stale", None, Some(0.0));
+        let up = ("availability during cut", Some(0.9), None);
+        assert_eq!(
+            said(&[fresh]),
+            "“fresh” is the cheapest choice that meets all goals. By bytes per operation under “calm”, the order is \
+             “fresh” (500) and “<dear>” (900)."
+        );
+        assert!(said(&[up]).starts_with("“cheap” is the cheapest"));
+        assert_eq!(said(&[fresh, up]), "Only “<dear>” meets all goals.");
+        let small = ("bytes_per_operation", None, Some(600.0));
+        assert_eq!(said(&[fresh, up, small]), "No choice meets all goals.");
+    }
+
+    /// If this fails, a goal that could not be judged counts as met or as missed, or a choice is blamed for having no stale read.
+    #[test]
+    fn a_goal_without_a_value_is_met_only_if_nothing_could_miss_it() {
+        let nowhere = ("availability during a storm", Some(0.9), None);
+        assert!(said(&[nowhere]).starts_with("No choice was shown to meet all goals."));
+        let said = said(&[(T_STALENESS, None, Some(5.0))]);
+        assert!(
+            said.starts_with("“fresh” is the cheapest choice that was shown"),
+            "{said}"
+        );
+        assert!(said.ends_with("inconclusive for “cheap”."), "{said}");
+    }
+}
