@@ -27,6 +27,8 @@ const PLANS: &[(&str, &str)] = plans![
     "visibility",
     "base-matrix",
     "dynamo",
+    "spectrum",
+    "spectrum-parity",
     "pbs",
     "detection",
     "durability",

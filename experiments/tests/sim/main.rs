@@ -22,6 +22,7 @@ mod replays;
 mod scripts;
 mod site_faults;
 mod site_figures;
+mod spectrum;
 mod sweeps;
 mod updates;
 mod wars;

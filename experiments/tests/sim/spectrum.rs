@@ -1,0 +1,98 @@
+//! The plan `spectrum`, and what a sweep of choices says about goals.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "a test: what cannot be unwrapped fails it"
+)]
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use tidemark::plan::Draft;
+
+/// The exit code, and what was printed with single spaces between its words.
+fn tidemark(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tidemark"));
+    let output = command
+        .current_dir(folder)
+        .args(arguments)
+        .output()
+        .unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let words: Vec<_> = text.split_whitespace().collect();
+    (output.status.code(), words.join(" "))
+}
+
+/// If this fails, a level behaves against theory, goals name the wrong level, or stored results give another report.
+#[test]
+fn the_levels_do_what_theory_expects_and_goals_choose_among_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let (code, said) = tidemark(folder, &["run", "spectrum", "--seeds", "1"]);
+    assert_eq!(code, Some(0), "{said}");
+    let oracles = Draft::read("spectrum", &[])
+        .unwrap()
+        .sweep("sim")
+        .unwrap()
+        .oracles
+        .len();
+    assert!(
+        said.contains(&format!("{oracles} of {oracles} expectations held")),
+        "{said}"
+    );
+
+    let latest = folder.join("results/latest").canonicalize().unwrap();
+    let files =
+        || ["report.html", "plots/choices.svg"].map(|it| fs::read(latest.join(it)).unwrap());
+    let before = files();
+    let causal = "effect_before_cause <= 0";
+    for (goals, expected, answer) in [
+        (
+            [causal, "side_1_available >= 100% when clients stay"],
+            0,
+            "Only “causal” meets",
+        ),
+        ([causal, "side_1_available >= 100%"], 9, "No choice meets"),
+        (
+            ["stale <= 0", "t-staleness p99 <= 1s"],
+            0,
+            "is the cheapest choice",
+        ),
+        (
+            [causal, "stale <= 0 when clients fly"],
+            3,
+            "no cell has that name",
+        ),
+    ] {
+        let (code, said) = tidemark(folder, &["observe", "--goal", goals[0], "--goal", goals[1]]);
+        assert_eq!(code, Some(expected), "{said}");
+        assert!(said.contains(answer), "{answer:?} is not in {said}");
+    }
+    assert!(files() == before, "other goals changed the stored report");
+
+    // The report names its folder as it was given.
+    let stored = format!("results/spectrum/{}", latest.file_name().unwrap().display());
+    let (_, again) = tidemark(folder, &["observe", &stored]);
+    let table = |said: &str| said.split(" report results").next().unwrap().to_owned();
+    assert_eq!(table(&again), table(&said));
+    assert!(files() == before, "the stored results give another report");
+}
+
+/// If this fails, a goal or an oracle that names a case is checked in cells without that case.
+#[test]
+fn a_case_stands_for_all_cells_that_have_it() {
+    let goal = r#"goal=[{ cell = "calm · quorum", metric = "stale", at_most = 0 }]"#;
+    let draft = Draft::read("spectrum", &[goal.to_owned()]).unwrap();
+    let goals = draft.sweep("sim").unwrap().oracles.into_iter();
+    let cells: Vec<_> = goals
+        .filter(|it| it.goal)
+        .filter_map(|it| it.cell)
+        .collect();
+    assert_eq!(
+        cells,
+        [
+            "quorum · calm · clients stay",
+            "quorum · calm · clients move"
+        ]
+    );
+}
