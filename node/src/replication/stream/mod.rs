@@ -29,7 +29,7 @@ use crate::seat::Seat;
 use crate::session::{Marks, Tokens};
 use crate::versioning::Versioning;
 use outbox::Outbox;
-use past::{ByTime, Past};
+use past::{ByTime, Past, packed, unpacked};
 use records::{UNSENT, UNSHOWN};
 use serve::Open;
 use std::collections::BTreeMap;
@@ -177,7 +177,7 @@ impl Streams {
                 stream: Some(news), ..
             }) if member.is_near => {
                 member.has.resize(self.received.len(), 0);
-                for (has, now) in member.has.iter_mut().zip(news.received) {
+                for (has, now) in member.has.iter_mut().zip(unpacked(news.received)) {
                     *has = now.max(*has);
                 }
             }
@@ -216,7 +216,7 @@ impl Streams {
         for member in self.members.iter_mut().filter(|it| it.id != id) {
             let stream = match member.is_near {
                 true => tells.then(|| Stream {
-                    received: self.durable.clone(),
+                    received: packed(&self.durable),
                     ..Stream::default()
                 }),
                 false => member.outbox.next((now, complete_at), news, &self.options),

@@ -31,13 +31,14 @@ impl Past {
         while !clock.is_empty() {
             numbers.push(decode_varint(&mut clock).ok()?);
         }
+        let numbers = unpacked(numbers);
         Some(Self { time, numbers })
     }
 
     pub(super) fn clock(&self) -> Bytes {
         let mut clock = self.time.to_be_bytes().to_vec();
-        for number in &self.numbers {
-            encode_varint(*number, &mut clock);
+        for number in packed(&self.numbers) {
+            encode_varint(number, &mut clock);
         }
         clock.into()
     }
@@ -53,6 +54,31 @@ impl Past {
         self.numbers.resize(self.numbers.len().max(node + 1), 0);
         self.numbers[node] = self.numbers[node].max(number);
     }
+}
+
+/// The numbers of all nodes begin near the wall time, so each is sent as its distance from the one before. 0 stays 0.
+pub(super) fn packed(numbers: &[u64]) -> Vec<u64> {
+    let mut last = 0;
+    let pack = |number: &u64| {
+        if *number == 0 {
+            return 0;
+        }
+        let step = number
+            .wrapping_sub(std::mem::replace(&mut last, *number))
+            .cast_signed();
+        ((step << 1) ^ (step >> 63)).cast_unsigned().wrapping_add(1)
+    };
+    numbers.iter().map(pack).collect()
+}
+
+pub(super) fn unpacked(mut numbers: Vec<u64>) -> Vec<u64> {
+    let mut last = 0_u64;
+    for number in numbers.iter_mut().filter(|number| **number != 0) {
+        let step = *number - 1;
+        last = last.wrapping_add((step >> 1) ^ (step & 1).wrapping_neg());
+        *number = last;
+    }
+    numbers
 }
 
 /// The version with the latest timestamp wins. A retry has the timestamp and the operation of its original, so it changes no order.
@@ -97,4 +123,18 @@ impl Versioning for ByTime {
 fn rank(version: &StoredVersion) -> (Option<&[u8]>, u64, &[u8], &Option<Bytes>) {
     let clock = &version.clock;
     (clock.get(..8), version.operation, clock, &version.value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, the clocks in data folders and tokens have changed their format.
+    #[test]
+    fn a_clock_has_its_time_and_the_distances_of_its_numbers() {
+        let numbers = vec![300, 0, 301, 299];
+        let past = Past { time: 7, numbers };
+        assert_eq!(past.clock()[..], [0, 0, 0, 0, 0, 0, 0, 7, 0xd9, 4, 0, 3, 4]);
+        assert_eq!(Past::read(&past.clock()), Some(past));
+    }
 }
