@@ -5,6 +5,7 @@ use anyhow::anyhow;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use tidemark_fuzz::fuzz::hunt::hunt_levels;
 use tidemark_fuzz::fuzz::{Found, Request, hunt};
 use tidemark_proto::span::Span;
 use tidemark_runner::fuzz_shards::hunt_shard;
@@ -23,6 +24,9 @@ pub(super) struct Arguments {
     /// Generate only plans with a replicated log (raft or harpoon). By default, one plan in five has one.
     #[arg(long, conflicts_with = "plan")]
     logs: bool,
+    /// Generate only plans with a consistency level: quorums by site, sessions, causal or bounded. By default, two in five have one.
+    #[arg(long, conflicts_with_all = ["plan", "logs", "shard"])]
+    pub(super) levels: bool,
     /// Number of seeds to try; by default 1,000, or as many as fit into `--time`.
     #[arg(long)]
     seeds: Option<u64>,
@@ -79,6 +83,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             (Some(shards), corpus, found)
         }
         None => {
+            let hunt = if arguments.levels { hunt_levels } else { hunt };
             let (corpus, found) = hunt(&arguments.request(), &progress)?;
             (None, corpus, found)
         }

@@ -175,6 +175,12 @@ fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<Prepared> {
     if arguments.shard.is_some() {
         return Err(anyhow!(OWN_SHARDS)).class(Class::Usage);
     }
+    if arguments.levels {
+        return Err(anyhow!(
+            "a search with --levels cannot be split; leave it out"
+        ))
+        .class(Class::Usage);
+    }
     if arguments.time.is_some() {
         return Err(anyhow!(
             "a search that is limited by --time cannot be split; use --seeds"

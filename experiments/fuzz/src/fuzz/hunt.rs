@@ -76,7 +76,25 @@ impl Found {
 /// Tries seeds until none is left, the time is over, or it is asked to stop. Returns everything that was tried so far, and what was
 /// found this time.
 pub fn hunt(request: &Request, progress: &Progress) -> anyhow::Result<(Corpus, Vec<Found>)> {
-    let subject = Subject::of(request)?;
+    hunt_among(Subject::of(request)?, request, progress)
+}
+
+/// The same with only plans that have a consistency level.
+#[doc(hidden)]
+pub fn hunt_levels(request: &Request, progress: &Progress) -> anyhow::Result<(Corpus, Vec<Found>)> {
+    let subject = Subject {
+        name: "levels".to_owned(),
+        base: Some(Base::Level),
+        ..Subject::of(request)?
+    };
+    hunt_among(subject, request, progress)
+}
+
+fn hunt_among(
+    subject: Subject,
+    request: &Request,
+    progress: &Progress,
+) -> anyhow::Result<(Corpus, Vec<Found>)> {
     let folder = SearchDir::open(&request.out, &subject.name).class(Class::File)?;
     let corpus = folder.corpus().class(Class::File)?;
     search(request, progress, subject, (folder, corpus))

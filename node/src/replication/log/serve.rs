@@ -217,7 +217,8 @@ impl Group {
             }
             None => written(context, requester, &LogWrite::default()),
         };
-        let token = self.token(shared, &key, index);
+        // A write that is compacted has the index 0.
+        let token = self.token(shared, &key, index.max(self.journal.base_index()));
         shared.replies.push((requester, reply, token));
     }
 
