@@ -65,8 +65,8 @@ pub trait Replication: Send {
     /// The lowest roll number under which an in-flight write started; `None` if no write is in flight.
     fn oldest_write(&self) -> Option<u64>;
 
-    /// How many nodes a membership change may leave behind without causing stale reads. These nodes must be too few to form a read quorum
-    /// or a write quorum on their own.
+    /// How many nodes a membership change may leave behind without losing writes or causing stale reads. These nodes must be too few to
+    /// form a write quorum on their own, or a read quorum if quorums overlap.
     fn may_leave_behind(&self) -> usize;
 
     /// Handles a client's request.

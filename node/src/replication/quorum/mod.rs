@@ -338,8 +338,9 @@ impl Replication for Coordinator {
         if matches!(self.options.w, Some(Level::LocalQuorum | Level::EachQuorum)) {
             return 0;
         }
-        // If quorums need not overlap, there is no guarantee to preserve.
-        if r + w > n { r.min(w) - 1 } else { usize::MAX }
+        // A node that is left behind drops its old keys without handing them over, so no write may rest on such nodes alone.
+        let quorum = if r + w > n { r.min(w) } else { w };
+        quorum.checked_sub(1).unwrap_or(usize::MAX)
     }
 
     fn oldest_write(&self) -> Option<u64> {
