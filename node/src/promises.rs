@@ -79,7 +79,7 @@ impl LevelPromise {
                 "after writes at each-quorum, reads at local-quorum are never stale, unless a replica loses its storage"
             }
             Self::Session => {
-                "for each key in its token, a session reads its own writes and never goes back, and its writes follow its reads and each other, unless last-write stamps a retry again or a host of a log loses its storage"
+                "for each key in its token, a session reads its own writes and never goes back, and its writes follow its reads and each other, unless last-write stamps a retry again, a disk flips bits, or a host of a log loses its storage"
             }
             Self::Causal => {
                 "no session sees an effect before its cause, and all agree on the order of writes, unless a node loses its storage"

@@ -290,9 +290,9 @@ mod tests {
     /// If this fails, most plans with options that depend on each other are refused, and some of their values are never tried.
     #[test]
     fn options_that_depend_on_each_other_are_drawn_together() {
-        let drawn = (400..500).filter_map(|seed| draw(seed, None).ok());
+        let drawn = (400..900).filter_map(|seed| draw(seed, None).ok());
         let plans: Vec<Plan> = drawn.map(|(_, plan)| plan).collect();
-        assert!(plans.len() > 97, "only {} of 100 seeds", plans.len());
+        assert!(plans.len() > 485, "only {} of 500 seeds", plans.len());
         let is_patient = |plan: &Plan| {
             let detector = plan.membership.options.get("detector");
             let silence = detector.and_then(|detector| detector["dead_after"].as_str());

@@ -178,7 +178,7 @@ impl Ancestry {
             let until = self.writes[place].returned;
             let key = &self.writes[place].key;
             for (other, written) in self.writes.iter().enumerate() {
-                if other != place && written.key == *key && written.invoked < until {
+                if other != place && written.key == *key && written.invoked <= until {
                     past.perhaps.insert(written.number);
                 }
             }
@@ -199,7 +199,7 @@ impl Ancestry {
         if operation.kind == Kind::Get {
             for place in &self.deletes {
                 let written = &self.writes[*place];
-                if written.key == operation.key && written.invoked < operation.returned {
+                if written.key == operation.key && written.invoked <= operation.returned {
                     covered.perhaps.insert(written.number);
                     covered.perhaps.join(&written.past.perhaps);
                 }

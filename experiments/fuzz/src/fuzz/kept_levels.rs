@@ -5,6 +5,7 @@ use super::findings::{Record, Records};
 use super::promised::{deletes, garbles_calls, has, loses_storage, loses_writes};
 use super::trial::Trial;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tidemark_metrics::judge::{Guarantee, Judge, Lookahead, View};
 use tidemark_node::promises::{LevelPromise, level_promises};
 use tidemark_node::sites::Sites;
@@ -37,7 +38,8 @@ fn obstacle(trial: &Trial<'_>, promise: LevelPromise, has_forgotten: bool) -> Op
     let is_session = promise == LevelPromise::Session;
     let keys: BTreeSet<_> = operations(trial).map(|it| &it.key).collect();
     let is_lost = match promise {
-        LevelPromise::Session if quorums.is_some() => false,
+        // A replica whose copy is damaged forgets its counter, and may give a second write the same dot.
+        LevelPromise::Session if quorums.is_some() => has(plan, &["bit_rot"]),
         LevelPromise::Session | LevelPromise::Bounded if plan.log().is_some() => {
             loses_writes(trial)
         }
@@ -114,11 +116,24 @@ fn record(trial: &Trial<'_>, promise: LevelPromise) -> Record {
             let Span(bound) = bound
                 .and_then(|it| it.parse().ok())
                 .expect("the promise has a bound");
+            let all: BTreeMap<_, _> = operations(trial).map(|it| (it.id, it)).collect();
             judged(trial, |judge, read| {
+                let ends = read
+                    .versions
+                    .iter()
+                    .filter_map(|it| Some(all.get(it)?.returned));
+                let tied_until = ends
+                    .max()
+                    .filter(|_| plan.log().is_none())
+                    .map(|end| end + TIE);
+                let is_tied = |write| {
+                    all.get(write)
+                        .is_some_and(|it| Some(it.invoked) < tied_until)
+                };
                 let (write, at) = judge
                     .missed()
                     .iter()
-                    .find(|(_, at)| *at + bound < read.invoked)?;
+                    .find(|(write, at)| *at + bound < read.invoked && !is_tied(write))?;
                 Some(format!(
                     "{} missed {write}, which had completed {} before",
                     read.id,
@@ -181,3 +196,6 @@ fn operations<'a>(trial: &'a Trial<'_>) -> impl Iterator<Item = &'a Operation> {
         _ => None,
     })
 }
+
+/// Timestamps do not order writes that are closer than this: several writes in one instant are stamped a nanosecond apart.
+const TIE: Duration = Duration::from_nanos(100);
