@@ -1,0 +1,303 @@
+"""The folder of a run or a sweep: its tables, plots and report."""
+
+from __future__ import annotations
+
+import html
+import json
+import os
+import re
+from collections.abc import Iterator
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from . import axes, plots, tables
+from .errors import FileError, UsageError
+from .plots import Plot
+
+if TYPE_CHECKING:
+    import polars as pl
+
+
+class Result:
+    """A run or a sweep. A notebook shows its findings and its main plot.
+
+    In the frames of a sweep, each axis is a column after `cell`.
+    """
+
+    def __init__(self, path: Path) -> None:
+        """Reads the manifest in exactly this folder. `tidemark.open` also searches."""
+        self.path = path.resolve()
+        """The folder. It stays the same when the link `latest` moves on."""
+        self.manifest = _json(self.path / "manifest.json")
+        """The plan with all defaults, the version, and the command for a replay."""
+        if "plan_toml" not in self.manifest:
+            raise FileError(f"{path} is neither a run nor a sweep")
+        if (found := self.manifest.get("format", _FORMAT)) > _FORMAT:
+            raise FileError(
+                f"{path} has files of format {found}, but this version reads formats "
+                f"up to {_FORMAT}; use a newer version"
+            )
+
+    @property
+    def is_sweep(self) -> bool:
+        """Whether it has several runs, or could have."""
+        return "sweep" in self.manifest
+
+    @property
+    def name(self) -> str:
+        """The name of its plan."""
+        manifest = self.manifest
+        return str(manifest["sweep"]["plan"] if self.is_sweep else manifest["name"])
+
+    @property
+    def report(self) -> Path:
+        """The whole report, for a browser."""
+        return self.path / "report.html"
+
+    @cached_property
+    def figures(self) -> pl.DataFrame:
+        """A row for each `metric` of each cell, or of each phase of a run.
+
+        `low` to `high` is the 95% interval of its `value`.
+        """
+        return self.table("summary")
+
+    @cached_property
+    def cells(self) -> pl.DataFrame:
+        """A row for each cell, and a column for each figure. A run has one row."""
+        if not self.is_sweep:
+            return self.runs.drop("seed")
+        return self._with_axes(_wide(self._read("summary.csv"), ["cell"]))
+
+    @cached_property
+    def runs(self) -> pl.DataFrame:
+        """A row for each complete run, with its `seed` and a column for each figure."""
+        import polars as pl
+
+        if self.is_sweep:
+            return self._with_axes(_wide(self._read("cells.csv"), ["cell", "seed"]))
+        whole = self.figures.filter(phase="whole").with_columns(
+            cell=pl.lit(None, pl.String),
+            seed=pl.lit(self.manifest["plan"]["seed"], pl.Int64),
+        )
+        return _wide(whole, ["cell", "seed"])
+
+    @cached_property
+    def operations(self) -> pl.DataFrame:
+        """A row for each operation. A sweep has them only if run with `keep=True`."""
+        return self.table("ops")
+
+    @cached_property
+    def oracles(self) -> pl.DataFrame:
+        """A row for each goal and oracle. Its `verdict` is holds, fails or unknown."""
+        import polars as pl
+
+        schema = {column: tables.type_of(column) for column in _ORACLE}
+        rows = [[row.get(column) for column in schema] for row in self._checked()]
+        return self._with_axes(pl.DataFrame(rows, schema=schema, orient="row"))
+
+    def table(self, name: str) -> pl.DataFrame:
+        """Any CSV file of the result, like "faults", "stale" or "differences".
+
+        If only the runs of a sweep have the file, it has the rows of all of them, each
+        with its `cell` and `seed`.
+        """
+        import polars as pl
+
+        file = name.removesuffix(".csv") + ".csv"
+        if (self.path / file).exists():
+            return self._with_axes(self._read(file))
+        parts = [
+            tables.read(folder / file).select(
+                pl.lit(label, pl.String).alias("cell"),
+                pl.lit(seed, pl.Int64).alias("seed"),
+                pl.all(),
+            )
+            for label, seed, folder in self._folders()
+            if (folder / file).exists()
+        ]
+        if parts:
+            return self._with_axes(pl.concat(parts, how="diagonal"))
+        found = [*self.path.glob("*.csv"), *self.path.glob("runs/*/*.csv")]
+        names = ", ".join(sorted({path.stem for path in found}))
+        advice = f"choose one of: {names}" if names else "it has no tables"
+        if self.manifest.get("history") == "removed":
+            advice += ". Its history was not kept; run it with keep=True to get that"
+        raise FileError(f"{self.path} has no {file}; {advice}")
+
+    def run(self, cell: str | None = None, seed: int | None = None) -> Result:
+        """One run of a sweep; by default its first cell and its first seed."""
+        if not self.is_sweep:
+            raise UsageError(f"{self.path} is a single run, not a sweep")
+        runs = list(self._folders())
+        for label, own, folder in runs:
+            is_cell = cell in (None, label, folder.name.rpartition("-")[0])
+            if is_cell and seed in (None, own):
+                return Result(folder)
+        labels = list(dict.fromkeys(label for label, _, _ in runs))
+        seeds = sorted({own for _, own, _ in runs})
+        raise UsageError(
+            f"{self.name} has no run with cell={cell!r} and seed={seed!r}; "
+            f"its cells are {labels}, and its seeds {seeds}"
+        )
+
+    @cached_property
+    def plots(self) -> dict[str, Plot]:
+        """The plots of the report, by name."""
+        found = {}
+        for path in sorted(self.path.glob("plots/*.svg")):
+            arguments: list[str] | None = [str(self.path), f"--metric={path.stem}"]
+            if self.is_sweep:
+                is_main = path.stem == self._main_plot()
+                arguments = [str(self.path)] if is_main else None
+            svg = path.read_text(encoding="utf-8")
+            found[path.stem] = Plot(svg, arguments, path.with_suffix(".png"))
+        return found
+
+    def plot(self, *metrics: str, title: str | None = None) -> Plot:
+        """Draws figures of a sweep, like `plot("stale", "read latency p99")`.
+
+        By default, these are the figures of its report. For a run, name one of its
+        `plots`. Only a sweep's plot takes a `title`.
+        """
+        options = [f"--metric={metric}" for metric in metrics]
+        options += [] if title is None else [f"--title={title}"]
+        return plots.drawn([str(self.path), *options])
+
+    def __repr__(self) -> str:
+        kind = "sweep" if self.is_sweep else "run"
+        return f"<tidemark.Result: {kind} of {self.name}, {self.path.name}>"
+
+    def __str__(self) -> str:
+        """The findings with which the report begins."""
+        facts, findings = self._opening()
+        return "\n".join([f"{self.name} · {facts}", *findings])
+
+    def _repr_html_(self) -> str:
+        facts, findings = self._opening()
+        parts = [f"<p><b>{html.escape(self.name)}</b> · {html.escape(facts)}</p>"]
+        if findings:
+            parts.append(f"<p>{'<br>'.join(map(html.escape, findings))}</p>")
+        if doubts := self._doubts():
+            parts.append(f"<p><b>{html.escape(doubts)}</b></p>")
+        if name := self._main_plot():
+            parts.append(plots.image(self.plots[name], name))
+        return f"<div>{''.join(parts)}</div>"
+
+    def _opening(self) -> tuple[str, list[str]]:
+        """The report's line of facts, and its findings."""
+        if not self.report.exists():
+            return f"{self.path.name} · no report was kept", []
+        page = self.report.read_text(encoding="utf-8")
+        opening = page.partition("<header>")[2].partition("</section>")[0]
+        facts, *findings = [
+            html.unescape(re.sub(r"<[^>]*>", "", text))
+            for text in re.findall(r"<p\b[^>]*>(.*?)</p>", opening, re.DOTALL)
+        ] or [""]
+        return facts, findings
+
+    def _main_plot(self) -> str | None:
+        names = [path.stem for path in sorted(self.path.glob("plots/*.svg"))]
+        first = [name for name in ("choices", "cells", "staleness") if name in names]
+        return next(iter(first + names), None)
+
+    def _checked(self) -> list[dict[str, Any]]:
+        """Goals and oracles, with the columns of a sweep's oracles.csv."""
+        path = self.path / "metrics.json"
+        key = "checked" if self.is_sweep else "oracles"
+        return [
+            {"goal": False, **one["measured"], **one["oracle"]}
+            | {"expected": one["oracle"].get("value"), "verdict": one["verdict"]}
+            | {"measured": one["measured"].get("value")}
+            for one in (_json(path).get(key, []) if path.exists() else [])
+        ]
+
+    def _doubts(self) -> str:
+        """Names the oracles that were not shown to hold. No exit code reports them."""
+        oracles = [row for row in self._checked() if not row["goal"]]
+        parts = []
+        for verdict, words in (("fails", "failed"), ("unknown", "could not be judged")):
+            names = [
+                row["metric"] + (f" in “{row['cell']}”" if row.get("cell") else "")
+                for row in oracles
+                if row["verdict"] == verdict
+            ]
+            if names:
+                counted = f"{len(names)} of {len(oracles)} oracles {words}"
+                parts.append(f"{counted}: {', '.join(names)}")
+        return "; ".join(parts)
+
+    def _folders(self) -> Iterator[tuple[str, int, Path]]:
+        """The label, seed and folder of each run that a sweep has."""
+        sweep = self.manifest.get("sweep", {})
+        for cell in sweep.get("cells", []):
+            for seed in sweep["seeds"]:
+                folder = self.path / "runs" / f"{cell['slug']}-{seed}"
+                if folder.exists():
+                    yield cell["label"], seed, folder
+
+    def _read(self, file: str) -> pl.DataFrame:
+        cells = self.manifest.get("sweep", {}).get("cells", [])
+        return tables.read(self.path / file, [cell["label"] for cell in cells])
+
+    def _with_axes(self, rows: pl.DataFrame) -> pl.DataFrame:
+        import polars as pl
+
+        if not self.is_sweep or "cell" not in rows.columns:
+            return rows
+        cells = axes.cells(self.manifest, rows.columns)
+        if cells.width == 1:
+            return rows
+        joined = rows.join(cells, on="cell", how="left", maintain_order="left")
+        return joined.select(*cells.columns, pl.exclude(cells.columns))
+
+
+def open(path: str | os.PathLike[str] = "results/latest") -> Result:
+    """Opens a run or a sweep, or the newest one in a folder like `results/dynamo`."""
+    folder = Path(path)
+    if folder.name == "report.html":
+        folder = folder.parent
+    if (folder / "manifest.json").exists():
+        return Result(folder)
+    if not folder.is_dir():
+        raise FileError(f"{folder} is not a folder")
+    # A result has its report last. Its name begins with the second of its start.
+    found = [
+        (report.parent.name.partition("Z")[0], report.stat().st_mtime_ns, report.parent)
+        for pattern in ("*", "*/*", "*/*/*")
+        for report in folder.glob(f"{pattern}/report.html")
+        if re.match(r"\d{4}-\d\d-\d\dT", report.parent.name)
+        and report.with_name("summary.csv").exists()
+    ]
+    if not found:
+        raise FileError(f"{folder} has no complete run or sweep")
+    return Result(max(found)[2])
+
+
+def _json(path: Path) -> dict[str, Any]:
+    try:
+        content = json.loads(path.read_bytes())
+    except OSError as error:
+        raise FileError(f"cannot read {path}: {error.strerror}") from error
+    except ValueError as error:
+        raise FileError(f"{path} is damaged: {error}") from error
+    if not isinstance(content, dict):
+        raise FileError(f"{path} is damaged: it is not a JSON object")
+    return content
+
+
+def _wide(figures: pl.DataFrame, index: list[str]) -> pl.DataFrame:
+    """Gives each metric a column."""
+    if figures.is_empty():
+        return figures.select(index)
+    return figures.pivot(
+        "metric", index=index, values="value", aggregate_function="first"
+    )
+
+
+_FORMAT = 1
+_ORACLE = (
+    *("cell", "metric", "formula", "expected", "at_least", "at_most"),
+    *("measured", "low", "high", "verdict", "ablated", "goal"),
+)
