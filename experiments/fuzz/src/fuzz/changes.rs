@@ -1,7 +1,7 @@
 //! Checks that each membership change is completed.
 
 use super::findings::Record;
-use super::promised::takes_hints;
+use super::promised::{round_trip, takes_hints};
 use super::trial::Trial;
 use std::collections::BTreeSet;
 use tidemark_proto::event::{Event, FaultSpan, MachineChange};
@@ -36,6 +36,10 @@ pub(super) fn changes(trial: &Trial<'_>) -> Record {
             record.skipped = Some(THROTTLED);
             continue;
         }
+        if !is_complete && !has_time_to_append(trial) {
+            record.skipped = Some(NARROW);
+            continue;
+        }
         record.add(|| (!is_complete).then(|| format!("{}: {}", change.name, change.about)));
     }
     record.skipped = record.skipped.filter(|_| record.broken.is_none());
@@ -64,6 +68,20 @@ fn has_time_to_move(trial: &Trial<'_>) -> bool {
     });
     let (keys, plan) = (keys.collect::<BTreeSet<_>>().len() as f64, trial.plan);
     4.0 * keys <= f64::from(plan.handover.rate) * plan.settle.0.as_secs_f64()
+}
+
+/// Whether a log can send a new host an entry for every operation twice over in the quiet phase. It sends `batch` × `pipeline` entries
+/// in a round trip.
+fn has_time_to_append(trial: &Trial<'_>) -> bool {
+    let operations = trial
+        .events
+        .iter()
+        .filter(|event| matches!(event, Event::Returned(_)));
+    let (entries, plan) = (operations.count() as f64, trial.plan);
+    plan.log().is_none_or(|log| {
+        let round_trips = entries / (f64::from(log.batch) * f64::from(log.pipeline));
+        2.0 * round_trips * round_trip(plan, 0.9).as_secs_f64() <= plan.settle.0.as_secs_f64()
+    })
 }
 
 /// Whether at some time every node that knew of a change had lost its data. The cluster then returns to its first members.
@@ -103,4 +121,6 @@ fn forgets_members(trial: &Trial<'_>) -> bool {
 const SPLIT: &str =
     "with forget_when_isolated, nodes that were cut off from each other never meet again";
 const THROTTLED: &str = "handover.rate is too low to move all keys before the run ends";
+const NARROW: &str =
+    "replication.batch and pipeline are too small to send a new host the log before the run ends";
 const FORGOTTEN: &str = "every node that knew of an earlier change lost its data, so the cluster returned to its first members";
