@@ -32,6 +32,22 @@ fn a_read_of_an_overwritten_write_is_stale_even_if_that_write_timed_out() {
     }
 }
 
+/// If this fails, timestamps are taken for the counters of a vector clock.
+#[test]
+fn only_vector_clocks_have_a_distance() {
+    for (kind, has_distance) in [("vector", true), ("last-write", false)] {
+        let run = Run::of(
+            "sim/answers/timed-out-write",
+            &["--set", &format!("versioning.kind={kind}")],
+        );
+        assert_eq!(
+            run.out.path().join("latest/clock-distance.csv").exists(),
+            has_distance,
+            "{kind}"
+        );
+    }
+}
+
 /// If this fails, reads are blamed for missing a write that was never acknowledged.
 #[test]
 fn no_read_must_return_a_write_that_timed_out() {
@@ -119,6 +135,18 @@ fn a_change_is_not_judged_if_the_one_before_is_forgotten() {
     let run = Run::of("sim/answers/members-forgotten", &[]);
     assert_eq!(run.code, Some(10), "{}", run.text);
     assert!(run.text.contains("its first members"), "{}", run.text);
+}
+
+/// If this fails, the store is blamed for the time that the plan's narrow log needs.
+#[test]
+fn a_change_is_not_judged_if_the_log_cannot_be_sent_in_time() {
+    let run = Run::of("sim/answers/narrow-log-replace", &[]);
+    assert_eq!(run.code, Some(10), "{}", run.text);
+    assert!(
+        run.text.contains("too small to send a new host the log"),
+        "{}",
+        run.text
+    );
 }
 
 /// If this fails, nodes that have nothing to offer hold up a change, or the store is blamed for the rate that the plan has set.

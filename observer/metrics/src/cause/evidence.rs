@@ -57,11 +57,12 @@ struct Leg {
 }
 
 /// What the network did with a message.
+#[derive(Clone)]
 pub(super) struct Way {
     /// `None` if it never arrived.
     arrives: Option<Packed>,
     /// The first fault whose rule touched the message, as an index into `Evidence::faults`.
-    fault: Option<u32>,
+    pub(super) fault: Option<u32>,
     is_faulty: bool,
 }
 
@@ -229,7 +230,9 @@ impl Evidence {
             if self.appends.exist() {
                 return self.behind_the_log(node, write.map_or(finish, |it| it.begun), asked);
             }
-            let missing = self.streams.missing(node, finish, asked);
+            let during = (write.map_or(finish, |it| it.begun), finish);
+            let lost = || self.streams.lost_during(node, during, asked, &self.faults);
+            let missing = self.streams.missing(node, finish, asked).or_else(lost);
             let blame = missing.and_then(|way| self.under_way(node, way, None, asked));
             // If no node reported the write, this one may have had it.
             let is_unreported = write.is_some_and(|write| write.legs.is_empty());

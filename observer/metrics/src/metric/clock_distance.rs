@@ -93,7 +93,7 @@ impl Metric for ClockDistance {
         };
         match (operation.kind, seen.verdict) {
             (Kind::Put | Kind::Delete, _)
-                if operation.outcome == Outcome::Ok && !operation.clock.is_empty() =>
+                if operation.outcome == Outcome::Ok && is_vector(&operation.clock) =>
             {
                 grown(&mut self.keys, key).complete(operation, seen.memory);
             }
@@ -227,6 +227,11 @@ impl Counters {
         let old = old.map(|(from, to)| last.min(*to) - first.max(*from) + 1);
         recent.count() as u64 + old.sum::<u64>()
     }
+}
+
+/// Whether a clock counts events. That of last-write holds a time in nanoseconds, which no count comes near.
+fn is_vector(clock: &[(Actor, u64)]) -> bool {
+    !clock.is_empty() && clock.iter().all(|(_, counter)| *counter < 1 << 48)
 }
 
 /// The name of the table of clock distances over time in a run's folder.
