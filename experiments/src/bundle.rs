@@ -50,6 +50,10 @@ const PLANS: &[(&str, &str)] = plans![
     "etcd",
     "postgres",
     "mysql",
+    "garage",
+    "garage-model",
+    "couchdb",
+    "mongodb",
     "maelstrom",
     "anomalies/tombstone-resurrection",
     "anomalies/reused-history",
@@ -74,4 +78,6 @@ const PLANS: &[(&str, &str)] = plans![
     "systems/riak",
     "systems/voldemort",
     "systems/cassandra",
+    "models/garage",
+    "models/couchdb",
 ];

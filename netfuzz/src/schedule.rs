@@ -1,5 +1,6 @@
 //! The network of a run: its rules, when each is in force, and the fate of every message.
 
+mod connections;
 mod names;
 
 use crate::draw::{Draw, LaneSeed};
@@ -42,10 +43,6 @@ pub(crate) enum Carried {
     Message { request: u64 },
     /// Bytes of a TCP connection. Each retransmission has its own `k`, and so its own random draws, but `first` and `every` select by
     /// the number of the message, which stays the same.
-    #[cfg_attr(
-        not(feature = "proxy"),
-        expect(dead_code, reason = "only the proxy carries TCP")
-    )]
     Tcp { message: u64 },
 }
 
@@ -460,6 +457,10 @@ impl Placed {
                 spec.kind
             );
             return Err(OptionError::of("direction", reason));
+        }
+        if part == Part::Fault && rule.tcp().is_some() {
+            let reason = "tcp says how links behave in the whole run, and is no fault; move it to [[network]]";
+            return Err(OptionError::of(&spec.kind, reason));
         }
         if rule.covers() == Covers::RoundTrips {
             spec.selector.check_replies()?;

@@ -30,7 +30,7 @@ use crate::shelf::hints::Hints;
 use crate::sites::{Quotas, Sites};
 use crate::storage::{Kept, Storage};
 use crate::versioning;
-use crate::view::View;
+use crate::view::{Belief, View};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -192,6 +192,15 @@ impl Replica {
         if self.admit(now.elapsed, waited, &input, out) {
             self.carry_out(now, input, out);
             self.hold_back(out);
+        }
+    }
+
+    /// Has the node believe that a peer is up exactly while it is connected to it. Its strategies react with the next input.
+    #[doc(hidden)]
+    pub fn hear_connection(&mut self, peer: NodeId, is_open: bool) {
+        let belief = if is_open { Belief::Up } else { Belief::Down };
+        if self.view.believe(peer, belief) {
+            self.news.push_back(News::Believed(peer, belief));
         }
     }
 

@@ -4968,6 +4968,9 @@ pub struct StatusReply {
     /// The rules in force now, in order.
     #[prost(string, repeated, tag = "4")]
     pub in_force: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Connections to a shared listener that passed without faults, because their process was none of the callers.
+    #[prost(uint64, tag = "5")]
+    pub unrecognized: u64,
 }
 /// Generated client implementations.
 #[cfg(feature = "rpc")]

@@ -1,4 +1,4 @@
-//! Any program that serves one of the protocols that Tidemark speaks.
+//! Any server that a command starts. Its clients are programs, unless it serves one of the protocols that Tidemark speaks.
 
 use anyhow::Context as _;
 use schemars::JsonSchema;
@@ -9,21 +9,38 @@ use std::sync::Arc;
 use std::time::Duration;
 use tidemark_node::request::{Call, ReadNeeds, Reply, Request};
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_proto::registry::{Entry, parse, resolve, schema};
-use tidemark_store::store::scheme::dialects;
+use tidemark_proto::registry::{Entry, OptionError, parse, resolve, schema};
+use tidemark_proto::span::Span;
+use tidemark_store::store::scheme::{NO_PROTOCOL, dialects};
 use tidemark_store::store::{Soon, Store};
-use tidemark_store::system::{Build, ForeignStore, ForeignSystem, Nodes, Seat, SharedPort};
+use tidemark_store::system::{
+    Build, Client, ForeignStore, ForeignSystem, Hosting, Nodes, Seat, SharedPort,
+};
 use tokio::time::sleep;
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct CommandOptions {
-    /// The program of a server with its arguments. `{id}`, `{port}`, `{data}` (a folder), `{primary}` (the address of n1, empty for n1
-    /// itself) and `{peers}` (like `n2=127.0.0.1:7002,n3=127.0.0.1:7003`) are replaced by this server's values.
+    /// The program of a server with its arguments. `{id}`, `{host}`, `{port}`, `{data}` (a folder), `{primary}` (the address of n1, empty
+    /// for n1 itself) and `{peers}` (like `n2=127.0.0.1:7002,n3=127.0.0.1:7003`) are replaced by this server's values.
     #[schemars(length(min = 1))]
     command: Vec<String>,
-    /// The protocol that clients speak.
-    speaks: Protocol,
+    /// The protocol that clients speak, if they are no programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    speaks: Option<Protocol>,
+    /// The program that does a client's reads and writes, with its arguments, like `["python3", "client.py"]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    client: Vec<String>,
+    /// Whether the store keeps concurrent versions. The client program then returns all of them, and a context.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    siblings: bool,
+    /// The port on which every server takes clients, which needs the back-end `namespaces`. By default the run chooses `{port}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    port: Option<u16>,
+    /// How long the servers may take until they answer reads.
+    #[serde(default = "default_ready_within")]
+    ready_within: Span,
     /// Whether only n1 takes writes.
     #[serde(default)]
     has_primary: bool,
@@ -47,12 +64,22 @@ enum Protocol {
 
 pub(crate) const ENTRY: Entry<Build> = Entry {
     name: "command",
-    about: "your own server, if it speaks the protocol of Redis, etcd, Postgres, MySQL or Tidemark",
+    about: "any server: with a client program, or in the protocol of Redis, etcd, Postgres, MySQL or Tidemark",
     promises: &[],
     resolve: resolve::<CommandOptions>,
     schema: schema::<CommandOptions>,
     build: |options| {
         let options = parse::<CommandOptions>(options)?;
+        if options.speaks.is_some() != options.client.is_empty() {
+            let reason = "give exactly one of: client (a program that does the reads and writes), speaks (a protocol)";
+            return Err(OptionError::new(reason));
+        }
+        if options.siblings && options.client.is_empty() {
+            return Err(OptionError::of(
+                "siblings",
+                "siblings is true, but only a client program can return them",
+            ));
+        }
         Ok(Some(ForeignStore {
             has_primary: options.has_primary,
             acknowledges_at_once: false,
@@ -76,12 +103,13 @@ impl ForeignSystem for CommandOptions {
     }
 
     fn command(&self, program: &Path, seat: &Seat) -> anyhow::Result<Vec<String>> {
-        let peers = seat.links.iter();
+        let peers = seat.links.iter().filter(|(id, _)| **id != seat.id);
         let peers: Vec<_> = peers
             .map(|(id, address)| format!("{id}={address}"))
             .collect();
         let own = [
             ("{id}", seat.id.to_string()),
+            ("{host}", seat.host().to_owned()),
             ("{port}", seat.port.to_string()),
             ("{data}", seat.data.display().to_string()),
             ("{primary}", seat.primary().cloned().unwrap_or_default()),
@@ -125,7 +153,7 @@ impl ForeignSystem for CommandOptions {
         &self,
         links: &BTreeMap<(NodeId, NodeId), String>,
     ) -> anyhow::Result<Arc<dyn Store>> {
-        let scheme = match self.speaks {
+        let scheme = match self.speaks.context(NO_PROTOCOL)? {
             Protocol::Redis => "redis",
             Protocol::Etcd => "etcd",
             Protocol::Postgres => "postgres",
@@ -136,7 +164,27 @@ impl ForeignSystem for CommandOptions {
         let system = systems.find(|system| system.scheme == scheme);
         (system.context("the protocol is not known")?.connect)(links)
     }
+
+    fn hosting(&self) -> Hosting {
+        let client = Client {
+            command: self.client.clone(),
+            has_siblings: self.siblings,
+        };
+        Hosting {
+            port: self.port.or(Some(PORT)),
+            peer_port: None,
+            needs_namespaces: self.port.is_some(),
+            client: self.speaks.is_none().then_some(client),
+            ready_within: self.ready_within.0,
+        }
+    }
 }
 
+fn default_ready_within() -> Span {
+    Span(Duration::from_secs(30))
+}
+
+/// `{port}` in a network namespace.
+const PORT: u16 = 7000;
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -17,7 +17,9 @@ use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, parse, resolve, schema};
 use tidemark_store::store::scheme::{Dialect, System};
 use tidemark_store::store::{Registers, Server as _, Soon, Store, attach, inspect};
-use tidemark_store::system::{Build, ForeignStore, ForeignSystem, Listen, Nodes, Seat, SharedPort};
+use tidemark_store::system::{
+    Build, ForeignStore, ForeignSystem, Hosting, Listen, Nodes, Seat, SharedPort,
+};
 use tokio::time::sleep;
 
 pub(crate) const SYSTEM: System = System {
@@ -88,7 +90,7 @@ impl ForeignSystem for EtcdOptions {
     }
 
     fn command(&self, program: &Path, seat: &Seat) -> anyhow::Result<Vec<String>> {
-        let own = |port: u16| format!("http://127.0.0.1:{port}");
+        let own = |port: u16| format!("http://{}:{port}", seat.host());
         let clients = own(seat.port);
         let servers = seat.links.iter();
         let servers: Vec<_> = servers
@@ -126,6 +128,14 @@ impl ForeignSystem for EtcdOptions {
             }
             Ok(())
         })
+    }
+
+    fn hosting(&self) -> Hosting {
+        Hosting {
+            port: Some(SYSTEM.port),
+            peer_port: Some(2380),
+            ..Hosting::default()
+        }
     }
 
     fn arrivals(&self) -> Option<Listen> {

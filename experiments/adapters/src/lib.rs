@@ -1,14 +1,18 @@
-//! Adapters for other stores: Redis, etcd, Postgres, MySQL, and any server that a command starts.
+//! Adapters for other stores: Redis, etcd, Postgres, MySQL, Garage, CouchDB, MongoDB, and any server that a command starts.
 //!
 //! It knows nothing of plans, runs or figures, and only the crate `tidemark` depends on it.
 //!
 //! Begin with [`ENTRIES`]. A new store is a file here, and an entry in the lists below.
 
 mod command;
+mod couchdb;
 mod etcd;
+mod garage;
+mod mongodb;
 mod mysql;
 mod postgres;
 mod redis;
+mod scripted;
 mod sql;
 
 use tidemark_proto::registry::Entry;
@@ -22,6 +26,9 @@ pub const ENTRIES: &[Entry<Build>] = &[
     etcd::ENTRY,
     postgres::ENTRY,
     mysql::ENTRY,
+    garage::ENTRY,
+    couchdb::ENTRY,
+    mongodb::ENTRY,
     maelstrom::ENTRY,
     command::ENTRY,
 ];

@@ -25,7 +25,7 @@ use tidemark_proto::span::Span;
 use tidemark_store::store::scheme::{Dialect, System};
 use tidemark_store::store::{Address, Idle, Login, Over, Registers, Server, Soon, Store, attach};
 use tidemark_store::system::{
-    Build, ForeignStore, ForeignSystem, Listen, Nodes, Seat, SharedPort, settings_of,
+    Build, ForeignStore, ForeignSystem, Hosting, Listen, Nodes, Seat, SharedPort, settings_of,
 };
 use tokio::time::sleep;
 
@@ -100,13 +100,17 @@ impl ForeignSystem for RedisOptions {
         let (port, data) = (seat.port.to_string(), seat.data.display().to_string());
         let mut settings = vec![
             ("port", port),
-            ("bind", "127.0.0.1".to_owned()),
+            ("bind", seat.host().to_owned()),
             ("dir", data),
             ("save", String::new()),
             ("repl-diskless-sync-delay", "0".to_owned()),
         ];
-        if let Some((_, port)) = seat.primary().and_then(|link| link.rsplit_once(':')) {
-            settings.push(("replicaof", format!("127.0.0.1 {port}")));
+        if let Some((host, port)) = seat.primary().and_then(|link| link.rsplit_once(':')) {
+            settings.push(("replicaof", format!("{host} {port}")));
+        }
+        // Only the run can reach a network namespace.
+        if seat.host() != "127.0.0.1" {
+            settings.push(("protected-mode", "no".to_owned()));
         }
         let own = seat.links.get(&seat.id);
         if let Some((host, port)) = own.and_then(|link| link.rsplit_once(':')) {
@@ -146,6 +150,13 @@ impl ForeignSystem for RedisOptions {
                 sleep(LOOK_EVERY).await;
             }
         })
+    }
+
+    fn hosting(&self) -> Hosting {
+        Hosting {
+            port: Some(SYSTEM.port),
+            ..Hosting::default()
+        }
     }
 
     fn arrivals(&self) -> Option<Listen> {

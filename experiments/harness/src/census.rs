@@ -1,4 +1,4 @@
-//! Which write each node was last found to hold of each key, for stores that report nothing themselves.
+//! Which writes each node was last found to hold of each key, for stores that report nothing themselves.
 
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -9,29 +9,40 @@ use tidemark_proto::message::Method;
 use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Default)]
-pub struct Census(BTreeMap<(Bytes, NodeId), Option<OperationId>>);
+pub struct Census(BTreeMap<(Bytes, NodeId), Vec<OperationId>>);
 
 impl Census {
-    /// Takes the result of a read: `None` if the node has no value, and [`OperationId::NONE`] if it is not known what it has.
+    /// Takes the result of a read: the writes that the node holds, or [`OperationId::NONE`] if it is not known what it has.
     /// Returns an event if that has changed.
     pub fn find(
         &mut self,
         at: Duration,
         key: Bytes,
         node: NodeId,
-        write: Option<OperationId>,
+        writes: impl IntoIterator<Item = OperationId>,
     ) -> Option<Event> {
-        if self.0.insert((key.clone(), node), write) == Some(write) {
+        let mut versions = Vec::from_iter(writes);
+        versions.sort();
+        if self
+            .0
+            .insert((key.clone(), node), versions.clone())
+            .as_ref()
+            == Some(&versions)
+        {
             return None;
         }
+        let bytes: Vec<_> = versions
+            .iter()
+            .flat_map(|it| it.bits().to_be_bytes())
+            .collect();
         Some(Event::Stored(Box::new(Stored {
             at,
             node,
             operation: OperationId::NONE,
             method: Method::Get,
             key,
-            digest: write.map_or(0, |write| xxh3_64(&write.bits().to_be_bytes())),
-            versions: write.into_iter().collect(),
+            digest: if bytes.is_empty() { 0 } else { xxh3_64(&bytes) },
+            versions,
         })))
     }
 

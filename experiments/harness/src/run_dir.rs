@@ -64,6 +64,22 @@ impl RunDir {
         Self { path }
     }
 
+    /// Keeps sentences about how the run was carried out, for its report.
+    pub fn write_notes(&self, notes: &[String]) -> anyhow::Result<()> {
+        match notes {
+            [] => Ok(()),
+            _ => self.write_json(NOTES, &notes),
+        }
+    }
+
+    /// What [`Self::write_notes`] has kept.
+    pub fn notes(&self) -> anyhow::Result<Vec<String>> {
+        match self.path.join(NOTES).exists() {
+            true => self.read_json(NOTES),
+            false => Ok(Vec::new()),
+        }
+    }
+
     /// The folder's path.
     #[must_use]
     pub fn path(&self) -> &Path {
@@ -162,3 +178,5 @@ fn every<T>(open: impl FnMut(&&str) -> anyhow::Result<T>) -> anyhow::Result<[T; 
     let files = files.try_into().ok();
     Ok(files.expect("as many files as there are names"))
 }
+
+const NOTES: &str = "notes.json";

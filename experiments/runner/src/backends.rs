@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use tidemark_harness::backend::{Run, Steering};
 use tidemark_harness::run_dir::recorder::Recorder;
 use tidemark_harness::run_dir::{RunDir, RunRecord};
-use tidemark_plan::plan::backends::{REAL, SIM};
+use tidemark_plan::plan::backends::{NAMESPACES, REAL, SIM};
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Entry, Options, resolve, schema};
 use tidemark_real::programs::{Time, command_of};
@@ -40,6 +40,7 @@ pub type Build = fn(&Options) -> Box<dyn Backend>;
 pub const ENTRIES: &[Entry<Build>] = &[
     entry(REAL, |_| Box::new(Real)),
     entry(SIM, |_| Box::new(Simulator)),
+    entry(NAMESPACES, |_| Box::new(Namespaces)),
 ];
 
 /// How a run ended.
@@ -62,6 +63,14 @@ struct Real;
 impl Backend for Real {
     fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
         in_real_time(run, folder, None, &mut ())
+    }
+}
+
+struct Namespaces;
+
+impl Backend for Namespaces {
+    fn run(&self, run: &Run, folder: &Folder) -> anyhow::Result<Milestone> {
+        real::run_in_namespaces(run, folder)
     }
 }
 

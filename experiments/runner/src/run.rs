@@ -17,7 +17,7 @@ pub use shards::{merge, sharded};
 use crate::backends::{ENTRIES, Executed};
 use tidemark_harness::backend::{Run, jobs};
 use tidemark_metrics::oracle::{Oracle, with_verdict};
-use tidemark_plan::plan::backends::PLANNED_FOR;
+use tidemark_plan::plan::backends::{PLANNED_FOR, REAL};
 use tidemark_results::record::simulated::{Computed, Needs};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::program::{program, quoted};
@@ -364,7 +364,10 @@ fn run_sweep(
     let (folder, record) = SweepFolder::anew(&request.out, record).class(Class::File)?;
     point_latest(&request.out, folder.path());
     let progress = stopped_by_ctrlc()?;
-    let jobs = Jobs::simulated(jobs(PLANNED_FOR, request.jobs));
+    let mut jobs = Jobs::simulated(jobs(PLANNED_FOR, request.jobs));
+    if sweep.cells.iter().all(|cell| cell.backend != REAL.0) {
+        jobs.real = request.jobs.map_or(1, NonZeroUsize::get);
+    }
     let own = |cell: &Cell, seed| request.replay_of(cell, seed);
     let (samples, ended) = carry_out(sweep, (&folder, &record), jobs, &progress, &own);
     let said = say_sweep(&folder, &record, &samples, request.say);

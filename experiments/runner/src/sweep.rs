@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 use tidemark_harness::backend::{Progress, Run};
+use tidemark_plan::plan::backends::is_real;
 use tidemark_plan::plan::{Cell, Plan, Sweep};
 use tidemark_proto::event::Milestone;
 use tidemark_proto::registry::{Options, find};
@@ -88,7 +89,7 @@ pub(crate) fn carry_out_some(
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
 ) -> anyhow::Result<Milestone> {
-    let is_real = |number: &u64| sweep.cells[run_of(&record.sweep, *number).0].backend == REAL;
+    let is_real = |number: &u64| is_real(&sweep.cells[run_of(&record.sweep, *number).0].backend);
     let (real, simulated): (Vec<_>, Vec<_>) = numbers.iter().copied().partition(is_real);
     let shown = shown(sweep, numbers.len());
     let failed = OnceLock::new();

@@ -22,6 +22,9 @@ pub(super) struct Arguments {
     /// Redis Cluster, stands for all servers that it knows.
     #[arg(required = true, value_name = "URL")]
     servers: Vec<String>,
+    /// A program that does the reads and writes, like 'python3 client.py', for any store. Write the servers as host:port then.
+    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["schema", "table", "Encryption"])]
+    client: Option<String>,
     /// Check the servers and say what the measurement would do, but write nothing.
     #[arg(long)]
     dry_run: bool,
@@ -69,7 +72,11 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     // Parsed here, because errors of the command line would repeat the password.
     let mut servers = Vec::new();
     for (number, server) in (1..).zip(&arguments.servers) {
-        let all = Address::all(server).map_err(|error| anyhow!("server {number}: {error}"));
+        let all = match arguments.client {
+            Some(_) => Address::through_program(server).map(|one| vec![one]),
+            None => Address::all(server),
+        };
+        let all = all.map_err(|error| anyhow!("server {number}: {error}"));
         let all = all.class(Class::Usage)?.into_iter();
         servers.extend(all.map(|address| address.limited(arguments.connections)));
     }
@@ -92,6 +99,12 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     Address::secure(&mut servers, &arguments.encryption)?;
     let mut terms = Terms::default();
     (terms.schema, terms.table, terms.wait) = (arguments.schema, arguments.table, arguments.wait);
+    if let Some(client) = &arguments.client {
+        let words = shlex::split(client).filter(|words| !words.is_empty());
+        let wrong =
+            || anyhow!("--client is {client:?}, but must be a command with matching quotes");
+        terms.client = Some(words.ok_or_else(wrong).class(Class::Usage)?);
+    }
     let measuring = Measuring {
         servers,
         encryption: arguments.encryption,

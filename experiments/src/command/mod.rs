@@ -3,6 +3,7 @@
 mod anomalies;
 mod calibrate;
 mod check;
+mod client;
 mod cluster;
 mod compare;
 mod completions;
@@ -37,6 +38,7 @@ mod why;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 use std::process::ExitCode;
+use tidemark_real::real::namespaces::keeper;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -52,7 +54,7 @@ struct Arguments {
 enum Command {
     /// Run a plan with all its variations, and report what clients saw.
     Run(run::Arguments),
-    /// Measure the staleness of reads from the replicas of a running Redis, etcd, Postgres, MySQL or Tidemark.
+    /// Measure the staleness of reads from the replicas of a running Redis, etcd, Postgres, MySQL or Tidemark, or of any store with a client program.
     Measure(measure::Arguments),
     /// Run your own program as a node, and test which promises it keeps despite lost messages, partitions and crashes.
     Test(test::Arguments),
@@ -116,6 +118,9 @@ enum Command {
     Completions(completions::Arguments),
     /// Print the manual page, or write one for every command.
     Man(man::Arguments),
+    /// Write a client program, with which any store can be run and measured.
+    #[command(subcommand)]
+    Client(client::Command),
     /// Run a node on its own, or write one in your language.
     Node(process::Node),
     /// Put the fault proxy in front of any gRPC or TCP service, or run it for a cluster that you start yourself.
@@ -154,10 +159,14 @@ fn log() {
 /// Runs the command that the command line names, and prints errors to standard error.
 pub fn main() -> ExitCode {
     log();
-    let mut words = std::env::args_os().skip(2);
+    let mut words = std::env::args_os().skip(1);
+    let role = words.next().unwrap_or_default();
     if words.next().is_some_and(|word| word == "--supervised") {
         let listen = words.next();
         let listen = listen.as_ref().map(|address| address.to_string_lossy());
+        if role == keeper::ROLE {
+            return end(keeper::keep(&listen.unwrap_or_default()).map(|()| ExitCode::SUCCESS));
+        }
         return end(process::supervised(listen.as_deref()));
     }
     let arguments = match Arguments::try_parse() {
@@ -198,6 +207,7 @@ pub fn main() -> ExitCode {
         Command::List => list::execute(),
         Command::Completions(arguments) => completions::execute(&arguments, Arguments::command()),
         Command::Man(arguments) => man::execute(&arguments, Arguments::command()),
+        Command::Client(command) => client::execute(&command),
         Command::Node(arguments) => process::node(arguments),
         Command::Netfuzz(arguments) => process::netfuzz(arguments),
         Command::Observer(arguments) => process::observer(arguments),

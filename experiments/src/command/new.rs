@@ -23,13 +23,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let example = examples.find(|example| example.language == arguments.language);
     let example = example.context("there is no example for this language")?;
     let name = example.file;
-    let mut file = File::create_new(name)
-        .map_err(|error| match error.kind() {
-            ErrorKind::AlreadyExists => anyhow!("{name} already exists, and may contain your work"),
-            _ => anyhow!("{name}: {error}"),
-        })
-        .class(Class::File)?;
-    file.write_all(example.text.as_bytes())?;
+    let file = create(name, example.text)?;
     let mut permissions = file.metadata()?.permissions();
     permissions.set_mode(permissions.mode() | 0o111);
     file.set_permissions(permissions)?;
@@ -38,6 +32,18 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         program()
     ))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Writes a file that does not exist yet.
+pub(super) fn create(name: &str, text: &str) -> anyhow::Result<File> {
+    let mut file = File::create_new(name)
+        .map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => anyhow!("{name} already exists, and may contain your work"),
+            _ => anyhow!("{name}: {error}"),
+        })
+        .class(Class::File)?;
+    file.write_all(text.as_bytes())?;
+    Ok(file)
 }
 
 fn languages() -> clap::builder::PossibleValuesParser {

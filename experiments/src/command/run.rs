@@ -20,8 +20,8 @@ pub(super) struct Arguments {
     /// A plan file, a built-in plan (see `tidemark list`), or an earlier result folder to rerun.
     #[arg(value_parser = PlanName, hide_possible_values = true)]
     plan: String,
-    /// Where to run the plan: on `real` processes, in the simulator (`sim`), or only in the WARS model (`predict`); by
-    /// default what the plan says, or else `real`. To compare several, list them, like `predict,sim,real`. With several
+    /// Where to run the plan: on `real` processes, on servers in network `namespaces`, in the simulator (`sim`), or only in the
+    /// WARS model (`predict`); by default what the plan says, or else `real`. To compare several, list them, like `predict,sim,real`. With several
     /// seeds, `sim,real` tests whether the two are equivalent.
     #[arg(long, value_delimiter = ',', value_parser = sources())]
     backend: Vec<String>,
@@ -53,7 +53,7 @@ pub(super) struct Arguments {
     /// Keep only the figures and the report, not the history. For a simulated run this saves time, and `tidemark why` still works.
     #[arg(long, conflicts_with_all = ["keep", "live", "shard"])]
     no_history: bool,
-    /// Number of simulated runs at a time in a sweep; by default one per core.
+    /// Number of runs at a time in a sweep: by default one per core in `sim`, and one in `namespaces`. In `real`, it is always one.
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
     /// Run only this part of a sweep, like 2/8; repeat the command to resume it. `tidemark merge` joins the parts.

@@ -105,6 +105,7 @@ fn program_of(plan: &Plan) -> String {
     let words: Vec<_> = words.filter_map(Value::as_str).collect();
     match &words[..] {
         [] => plan.system.kind.clone(),
+        [server, ..] if plan.system.kind == "command" => (*server).to_owned(),
         words => words.join(" "),
     }
 }

@@ -19,9 +19,14 @@ fn every_built_in_plan_resolves_and_prints_as_a_plan_that_is_the_same() {
         assert!(question.ends_with('?'), "{name} asks nothing: {question:?}");
         let is_anomaly = name.starts_with("anomalies/");
         for backend in backend::ENTRIES {
-            // An anomaly may need what only the simulator has.
-            let is_foreign = backend_of(name) == "real";
-            if (is_anomaly && backend.name != "sim") || (is_foreign && backend.name != "real") {
+            // Anomalies and models may need what only the simulator has.
+            let runs = match backend_of(name) {
+                "sim" if !is_anomaly && !name.starts_with("models/") => {
+                    backend.name != "namespaces"
+                }
+                only => backend.name == only,
+            };
+            if !runs {
                 continue;
             }
             let (short, plan) = load(name, backend.name, &[]).unwrap();
@@ -197,7 +202,8 @@ fn the_schema_takes_every_plan_and_refuses_what_is_wrong() {
 #[test]
 fn every_plan_file_is_built_in() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("plans");
-    let files = ["", "anomalies", "systems"].map(|folder| fs::read_dir(root.join(folder)).unwrap());
+    let files = ["", "anomalies", "systems", "models"]
+        .map(|folder| fs::read_dir(root.join(folder)).unwrap());
     let files = files.into_iter().flatten().map(|file| file.unwrap().path());
     let mut names: Vec<_> = files
         .filter(|path| path.extension().is_some_and(|end| end == "toml"))
@@ -566,6 +572,7 @@ fn good(plan: &str, sets: &[&str]) -> Plan {
 fn backend_of(plan: &str) -> &'static str {
     match plan.split('-').next() {
         Some("redis" | "etcd" | "postgres" | "mysql") => "real",
+        Some("garage" | "couchdb" | "mongodb") => "namespaces",
         _ => "sim",
     }
 }

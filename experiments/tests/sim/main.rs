@@ -4,6 +4,7 @@ mod anomalies;
 mod answers;
 mod causes;
 mod comparisons;
+mod connections;
 mod determinism;
 mod durability;
 mod effort;

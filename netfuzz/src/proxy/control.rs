@@ -144,6 +144,7 @@ impl Netfuzz for Proxy {
             lost: self.judge.lost.load(Ordering::Relaxed),
             held: self.judge.held.load(Ordering::Relaxed),
             in_force: self.judge.in_force(),
+            unrecognized: self.judge.unrecognized.load(Ordering::Relaxed),
         }))
     }
 }

@@ -14,7 +14,7 @@ use tidemark_proto::connection::{Connections, LOOK};
 use tidemark_proto::event::{Detail, Direction, Event, Passage, Verdict};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::socket::raise_file_limit;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 /// The state that all links share.
 pub(super) struct Judge {
@@ -26,6 +26,9 @@ pub(super) struct Judge {
     pub(super) messages: AtomicU64,
     pub(super) lost: AtomicU64,
     pub(super) held: AtomicU64,
+    /// Connections from processes that are none of the callers.
+    pub(super) unrecognized: AtomicU64,
+    loaded: Notify,
 }
 
 struct State {
@@ -54,6 +57,8 @@ impl Judge {
             messages: AtomicU64::new(0),
             lost: AtomicU64::new(0),
             held: AtomicU64::new(0),
+            unrecognized: AtomicU64::new(0),
+            loaded: Notify::new(),
         })
     }
 
@@ -73,6 +78,7 @@ impl Judge {
             generation,
             epoch,
         };
+        self.loaded.notify_waiters();
     }
 
     pub(super) fn heal(&self) {
@@ -141,6 +147,26 @@ impl Judge {
         let id = state.place(lane);
         let at = at.saturating_sub(state.epoch);
         state.network.is_cut(at, id)
+    }
+
+    /// Returns once a cut closes the connections of a lane.
+    pub(super) async fn closed(&self, mut lane: Lane) {
+        loop {
+            let loaded = self.loaded.notified();
+            let left = {
+                let mut state = self.state();
+                let (id, at) = (
+                    state.place(&mut lane),
+                    timer::now().saturating_sub(state.epoch),
+                );
+                state.network.closed_from(at, id).map(|from| from - at)
+            };
+            match left {
+                None => loaded.await,
+                Some(Duration::ZERO) => return,
+                Some(left) => _ = tokio::time::timeout(left, loaded).await,
+            }
+        }
     }
 
     /// The [pace](Network::pace) of a lane at a time on CLOCK_MONOTONIC.

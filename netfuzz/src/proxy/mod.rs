@@ -12,6 +12,8 @@ mod link;
 mod message;
 mod shared;
 mod stream;
+#[doc(hidden)]
+pub mod switch;
 mod tcp;
 #[cfg(test)]
 mod tests;

@@ -12,6 +12,7 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_proto::id::NodeId;
@@ -77,9 +78,13 @@ impl Shared {
         let ends = stream.local_addr().map(|own| (from, own));
         let ended = match ends.ok().and_then(|ends| self.link(ends)) {
             Some(link) => tcp::forward(link, stream).await,
-            // A process that is no part of the run, such as a person's shell, is not affected by its rules.
+            // No rule can name a process that is no part of the run, such as a person's shell.
             None => {
                 async {
+                    // A caller that has crashed is not recognized either, but it sends nothing.
+                    if stream.peek(&mut [0]).await? > 0 {
+                        self.warn(from);
+                    }
                     let target = self.state().target.clone();
                     let mut far = TcpStream::connect(target).await?;
                     copy_bidirectional(&mut stream, &mut far).await.map(drop)
@@ -92,12 +97,22 @@ impl Shared {
         }
     }
 
+    /// Counts a connection that passes without faults, and says so the first time.
+    fn warn(&self, from: SocketAddr) {
+        if self.judge.unrecognized.fetch_add(1, Ordering::Relaxed) == 0 {
+            let to = self.to;
+            eprintln!(
+                "warning: a connection from {from} to {to} passes without faults, because its process is no server of the run"
+            );
+        }
+    }
+
     /// The link of the process that opened the connection between these addresses; `None` if it is not one of the callers.
     fn link(&self, ends: (SocketAddr, SocketAddr)) -> Option<Arc<Link>> {
         let inode = inode(ends)?;
         let callers = self.callers.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut callers = callers.iter();
-        let (caller, _) = callers.find(|(_, pid)| has_socket(**pid, &inode))?;
+        let find = |has: fn(u32, &str) -> bool| callers.iter().find(|(_, pid)| has(**pid, &inode));
+        let (caller, _) = find(has_socket).or_else(|| find(has_descendant_with))?;
         let mut state = self.state();
         let State { target, links } = &mut *state;
         let link = links.entry(*caller).or_insert_with(|| {
@@ -172,6 +187,22 @@ fn listed((local, remote): (SocketAddr, SocketAddr)) -> Option<String> {
         is_it.then(|| words.nth(6).map(str::to_owned))?
     };
     sockets.lines().skip(1).find_map(inode)
+}
+
+/// Whether a process that this one has started, directly or not, has the socket open.
+fn has_descendant_with(pid: u32, inode: &str) -> bool {
+    let threads = fs::read_dir(format!("/proc/{pid}/task"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let mut lists =
+        threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
+    lists.any(|list| {
+        let mut children = list
+            .split_whitespace()
+            .filter_map(|child| child.parse().ok());
+        children.any(|child| has_socket(child, inode) || has_descendant_with(child, inode))
+    })
 }
 
 fn has_socket(pid: u32, inode: &str) -> bool {

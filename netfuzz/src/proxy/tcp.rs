@@ -2,7 +2,7 @@
 //!
 //! No byte is dropped and none overtakes another, as TCP promises. The bytes read at once count as one message. If a rule loses
 //! it, it is held back until TCP would have sent it again, and so is everything behind it. A partition therefore closes no
-//! connection, and its end is noticed only at the next retransmission.
+//! connection unless it is asked to, and its end is noticed only at the next retransmission.
 //!
 //! If a partition cuts only one direction, it also stops the acknowledgements of the other, which falls silent once its window is full.
 //!
@@ -17,6 +17,7 @@ use crate::schedule::Carried;
 use crate::timer;
 use std::io;
 use std::num::NonZero;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -42,15 +43,27 @@ struct Held {
 
 /// Connects to the receiver, and forwards both directions until they have ended.
 pub(super) async fn forward(link: Arc<Link>, mut near: TcpStream) -> io::Result<()> {
-    let mut far = TcpStream::connect(&*link.target()).await?;
+    let lane = link.lane(&link.method(&link.service), REQUEST);
+    let (mut closed, target) = (pin!(link.judge.closed(lane)), link.target());
+    let mut far = tokio::select! {
+        biased;
+        () = &mut closed => return near.set_zero_linger(),
+        far = TcpStream::connect(&*target) => far?,
+    };
     far.set_nodelay(true)?;
     let (near_in, near_out) = near.split();
     let (far_in, far_out) = far.split();
     let reserved = AtomicU64::new(0);
-    let passed = tokio::try_join!(
-        pass(&link, [REQUEST, RESPONSE], near_in, far_out, &reserved),
-        pass(&link, [RESPONSE, REQUEST], far_in, near_out, &reserved),
-    );
+    let both = async {
+        tokio::try_join!(
+            pass(&link, [REQUEST, RESPONSE], near_in, far_out, &reserved),
+            pass(&link, [RESPONSE, REQUEST], far_in, near_out, &reserved),
+        )
+    };
+    let passed = tokio::select! {
+        passed = both => passed,
+        () = closed => Err(io::ErrorKind::ConnectionReset.into()),
+    };
     if let Err(error) = &passed
         && error.kind() == io::ErrorKind::ConnectionReset
     {

@@ -14,6 +14,7 @@ mod reset;
 mod round_trip;
 pub mod spec;
 mod status;
+pub(crate) mod tcp;
 mod throttle;
 mod wave;
 
@@ -23,6 +24,8 @@ use crate::packet::Packet;
 use crate::selector::Selector;
 use spec::Spec;
 use std::time::Duration;
+#[doc(hidden)]
+pub use tcp::Tcp;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options};
 
@@ -62,6 +65,18 @@ pub trait Rule: Send + Sync {
         fate: &mut Fate,
     ) -> bool {
         self.apply(packet, draw, line, fate)
+    }
+
+    /// Whether the rule closes the connections that it concerns, and lets no new ones open.
+    #[doc(hidden)]
+    fn closes(&self) -> bool {
+        false
+    }
+
+    /// How the links that the rule concerns behave like TCP; `None` if it does not say that they do.
+    #[doc(hidden)]
+    fn tcp(&self) -> Option<&Tcp> {
+        None
     }
 
     /// Returns what one draw is for.
@@ -184,6 +199,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
     status::ENTRY,
     reset::ENTRY,
     refuse::ENTRY,
+    tcp::ENTRY,
 ];
 
 #[cfg(test)]
@@ -210,9 +226,11 @@ mod tests {
             "burst-loss" => vec![json!({ "share": 0.2, "burst": 4 })],
             "status" => vec![json!({ "code": "unavailable" })],
             "throttle" => vec![json!({ "rate": 1000, "queue": 5 })],
+            "tcp" => vec![json!({ "redial": ["1s", "30s"] })],
             "regions" => vec![json!({ "matrix": "aws-21" })],
             "partition" => vec![
                 json!({ "isolate": "n2" }),
+                json!({ "isolate": "n2", "connections": "close" }),
                 json!({ "split": "random-halves" }),
                 json!({ "groups": [["n1"], ["n2"]], "in_flight": "lost" }),
                 json!({ "one_way": ["n1 -> *"] }),

@@ -37,6 +37,9 @@ struct Partition {
     /// What happens to messages that are in flight when the cut begins, and would arrive before it ends.
     #[serde(default)]
     in_flight: InFlight,
+    /// What happens to TCP connections across the cut.
+    #[serde(default, skip_serializing_if = "Connections::stall")]
+    connections: Connections,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -106,6 +109,22 @@ enum InFlight {
     Lost,
 }
 
+#[derive(Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum Connections {
+    /// Packets are dropped. Neither end is notified, and TCP sends them again after the cut.
+    #[default]
+    Stall,
+    /// Both ends see a reset when the cut begins, and new connections are refused.
+    Close,
+}
+
+impl Connections {
+    fn stall(&self) -> bool {
+        *self == Self::Stall
+    }
+}
+
 impl Partition {
     fn isolated(&self) -> &[Target] {
         match &self.isolate {
@@ -154,6 +173,10 @@ impl Partition {
             return Err(OptionError::new(
                 "give exactly one of: isolate, groups, split, one_way",
             ));
+        }
+        if self.one_way.is_some() && !self.connections.stall() {
+            let reason = "connections is \"close\", but a connection cannot be closed in one direction; leave it out, or use groups";
+            return Err(OptionError::of("connections", reason));
         }
         let named = self.named();
         let cuts_clients = self.cuts_clients();
@@ -256,8 +279,9 @@ impl Placed {
     }
 }
 
-impl Rule for Placed {
-    fn about(&self) -> String {
+impl Placed {
+    /// Which links are cut, in words.
+    fn cut(&self) -> String {
         let partition = &self.partition;
         let everyone = if self.cuts_clients {
             "everybody"
@@ -292,6 +316,21 @@ impl Rule for Placed {
             (_, [], None) => format!("{} cut off from {everyone}", joined(partition.isolated())),
         }
     }
+}
+
+impl Rule for Placed {
+    fn about(&self) -> String {
+        self.cut()
+            + if self.closes() {
+                ", connections closed"
+            } else {
+                ""
+            }
+    }
+
+    fn closes(&self) -> bool {
+        !self.partition.connections.stall()
+    }
 
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
         let partition = &self.partition;
@@ -312,8 +351,9 @@ impl Rule for Placed {
             || self.is_split(sender, receiver)
     }
 
-    fn apply(&self, _packet: &Packet, _draw: &mut Draw, _line: &mut Line, fate: &mut Fate) -> bool {
+    fn apply(&self, packet: &Packet, _draw: &mut Draw, _line: &mut Line, fate: &mut Fate) -> bool {
         let cut = !fate.copies.is_empty();
+        fate.reset |= cut && self.closes() && has_client(packet.from, packet.to);
         fate.copies.clear();
         cut
     }

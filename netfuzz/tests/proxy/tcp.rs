@@ -165,15 +165,39 @@ async fn a_shared_listener_knows_which_process_connected() {
         "{passages:?}"
     );
 
-    // Another process is not affected by the rules, and not journalled.
+    // A process that the caller has started counts as the caller.
     let port = link.rsplit_once(':').unwrap().1;
     let script = format!("exec 3<>/dev/tcp/127.0.0.1/{port}; echo b >&3; head -n 1 <&3");
     let mut other = tokio::process::Command::new("bash");
     let said = other.args(["-c", &script]).output().await.unwrap();
     assert_eq!(said.stdout, b"b\n");
-    own.write_all(b"c").await.unwrap();
-    own.read_exact(&mut [0]).await.unwrap();
-    assert_eq!(proxy.passages(2).await.len(), 2);
+    let passages = proxy.passages(2).await;
+    assert!(
+        passages.iter().all(|passage| ends(passage) == expected),
+        "{passages:?}"
+    );
+    assert_eq!(unrecognized(&mut proxy).await, 0);
+}
+
+/// If this fails, a connection can go around the faults unnoticed.
+#[tokio::test]
+async fn a_shared_listener_counts_callers_that_it_does_not_know() {
+    let mut proxy = Proxy::start().await;
+    let (upstream, address) = listener().await;
+    tokio::spawn(mirror(upstream));
+    let link = open(&mut proxy, "*", address, Vec::new()).await;
+    let mut stranger = TcpStream::connect(&link).await.unwrap();
+    stranger.write_all(b"a").await.unwrap();
+    stranger.read_exact(&mut [0]).await.unwrap();
+    assert_eq!(unrecognized(&mut proxy).await, 1);
+}
+
+async fn unrecognized(proxy: &mut Proxy) -> u64 {
+    let status = proxy
+        .control
+        .status(tidemark_proto::wire::StatusRequest {})
+        .await;
+    status.unwrap().into_inner().unrecognized
 }
 
 /// If this fails, a direction whose acknowledgements are lost goes on as if nothing had happened.

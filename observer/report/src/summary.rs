@@ -53,6 +53,15 @@ pub fn text(figures: &Figures, question: &str, manifest: &Manifest, style: Style
     ended(&lines)
 }
 
+/// What is known about how a run was carried out, after an empty line. Empty without notes.
+#[doc(hidden)]
+#[must_use]
+pub fn notes(notes: &[String]) -> String {
+    let lines = notes.iter().flat_map(|note| wrapped(note, usize::MAX));
+    let gap = notes.first().map(|_| String::new());
+    ended(&gap.into_iter().chain(lines).collect::<Vec<_>>())
+}
+
 /// The table of sites after an empty line. Empty unless the run has several sites.
 fn of_sites(figures: &Figures, style: Style) -> Vec<String> {
     let all = sites::names(figures);

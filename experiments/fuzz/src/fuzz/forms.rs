@@ -86,9 +86,12 @@ fn listed(file: &Value, list: &str) -> Vec<Kind> {
             form: form.clone(),
         })
     };
-    forms.into_iter().flatten().filter_map(kind).collect()
+    let kinds = forms.into_iter().flatten().filter_map(kind);
+    kinds.filter(|kind| kind.name != TCP).collect()
 }
 
+/// The rule that is never drawn: promises must hold on links that lose and reorder messages, and it only takes that away.
+const TCP: &str = "tcp";
 /// The list of network conditions outside faults.
 pub(super) const NETWORK: &str = "network";
 pub(super) const FAULT: &str = "fault";
@@ -107,7 +110,8 @@ mod tests {
             let kinds = forms().kinds(part).iter();
             kinds.map(|kind| kind.name.as_str()).collect()
         };
-        let rules: Vec<&str> = rule::ENTRIES.iter().map(|entry| entry.name).collect();
+        let rules = rule::ENTRIES.iter().map(|entry| entry.name);
+        let rules: Vec<&str> = rules.filter(|name| *name != TCP).collect();
         assert_eq!(names(NETWORK), rules);
         let faults = [&rules[..], &Harm::KINDS, &MemberChange::KINDS].concat();
         assert_eq!(names(FAULT), faults);

@@ -143,7 +143,10 @@ impl Habit {
 }
 
 fn properties(form: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    form["properties"].as_object().into_iter().flatten()
+    let all = form["properties"].as_object().into_iter().flatten();
+    // Drawn plans have no TCP links, and so no connections that a partition could close.
+    let is_partition = form["properties"].get("isolate").is_some();
+    all.filter(move |(key, _)| !(is_partition && *key == "connections"))
 }
 
 fn is_required(form: &Value, key: &str) -> bool {

@@ -52,7 +52,10 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
     let (name, mut plan) = prepared(request)?;
     let store = build(&plan.system)?;
     ensure!(
-        !store.is_some_and(|store| matches!(store.nodes, Nodes::Programs(_))),
+        !store.is_some_and(|store| match store.nodes {
+            Nodes::Programs(_) => true,
+            Nodes::Servers(system) => system.hosting().client.is_some(),
+        }),
         "{name} runs your own programs, which `cluster up` does not support; use `run`"
     );
     let left_out = std::mem::take(&mut plan.fault).len();

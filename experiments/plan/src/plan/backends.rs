@@ -4,12 +4,22 @@
 pub const PLANNED_FOR: &str = "sim";
 
 /// The name of each back-end, and what it is.
-pub(crate) const BACKENDS: [(&str, &str); 2] = [REAL, SIM];
+pub(crate) const BACKENDS: [(&str, &str); 3] = [REAL, SIM, NAMESPACES];
 pub const REAL: (&str, &str) = (
     "real",
     "one process per node on loopback, behind the fault proxy, in real time",
+);
+pub const NAMESPACES: (&str, &str) = (
+    "namespaces",
+    "the servers of another store, each in its own network namespace, behind a switch that applies the faults to packets",
 );
 pub const SIM: (&str, &str) = (
     "sim",
     "one process, virtual time: the same seed gives the same run, byte for byte",
 );
+
+/// Whether a back-end runs processes in real time.
+#[must_use]
+pub fn is_real(backend: &str) -> bool {
+    [REAL.0, NAMESPACES.0].contains(&backend)
+}

@@ -1,6 +1,7 @@
 //! Estimates what a plan takes to run, so that a run that no machine can finish is refused beforehand.
 
 use super::Plan;
+use super::backends::is_real;
 use super::check::at;
 use super::members::steps;
 use crate::workload::{self, Workload};
@@ -11,7 +12,7 @@ use tidemark_support::diagnostic::error::PlanError;
 /// Why no machine can run the plan with this back-end, or not in reasonable time.
 pub(super) fn in_backend(plan: &Plan, backend: &str) -> Option<PlanError> {
     match backend {
-        "real" => links(plan).or_else(|| rate(plan)),
+        _ if is_real(backend) => links(plan).or_else(|| rate(plan)),
         _ => happenings(plan),
     }
 }
@@ -47,7 +48,7 @@ pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String
 pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f64 {
     let runs = plans.len() * seeds;
     let time_of = |plan: &&Plan| match backend {
-        "real" => (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale,
+        _ if is_real(backend) => (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale,
         _ => simulated(plan, runs == 1),
     };
     let all: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;

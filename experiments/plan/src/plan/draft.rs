@@ -1,6 +1,6 @@
 //! A plan as written: its files, with the changes from the command line. Each back-end makes its own [`Plan`] of it.
 
-use super::backends::BACKENDS;
+use super::backends::{BACKENDS, SIM};
 use super::builtin::{is_built_in, read};
 use super::carrier::BACKEND;
 use super::layers::{Change, Layers, in_source, parse, set};
@@ -98,7 +98,20 @@ impl Draft {
             layers.change(change)?;
         }
         layers.table.retain(|key, _| !ASIDE.contains(&key));
-        let plan = resolve(&layers.table).map_err(|errors| layers.locate(errors))?;
+        let mut plan = resolve(&layers.table).map_err(|errors| layers.locate(errors))?;
+        if backend == SIM.0
+            && let Some(modelled) = foreign::modelled(&plan)
+        {
+            let unfit = |error| {
+                format!(
+                    "the model of {} cannot run this plan: {error:#}",
+                    plan.system.kind
+                )
+            };
+            plan = modelled.map_err(|error| {
+                layers.locate(vec![PlanError::new(check::at("system"), unfit(error))])
+            })?;
+        }
         let mut impossible = machine::check::in_backend(&plan, backend);
         impossible.extend(cost::in_backend(&plan, backend));
         impossible.extend(foreign::in_backend(&plan, backend));

@@ -253,13 +253,14 @@ impl Plan {
     /// Whether the store keeps siblings or only one value.
     #[must_use]
     pub fn view(&self) -> View {
-        if self.system.kind != OWN {
-            return View::OneValue;
-        }
-        let promises = promises(&self.config(), false);
-        match promises.contains(&Promise::NoSiblings) {
-            true => View::OneValue,
-            false => View::Siblings,
+        let has_siblings = match self.system.kind == OWN {
+            true => !promises(&self.config(), false).contains(&Promise::NoSiblings),
+            false => foreign::has_siblings(self),
+        };
+        if has_siblings {
+            View::Siblings
+        } else {
+            View::OneValue
         }
     }
 

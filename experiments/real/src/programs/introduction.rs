@@ -2,8 +2,8 @@
 
 use super::dialect::text;
 use super::printed::Message;
-use super::program::{Command, Program};
 use super::{INIT, RUNNER, SELF};
+use crate::real::program::{Command, Program};
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 use std::sync::mpsc::channel;

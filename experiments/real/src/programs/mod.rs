@@ -11,15 +11,14 @@ mod introduction;
 mod look;
 mod post;
 mod printed;
-mod program;
 
 pub use introduction::introduce;
 
+use crate::real::program::{Command, Heard, Program};
 use anyhow::{Context as _, anyhow, bail};
 use dialect::{Dialect, body};
 use look::Looks;
 use post::OpenCall;
-use program::{Command, Heard, Program};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};

@@ -1,8 +1,8 @@
 //! Takes the lines that nodes print: messages for each other, for clients, and for the runner.
 
 use super::dialect::text;
-use super::program::Heard;
 use super::{Happening, RUNNER, SELF, World};
+use crate::real::program::Heard;
 use anyhow::{Context as _, bail, ensure};
 use serde::Deserialize;
 use serde_json::Value;

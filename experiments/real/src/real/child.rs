@@ -157,7 +157,7 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
         } => {
             drop(listener);
             let log = File::options().append(true).create(true).open(log)?;
-            let mut command = Command::new(program);
+            let mut command = Command::new(&program);
             command.args(arguments);
             if speaks {
                 // Otherwise Python orders the elements of a set differently in each run.
@@ -168,7 +168,15 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
             command.stderr(log);
             ready()?;
             // It returns only if it fails. The program dies with the parent, as this process would.
-            Err(command.exec().into())
+            let error = command.exec();
+            let hint = match error.kind() {
+                io::ErrorKind::PermissionDenied => "; allow that with chmod +x",
+                io::ErrorKind::NotFound => {
+                    "; its first line must name an interpreter that exists, and must not end with CRLF"
+                }
+                _ => "",
+            };
+            anyhow::bail!("{} cannot be run: {error}{hint}", program.display())
         }
         Start::Observer { folder } => {
             let folder = RunDir::at(folder);

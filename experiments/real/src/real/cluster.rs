@@ -2,15 +2,18 @@
 
 mod foreign;
 mod links;
+mod machines;
+mod wiring;
 
-use foreign::{ForeignServers, start_node};
+use foreign::ForeignServers;
+use wiring::Wiring;
 
 use super::child::{NodeStart, Reporting, Start};
+use super::client::ClientPrograms;
 use super::deploy::{Host, Hosts};
 use super::doors::Doors;
 use super::observer::{Observer, source, unreported};
 use super::process::{self, Process};
-use anyhow::{Context as _, bail};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -21,7 +24,6 @@ use std::time::Duration;
 use tidemark_harness::backend::Run;
 use tidemark_harness::run_dir::RunDir;
 use tidemark_plan::plan::Plan;
-use tidemark_plan::plan::machine::Blow;
 use tidemark_support::scratch::Scratch;
 
 use tidemark_history::service::Reporter;
@@ -31,10 +33,7 @@ use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, MachineChange, Milestone};
 use tidemark_proto::id::NodeId;
 use tidemark_proto::time::nanoseconds;
-use tidemark_proto::wire::HealRequest;
-use tidemark_proto::wire::netfuzz_client::NetfuzzClient;
 use tokio::runtime::Handle;
-use tonic::transport::{Channel, Endpoint};
 
 /// The address to dial for each directed link.
 pub(crate) type Links = BTreeMap<(NodeId, NodeId), String>;
@@ -47,8 +46,9 @@ pub struct Cluster {
     runtime: Handle,
     clock: Clock,
     members: BTreeMap<NodeId, Member>,
-    netfuzz: Process,
-    control: NetfuzzClient<Channel>,
+    /// `None` unless clients are programs.
+    clients: Option<Arc<ClientPrograms>>,
+    wiring: Wiring,
     observer: Observer,
     doors: Doors,
     links: Links,
@@ -68,6 +68,17 @@ pub struct Cluster {
 #[doc(hidden)]
 pub type Note = Arc<dyn Fn(Event) + Send + Sync>;
 
+/// Where the nodes of a run are.
+#[derive(Clone, Copy)]
+pub(super) enum Place<'a> {
+    /// On loopback, or on these hosts. With a `port`, client c1 dials member i at `port` + i.
+    BehindProxy {
+        port: Option<u16>,
+        hosts: Option<&'a Hosts>,
+    },
+    Namespaces,
+}
+
 struct Member {
     life: u32,
     /// `None` while it is down.
@@ -81,50 +92,48 @@ impl Cluster {
     pub(super) fn start(
         run: &Run,
         folder: &RunDir,
-        (port, hosts): (Option<u16>, Option<&Hosts>),
+        place: Place<'_>,
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
         let plan = &run.plan;
-        let foreign = ForeignServers::of(plan)?;
-        let hosts = hosts.map(|hosts| hosts.of.clone()).unwrap_or_default();
+        let foreign = ForeignServers::of(plan, place)?;
         let observer = Observer::spawn()?;
-        let mut netfuzz = Process::start("netfuzz", "netfuzz", None)?;
-        let mut processes = BTreeMap::new();
-        for id in plan.members() {
-            processes.insert(id, start_node(id, foreign.as_ref(), hosts.get(&id))?);
-        }
         let observer = Observer::start(observer, folder.path().canonicalize()?)?;
-        let control = netfuzz.address()?;
-        netfuzz.order(&Start::Netfuzz(Reporting {
-            observer: observer.address(),
-            source: "netfuzz".to_owned(),
-            detail: plan.events,
-        }))?;
-        let mut addresses = BTreeMap::new();
-        for (id, process) in &mut processes {
-            addresses.insert(*id, process.address()?);
-        }
-        let channel = Endpoint::from_shared(format!("http://{control}"))?.connect_lazy();
+        let (wiring, port, hosts) = match place {
+            Place::BehindProxy { port, hosts } => {
+                (Wiring::proxy(plan, observer.address())?, port, hosts)
+            }
+            Place::Namespaces => (Wiring::namespaces(plan)?, None, None),
+        };
         let mut cluster = Self {
             plan: plan.clone(),
             port,
             runtime: runtime.clone(),
             clock: Clock::start(),
             members: BTreeMap::new(),
-            netfuzz,
-            control: NetfuzzClient::new(channel),
+            clients: None,
+            wiring,
             observer,
             doors: Doors::default(),
             links: Links::new(),
             fronts: BTreeMap::new(),
-            pids: (processes.iter().map(|(id, process)| (*id, process.id()))).collect(),
+            pids: BTreeMap::new(),
             note: None,
             data: Scratch::new()?,
             foreign,
-            hosts,
+            hosts: hosts.map(|hosts| hosts.of.clone()).unwrap_or_default(),
         };
+        let mut processes = BTreeMap::new();
+        for id in plan.members() {
+            processes.insert(id, cluster.start_node(id)?);
+        }
+        let mut addresses = BTreeMap::new();
+        for (id, process) in &mut processes {
+            addresses.insert(*id, cluster.address_of(*id, process)?);
+            cluster.pids.insert(*id, process.id());
+        }
         cluster.open(&addresses)?;
-        cluster.start_foreign(&mut processes, &addresses)?;
+        cluster.start_foreign(&mut processes, &addresses, &run.progress)?;
         // The nodes get their orders before the epoch; each order takes a few milliseconds.
         let ahead = START_AHEAD + ORDER_TIME * u32::try_from(processes.len())?;
         cluster.clock =
@@ -159,6 +168,7 @@ impl Cluster {
 
     /// Sends events to `note` from now on, beginning with the start of every machine.
     pub(super) fn note_with(&mut self, note: Note) {
+        self.wiring.report_to(self.plan.events, &note);
         self.note = Some(note);
         for id in self.plan.members() {
             self.note_machine(id, MachineChange::Started);
@@ -211,7 +221,7 @@ impl Cluster {
         })
     }
 
-    /// Finds processes that have died: notes and returns dead nodes, restarts the observer, and fails if the proxy is gone.
+    /// Finds processes that have died: notes and returns dead nodes, restarts the observer, and fails if the network or a client is gone.
     #[doc(hidden)]
     pub fn look_after(&mut self) -> anyhow::Result<Vec<(NodeId, ExitStatus)>> {
         let members = self.members.iter_mut();
@@ -225,177 +235,19 @@ impl Cluster {
             self.doors.close(*id);
             self.note_machine(*id, MachineChange::Died);
         }
-        if let Some(status) = self.netfuzz.ended() {
-            bail!("netfuzz died: {status}");
-        }
+        self.wiring.check()?;
+        self.check_clients()?;
         if let Some(gap) = self.observer.keep_up(self.clock)? {
             self.note(Event::Gap(Box::new(gap)));
         }
         Ok(dead)
     }
 
-    /// Applies a machine fault; signals every node before it waits for any.
-    pub(crate) fn strike(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
-        let signal = match blow {
-            Blow::Crash | Blow::Wipe => Signal::KILL,
-            Blow::Pause => Signal::STOP,
-            Blow::PowerLoss => bail!("a process cannot lose power; crash it, or wipe it"),
-            Blow::Rot(_) | Blow::Skew(_) | Blow::SlowSync(_) | Blow::FillDisk => {
-                return self.change(nodes, |conditions| blow.worsen(conditions));
-            }
-        };
-        let mut killed = Vec::new();
-        for id in nodes {
-            let member = self.member(*id)?;
-            let Some(process) = &mut member.process else {
-                continue;
-            };
-            process.signal(signal);
-            if blow == Blow::Pause {
-                member.is_paused = true;
-            } else {
-                killed.extend(member.process.take());
-                self.doors.close(*id);
-            }
-            self.note_machine(*id, blow.change());
-        }
-        killed.iter_mut().for_each(Process::kill);
-        for id in nodes.iter().filter(|_| blow == Blow::Wipe) {
-            match self.hosts.get(id) {
-                Some(host) => host.wipe(*id)?,
-                None => self.data.wipe(*id)?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Undoes a machine fault on the nodes where it is still in force.
-    #[doc(hidden)]
-    pub fn mend(&mut self, nodes: &[NodeId], blow: Blow) -> anyhow::Result<()> {
-        match blow {
-            Blow::Crash | Blow::PowerLoss | Blow::Wipe => self.restart(nodes),
-            Blow::Pause => {
-                nodes.iter().for_each(|id| self.resume(*id));
-                Ok(())
-            }
-            Blow::Rot(_) | Blow::Skew(_) | Blow::SlowSync(_) | Blow::FillDisk => {
-                self.change(nodes, |conditions| blow.mend(conditions))
-            }
-        }
-    }
-
-    fn change(
-        &mut self,
-        nodes: &[NodeId],
-        change: impl Fn(&mut Conditions) -> Option<MachineChange>,
-    ) -> anyhow::Result<()> {
-        for id in nodes {
-            let member = self.member(*id)?;
-            let before = member.conditions;
-            let changed = change(&mut member.conditions);
-            if member.conditions == before {
-                continue;
-            }
-            // A node that is down, or has just died, gets the conditions when it restarts.
-            if let Some(process) = &mut member.process
-                && process.change(member.conditions).is_ok()
-            {
-                member.conditions.rot = None;
-            }
-            if let Some(change) = changed {
-                self.note_machine(*id, change);
-            }
-        }
-        Ok(())
-    }
-
-    fn resume(&mut self, id: NodeId) {
-        let Some(member) = self.members.get_mut(&id) else {
-            return;
-        };
-        if !std::mem::take(&mut member.is_paused) {
-            return;
-        }
-        if let Some(process) = &member.process {
-            process.signal(Signal::CONT);
-            self.note_machine(id, MachineChange::Resumed);
-        }
-    }
-
-    /// Restarts those of the nodes that are down, each in a new life.
-    fn restart(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
-        let mut started = Vec::new();
-        for id in nodes {
-            if self.member(*id)?.process.is_none() {
-                started.push((
-                    *id,
-                    start_node(*id, self.foreign.as_ref(), self.hosts.get(id))?,
-                ));
-            }
-        }
-        for (id, mut process) in started {
-            let address = process.address()?;
-            let member = self.member(id)?;
-            member.life += 1;
-            member.is_paused = false;
-            let (life, conditions) = (member.life, member.conditions);
-            member.conditions.rot = None;
-            let is_kept = self.has_data(id);
-            // Taken before the order, so that the restart precedes the events in which the node lists what it holds.
-            let at = self.clock.elapsed();
-            self.pids.insert(id, process.id());
-            let opened = BTreeMap::from([(id, address)]);
-            if self.foreign.is_some() {
-                // It dials others as soon as it starts, and the proxy must know it then.
-                self.open(&opened)?;
-                process.order(&self.program(id, address)?)?;
-            } else {
-                process.order(&self.orders(id, life, conditions))?;
-                self.open(&opened)?;
-                self.open_fronts(id, &process)?;
-            }
-            self.member(id)?.process = Some(process);
-            let change = if is_kept {
-                MachineChange::Restarted
-            } else {
-                MachineChange::RestartedEmpty
-            };
-            self.note(Event::Machine {
-                at,
-                node: id,
-                change,
-            });
-        }
-        Ok(())
-    }
-
-    fn member(&mut self, id: NodeId) -> anyhow::Result<&mut Member> {
-        let member = self.members.get_mut(&id);
-        member.with_context(|| format!("there is no {id}"))
-    }
-
-    /// Ends every fault of the network and of machines, and restarts nodes that are down.
-    #[doc(hidden)]
-    pub fn heal(&mut self) -> anyhow::Result<()> {
-        let mut control = self.control.clone();
-        self.runtime.block_on(control.heal(HealRequest {}))?;
-        let members = self.plan.members();
-        members.iter().for_each(|id| self.resume(*id));
-        self.change(&members, |conditions| {
-            *conditions = Conditions {
-                rot: conditions.rot,
-                ..Conditions::default()
-            };
-            None
-        })?;
-        self.restart(&members)
-    }
-
     /// Ends the nodes and the proxy, after they have sent their last events to the observer if it still takes any.
     pub(super) fn stop_members(&mut self) {
         if self.observer.has_failed() {
             self.members.clear();
-            return self.netfuzz.kill();
+            return self.wiring.stop(Duration::ZERO, || {});
         }
         let note = self.note.take();
         for id in self.plan.members() {
@@ -427,7 +279,7 @@ impl Cluster {
         for process in processes {
             process.wait_for_end_and_meanwhile(within, &mut keep_up);
         }
-        (self.netfuzz).wait_for_end_and_meanwhile(ENDED_WITHIN, &mut keep_up);
+        self.wiring.stop(ENDED_WITHIN, &mut keep_up);
     }
 
     /// Waits until the observer has all events of the runner and its clients; returns how many did not arrive.

@@ -23,6 +23,8 @@ pub(super) struct Inventory {
     runtime: Handle,
     written: Arc<Mutex<BTreeSet<Bytes>>>,
     census: Census,
+    /// More keys than this are read only once, at the end, because reading them would hold up the end of the faults.
+    most_at_once: usize,
     /// When to look again; `None` before the load has ended, and once all nodes hold the same.
     next: Option<Duration>,
 }
@@ -34,6 +36,10 @@ impl Inventory {
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
         Ok(Self {
+            most_at_once: match cluster.has_client_programs() {
+                true => THROUGH_PROGRAMS / nodes.len(),
+                false => MOST_AT_ONCE,
+            },
             store: cluster.store()?,
             nodes,
             clock: cluster.clock(),
@@ -59,14 +65,14 @@ impl Inventory {
 
     /// Looks once before all faults end, if there are few enough keys to read them at once.
     pub(super) fn look_first(&mut self) {
-        if self.written().len() <= MOST_AT_ONCE {
+        if self.written().len() <= self.most_at_once {
             self.look(SOON);
         }
     }
 
     /// From now on, [`Self::keep_looking`] looks again and again until all nodes hold the same.
     pub(super) fn begin_looking(&mut self) {
-        let has_few_keys = self.written().len() <= MOST_AT_ONCE;
+        let has_few_keys = self.written().len() <= self.most_at_once;
         self.next = has_few_keys.then(|| self.clock.elapsed());
     }
 
@@ -89,7 +95,7 @@ impl Inventory {
             unread = self.look(READ_WITHIN);
         }
         for (key, node) in unread {
-            self.report(self.clock.elapsed(), key, node, Some(OperationId::NONE));
+            self.report(self.clock.elapsed(), key, node, vec![OperationId::NONE]);
         }
     }
 
@@ -146,7 +152,7 @@ impl Inventory {
     }
 
     /// Reports what a node holds, if that has changed.
-    fn report(&mut self, at: Duration, key: Bytes, node: NodeId, write: Option<OperationId>) {
+    fn report(&mut self, at: Duration, key: Bytes, node: NodeId, write: Vec<OperationId>) {
         if let Some(event) = self.census.find(at, key, node, write) {
             (self.note)(event);
         }
@@ -169,12 +175,16 @@ fn read(
     store.call(NodeId::client(1), node, request, 0, within)
 }
 
-/// The write that a node holds, if it holds any; `None` if it did not answer.
-fn held(reply: Reply) -> Option<Option<OperationId>> {
+/// The writes that a node holds; `None` if it did not answer.
+fn held(reply: Reply) -> Option<Vec<OperationId>> {
     match reply {
         Reply::Got(answer) => {
-            let value = answer.versions.first();
-            Some(value.and_then(|version| writer_of(&version.value)))
+            let versions = answer.versions.iter();
+            Some(
+                versions
+                    .filter_map(|version| writer_of(&version.value))
+                    .collect(),
+            )
         }
         Reply::Written(_)
         | Reply::Updated(_)
@@ -186,8 +196,9 @@ fn held(reply: Reply) -> Option<Option<OperationId>> {
 }
 
 const AT_ONCE: usize = 16;
-/// More keys than this are read only once, at the end.
 const MOST_AT_ONCE: usize = 1_000;
+/// How many reads a client program manages in about half a second.
+const THROUGH_PROGRAMS: usize = 600;
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// How long to wait for a node while others go on.
 const SOON: Duration = Duration::from_millis(500);

@@ -1,8 +1,10 @@
-//! Runs a plan on real processes on loopback: one per node, the fault proxy between them, and an observer that writes the history.
+//! Runs a plan on real processes: one per node, the fault proxy or a switch between them, and an observer that writes the history.
 
 mod arrivals;
 mod calls;
 pub mod child;
+#[doc(hidden)]
+pub mod client;
 mod cluster;
 #[doc(hidden)]
 pub mod deploy;
@@ -10,8 +12,11 @@ mod doors;
 mod inventory;
 mod load;
 mod members;
+#[doc(hidden)]
+pub mod namespaces;
 mod observer;
 pub mod process;
+pub(crate) mod program;
 
 #[doc(hidden)]
 pub use cluster::{Cluster, Note};
@@ -21,6 +26,7 @@ pub use load::Load;
 pub use members::Changes;
 
 use anyhow::Context as _;
+use cluster::Place;
 use deploy::Hosts;
 use inventory::Inventory;
 use std::sync::Arc;
@@ -51,9 +57,29 @@ pub fn run(
     hosts: Option<&Hosts>,
     steering: &mut dyn Steering,
 ) -> anyhow::Result<Milestone> {
+    run_at(
+        run,
+        folder,
+        Place::BehindProxy { port: None, hosts },
+        steering,
+    )
+}
+
+/// Carries out a run with a network namespace for each server and each client.
+#[doc(hidden)]
+pub fn run_in_namespaces(run: &Run, folder: &RunDir) -> anyhow::Result<Milestone> {
+    run_at(run, folder, Place::Namespaces, &mut ())
+}
+
+fn run_at(
+    run: &Run,
+    folder: &RunDir,
+    place: Place<'_>,
+    steering: &mut dyn Steering,
+) -> anyhow::Result<Milestone> {
     let runtime = runtime()?;
     let steps = steps(run)?;
-    let ended = with_cluster(run, folder, (None, hosts), runtime.handle(), |cluster| {
+    let ended = with_cluster_at(run, folder, place, runtime.handle(), |cluster| {
         let mut inventory = match cluster.is_foreign() {
             true => Some(Inventory::new(cluster, run.plan.nodes(), runtime.handle())?),
             false => None,
@@ -73,8 +99,14 @@ pub fn run(
         let ended = steering.end(cluster).and(ended);
         changes.end();
         load.end();
-        inventory.as_mut().map(Inventory::look_last);
-        ended
+        if ended.is_ok() {
+            inventory.as_mut().map(Inventory::look_last);
+        }
+        folder.write_notes(&cluster.notes())?;
+        cluster
+            .keep_logs(folder)
+            .context("the logs of the servers")?;
+        ended.and_then(|ended| cluster.check_clients().map(|()| ended))
     });
     runtime.shutdown_background();
     ended
@@ -89,8 +121,24 @@ pub fn with_cluster(
     runtime: &Handle,
     work: impl FnOnce(&mut Cluster) -> anyhow::Result<Milestone>,
 ) -> anyhow::Result<Milestone> {
+    with_cluster_at(
+        run,
+        folder,
+        Place::BehindProxy { port, hosts },
+        runtime,
+        work,
+    )
+}
+
+fn with_cluster_at(
+    run: &Run,
+    folder: &RunDir,
+    place: Place<'_>,
+    runtime: &Handle,
+    work: impl FnOnce(&mut Cluster) -> anyhow::Result<Milestone>,
+) -> anyhow::Result<Milestone> {
     let _entered = runtime.enter();
-    let mut cluster = Cluster::start(run, folder, (port, hosts), runtime)?;
+    let mut cluster = Cluster::start(run, folder, place, runtime)?;
     let reporter = Reporter::connect(cluster.observer(), RUNNER);
     let detail = run.plan.events;
     cluster.note_with({

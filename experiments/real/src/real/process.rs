@@ -8,9 +8,11 @@
 
 use super::child::{Said, Start};
 use super::deploy::{Host, Order, Remote};
+use super::namespaces::Namespace;
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
+use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
@@ -29,6 +31,15 @@ pub struct Process {
     place: Place,
     said: Receiver<String>,
     fronts: Vec<(Protocol, SocketAddr)>,
+    /// If it has a network namespace, all processes in there count as a part of it.
+    namespace: Option<Arc<Namespace>>,
+}
+
+/// Where a process runs, and what is added to its environment.
+#[derive(Default)]
+pub(super) struct Surroundings {
+    pub(super) namespace: Option<Arc<Namespace>>,
+    pub(super) variables: Vec<(&'static str, OsString)>,
 }
 
 enum Place {
@@ -49,6 +60,7 @@ impl Process {
             place: Place::Remote(remote),
             said,
             fronts: Vec::new(),
+            namespace: None,
         })
     }
 
@@ -58,7 +70,19 @@ impl Process {
         name: &str,
         listen: Option<SocketAddr>,
     ) -> anyhow::Result<Self> {
-        Self::spawn(Path::new("/proc/self/exe"), role, name, listen)
+        Self::spawn(Command::new(THIS), role, name, listen)
+    }
+
+    /// Starts this program in order to have it become another one.
+    pub(super) fn start_in(surroundings: &Surroundings, name: &str) -> anyhow::Result<Self> {
+        let mut command = match &surroundings.namespace {
+            Some(namespace) => namespace.enter(&std::env::current_exe()?)?,
+            None => Command::new(THIS),
+        };
+        command.envs(surroundings.variables.iter().cloned());
+        let mut process = Self::spawn(command, "node", name, None)?;
+        process.namespace.clone_from(&surroundings.namespace);
+        Ok(process)
     }
 
     /// Starts a program as `tidemark <role>` in its own process group; it binds a port and says which.
@@ -66,16 +90,17 @@ impl Process {
     /// A node gets one thread for its sockets, beside the one that decides. A machine runs many nodes, and several threads
     /// that wake each other for every message would cost more than they carry.
     pub fn start_program(program: &Path, role: &str, name: &str) -> anyhow::Result<Self> {
-        Self::spawn(program, role, name, None)
+        Self::spawn(Command::new(program), role, name, None)
     }
 
     fn spawn(
-        program: &Path,
+        mut command: Command,
         role: &str,
         name: &str,
         listen: Option<SocketAddr>,
     ) -> anyhow::Result<Self> {
-        let mut child = Command::new(program)
+        let program = command.get_program().to_owned();
+        let mut child = command
             .arg(role)
             .arg("--supervised")
             .args(listen.map(|address| address.to_string()))
@@ -92,8 +117,9 @@ impl Process {
             .context("a child has no standard output")?;
         let (say, said) = channel();
         std::thread::spawn(move || {
-            for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                if say.send(line).is_err() {
+            for line in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
+                let line = String::from_utf8_lossy(&line);
+                if say.send(line.trim_end_matches('\r').to_owned()).is_err() {
                     return;
                 }
             }
@@ -103,6 +129,7 @@ impl Process {
             place: Place::Here(child),
             said,
             fronts: Vec::new(),
+            namespace: None,
         })
     }
 
@@ -215,6 +242,11 @@ impl Process {
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
+        if let Some(namespace) = &self.namespace {
+            // The child is `nsenter`, which stops when the program does.
+            let spared = (signal == Signal::STOP || signal == Signal::TERM).then(|| self.id());
+            return namespace.signal(signal, spared);
+        }
         // Its process id is not reused before it was waited for. An error means that it is dead already.
         match &self.place {
             Place::Here(child) => _ = kill_process(Pid::from_child(child), signal),
@@ -223,6 +255,9 @@ impl Process {
     }
 
     pub(super) fn kill(&mut self) {
+        if let Some(namespace) = self.namespace.take() {
+            namespace.empty(HEARD_WITHIN);
+        }
         if self.ended().is_none() {
             self.signal(Signal::KILL);
             self.end();
@@ -293,3 +328,4 @@ pub(super) fn wait(time: Duration) {
 }
 
 const HEARD_WITHIN: Duration = Duration::from_secs(20);
+const THIS: &str = "/proc/self/exe";

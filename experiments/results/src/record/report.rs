@@ -37,7 +37,7 @@ impl Folder {
             figures,
             &record.plan.question,
             (&analysis.scenes, &analysis.timeline, &self.plots(figures)),
-            (promises, self.servers()?.as_ref()),
+            (promises, self.servers()?.as_ref(), &self.notes()?),
             &record.manifest,
         );
         self.write("report.html", shortened(&page))

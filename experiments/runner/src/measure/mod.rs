@@ -24,6 +24,7 @@ use tidemark_plan::plan::{Draft, Goal};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::span::Span;
+use tidemark_real::real::client::Measured;
 use tidemark_real::real::runtime;
 use tidemark_report::replicas::{Servers, TroubleKind};
 use tidemark_results::record::Folder;
@@ -64,6 +65,8 @@ pub struct Terms {
     /// How long to wait at the end for a replica to show the last writes. By default it is 10 minutes, and less for a replica that
     /// stands still.
     pub wait: Option<Span>,
+    /// The program that does the reads and writes, with its arguments.
+    pub client: Option<Vec<String>>,
 }
 
 impl Measuring {
@@ -126,7 +129,8 @@ impl Measuring {
     ) -> anyhow::Result<Milestone> {
         let down = |error| self.publish(&metrics::down()).and(Err(error));
         let runtime = runtime()?;
-        let shards = match self.inspect(terms, &runtime) {
+        let client = self.client(terms)?;
+        let shards = match self.inspect(terms, client.as_ref(), &runtime) {
             Ok(shards) => shards,
             Err(error) => return down(error),
         };
@@ -187,6 +191,13 @@ impl Measuring {
             &mut |run, folder, _| {
                 let ended;
                 (ended, cleaned) = running.run(run, folder, terms.patience(), &mut servers)?;
+                if let Some(client) = &client
+                    && matches!(running.runtime.block_on(client.clean_again()), Some(Ok(())))
+                {
+                    cleaned = Ok(());
+                }
+                folder.write_notes(client.as_ref().and_then(Measured::note).as_slice())?;
+                client.as_ref().map_or(Ok(()), Measured::check)?;
                 Ok(ended.into())
             },
             begun,
@@ -217,15 +228,28 @@ impl Measuring {
     /// Checks the servers, writes nothing, and prints what a measurement on these terms would do.
     pub fn dry_run(&self, terms: &Terms, how: Say) -> anyhow::Result<()> {
         let runtime = runtime()?;
-        let shards = self.inspect(terms, &runtime)?;
+        let client = self.client(terms)?;
+        let shards = self.inspect(terms, client.as_ref(), &runtime)?;
         print(&match how {
             Say::Text => dry_run::text(self, &shards),
             Say::Json => dry_run::json(self, &shards),
         })
     }
 
+    fn client(&self, terms: &Terms) -> anyhow::Result<Option<Measured>> {
+        let command = terms.client.as_ref();
+        command
+            .map(|command| Measured::spawn(command, &self.servers))
+            .transpose()
+    }
+
     /// Checks the options, and then the servers.
-    fn inspect(&self, terms: &Terms, runtime: &Runtime) -> anyhow::Result<Vec<Arc<dyn Followed>>> {
+    fn inspect(
+        &self,
+        terms: &Terms,
+        client: Option<&Measured>,
+        runtime: &Runtime,
+    ) -> anyhow::Result<Vec<Arc<dyn Followed>>> {
         let first = self.servers.first().context("there is no server")?;
         let is_other = |server: &&Address| server.system().scheme != first.system().scheme;
         if let Some(other) = self.servers.iter().find(is_other) {
@@ -242,8 +266,14 @@ impl Measuring {
             table: terms.table.clone(),
             ..Setup::default()
         };
-        let shards = (first.dialect().inspect)(self.servers.clone(), setup);
-        runtime.block_on(shards).class(Class::Cluster)
+        let servers = self.servers.clone();
+        let shards = match client {
+            Some(client) => runtime
+                .block_on(client.inspect(servers, &setup))
+                .map(|all| vec![all]),
+            None => runtime.block_on((first.dialect().inspect)(servers, setup)),
+        };
+        shards.class(Class::Cluster)
     }
 
     /// Says which server has refused the password, if one has.
@@ -306,11 +336,25 @@ impl Measuring {
         let mut words: Vec<_> = self
             .servers
             .iter()
-            .map(|it| quoted(&it.repeated()))
+            .map(|it| {
+                quoted(&if terms.client.is_some() {
+                    it.place()
+                } else {
+                    it.repeated()
+                })
+            })
             .collect();
         words.dedup();
         let connections = Some(self.servers[0].connections()).filter(|most| *most != CONNECTIONS);
+        let client = terms.client.as_ref().map(|words| {
+            words
+                .iter()
+                .map(|it| quoted(it))
+                .collect::<Vec<_>>()
+                .join(" ")
+        });
         let options = [
+            ("client", client),
             ("connections", connections.map(|most| most.to_string())),
             ("schema", terms.schema.clone()),
             ("table", terms.table.clone()),

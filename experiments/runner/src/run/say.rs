@@ -35,6 +35,7 @@ pub(super) fn say(
             } else {
                 summary::text(figures, question, manifest, style)
             };
+            let text = text + &summary::notes(&folder.notes()?);
             shortened(&(text + &oracles + &prediction + &promises::text(checks)))
         }
     })

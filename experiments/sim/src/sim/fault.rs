@@ -18,6 +18,7 @@ impl World {
             for call in self.calls.close_all(node) {
                 self.unavailable(call);
             }
+            self.close_broken();
         }
     }
 

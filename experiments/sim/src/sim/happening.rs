@@ -17,6 +17,13 @@ pub(super) enum Happening {
         to: usize,
         message: Message,
     },
+    /// A timer of the TCP connection between two nodes goes off, unless it has been set again.
+    Connection {
+        from: usize,
+        to: usize,
+    },
+    /// A cut closes TCP connections.
+    Closing,
     /// A client's request reaches a node.
     Ask {
         call: OpenCall,

@@ -94,6 +94,12 @@ impl Machine {
         self.busy_until.saturating_sub(now)
     }
 
+    pub(super) fn hear_connection(&mut self, peer: NodeId, is_open: bool) {
+        if let Some(replica) = &mut self.replica {
+            replica.hear_connection(peer, is_open);
+        }
+    }
+
     pub(super) fn hear_wait(&mut self, now: Duration) {
         let waited = self.backlog(now);
         if let Some(replica) = &mut self.replica {

@@ -101,6 +101,9 @@ impl World {
         let (content, encoded) = (|| message.size(), || message.seal().encoded_len());
         let fate = self.fate(lane, k, message.request(), content, encoded);
         let to = self.lanes.member(to);
+        if self.connections.is_some() && self.network.tcp(lane).is_some() {
+            return self.send_over_tcp((self.lanes.member(from), to), (lane, k), message, &fate);
+        }
         if let [copy] = &fate.copies[..]
             && copy.corruption.is_none()
         {

@@ -1,6 +1,7 @@
 //! The simulated world: machines, network, clients and the order in which things happen.
 
 use super::calls::OpenCalls;
+use super::connections::Connections;
 use super::happening::Happening;
 use super::lanes::Lanes;
 use super::machine::{EPOCH, Machine};
@@ -34,6 +35,8 @@ pub(super) struct World {
     pub(super) queue: Queue<Happening>,
     pub(super) network: Network,
     pub(super) lanes: Lanes,
+    /// `None` if no link behaves like TCP.
+    pub(super) connections: Option<Connections>,
     pub(super) machines: Vec<Machine>,
     pub(super) clients: Clients,
     clients_alarm: Option<Duration>,
@@ -60,6 +63,7 @@ impl World {
             queue: Queue::default(),
             network: Network::new(plan.seed, &plan.spec())?,
             lanes: Lanes::new(nodes, gateways, usize::from(plan.client.count)),
+            connections: Connections::of(plan),
             machines: Vec::with_capacity(nodes + gateways),
             clients: Clients::new(plan)?,
             clients_alarm: None,
@@ -87,6 +91,9 @@ impl World {
         }
         for span in self.network.spans() {
             self.queue.push(span.from, Happening::begin(span));
+        }
+        for at in self.network.closings() {
+            self.queue.push(at, Happening::Closing);
         }
         for Strike { nodes, blow, span } in strikes(plan) {
             let (from, until) = (span.from, span.until);
@@ -194,6 +201,8 @@ impl World {
                 }
                 self.administer();
             }
+            Happening::Connection { from, to } => self.wake_connection((from, to)),
+            Happening::Closing => self.close_broken(),
             Happening::Note(event) => self.note(*event),
             Happening::Strike { node, blow } => {
                 self.strike(node, blow);

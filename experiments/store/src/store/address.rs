@@ -1,7 +1,7 @@
 //! Where a server listens, and how to log in there. It is read from what people give the store's own client.
 
 use super::login::{Logins, Password};
-use super::scheme::{Dialect, System, dialects};
+use super::scheme::{Dialect, System, THROUGH_PROGRAM, dialects};
 use super::tls::{Encryption, Mode, Security, Tls};
 use super::url::{NO_HOST, Url};
 use std::collections::BTreeMap;
@@ -72,6 +72,22 @@ impl Address {
     pub fn of_run(system: &System, place: &str, login: Login) -> anyhow::Result<Self> {
         let place = super::url::host(place).map_err(|why| anyhow::anyhow!("{place} {why}"))?;
         Ok(Self::new(system, place, login))
+    }
+
+    /// Reads `host:port`, which only a client program connects to. Errors repeat nothing, because it may hold a password.
+    #[doc(hidden)]
+    pub fn through_program(text: &str) -> Result<Self, String> {
+        match super::url::host(text) {
+            Ok(place @ (_, Some(_))) if !text.contains(['@', '/', '?', '#']) => {
+                Ok(Self::new(THROUGH_PROGRAM.system, place, Login::default()))
+            }
+            _ => Err("with --client, write an address as host:port, and give the program its password in another way".to_owned()),
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn port(&self) -> u16 {
+        self.port
     }
 
     /// Reads an address that may name several servers. Errors repeat nothing that may be a password.
@@ -197,7 +213,7 @@ impl Address {
 
     #[doc(hidden)]
     pub fn dialect(&self) -> &'static Dialect {
-        let mut dialects = dialects().iter();
+        let mut dialects = dialects().iter().chain([&THROUGH_PROGRAM]);
         let dialect = dialects.find(|dialect| dialect.system.scheme == self.scheme);
         dialect.expect("an address is only made for a known system")
     }

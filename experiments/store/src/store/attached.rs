@@ -5,6 +5,7 @@ use super::followed::{Followed, Inspected, Over, Sight, Survey};
 use super::gate::{Errand, Gate, Usage};
 use super::mark::{BEAT, Mark, beat, read_beat};
 use super::register::late;
+use super::scheme::THROUGH_PROGRAM;
 use super::survey::{cannot, tried};
 use super::{Attached, Soon, Store};
 use anyhow::{Context as _, anyhow, ensure};
@@ -183,10 +184,18 @@ impl<S: Inspected> Store for Servers<S> {
 impl<S: Inspected> Attached for Servers<S> {
     fn clean(&self) -> Soon<anyhow::Result<()>> {
         let shared = Arc::clone(&self.0);
-        let left = format!(
-            "what {} wrote could not be removed, which the next measurement will do",
-            shared.mark
-        );
+        let left = match shared.survey.servers[0].address.system().scheme
+            == THROUGH_PROGRAM.system.scheme
+        {
+            true => format!(
+                "the keys that begin with {} could not be removed",
+                shared.prefix
+            ),
+            false => format!(
+                "what {} wrote could not be removed, which the next measurement will do",
+                shared.mark
+            ),
+        };
         Box::pin(async move { shared.clean().await.context(left) })
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::store::url::Url;
 use crate::store::{Address, Attached, Followed, Setup, Soon, Store};
+use anyhow::anyhow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,6 +49,28 @@ pub struct Dialect {
 
 #[doc(hidden)]
 pub type Inspect = fn(Vec<Address>, Setup) -> Soon<anyhow::Result<Vec<Arc<dyn Followed>>>>;
+
+/// The kind of the servers that a client program reaches. No URL names it, and Tidemark itself cannot connect to them.
+#[doc(hidden)]
+pub const THROUGH_PROGRAM: Dialect = Dialect {
+    system: &System {
+        scheme: "client",
+        port: 0,
+        about: "any store, through a client program",
+        has_databases: false,
+        one_value: true,
+        client: "",
+        connect: |_| Err(anyhow!(NO_PROTOCOL)),
+        attach: |_, _| Box::pin(async { Err(anyhow!(NO_PROTOCOL)) }),
+    },
+    schemes: &[],
+    read: |_| Err(NO_PROTOCOL.to_owned()),
+    inspect: |_, _| Box::pin(async { Err(anyhow!(NO_PROTOCOL)) }),
+};
+
+/// Why a store that has a client program cannot be reached in another way.
+#[doc(hidden)]
+pub const NO_PROTOCOL: &str = "only a client program speaks the protocol of this store";
 
 /// Every kind of store that can be measured. The crate `tidemark` registers them, so that no other crate depends on the adapters.
 #[doc(hidden)]

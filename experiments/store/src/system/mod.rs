@@ -1,10 +1,13 @@
 //! The seam of systems under test: Tidemark's own nodes, or the servers of another store.
 
+mod hosting;
 #[doc(hidden)]
 pub mod maelstrom;
 #[doc(hidden)]
 pub mod tidemark;
 
+#[doc(hidden)]
+pub use hosting::{Client, Hosting, Model, installed_by_script};
 #[doc(hidden)]
 pub use maelstrom::EXAMPLES;
 #[doc(hidden)]
@@ -20,6 +23,7 @@ use std::sync::Arc;
 use tidemark_node::config::Choice;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::registry::{Entry, OptionError, Options, find};
+use tidemark_proto::span::Span;
 
 /// A store that is not Tidemark's own: what a plan can ask of it, and how to run it.
 pub struct ForeignStore {
@@ -64,6 +68,16 @@ pub trait ForeignSystem: Send {
     /// Connects the clients. The map has the address to dial for each link.
     fn connect(&self, links: &BTreeMap<(NodeId, NodeId), String>)
     -> anyhow::Result<Arc<dyn Store>>;
+    /// Where its servers can run, and whether its clients are programs.
+    #[doc(hidden)]
+    fn hosting(&self) -> Hosting {
+        Hosting::default()
+    }
+    /// What the simulator runs in its place, with this many nodes, and clients that wait this long.
+    #[doc(hidden)]
+    fn model(&self, _nodes: u16, _timeout: Span) -> Option<Model> {
+        None
+    }
 }
 
 /// Listens to the server at an address until the connection ends.
@@ -86,7 +100,7 @@ pub enum SharedPort {
 pub struct Seat {
     /// The node.
     pub id: NodeId,
-    /// The loopback port that its server must listen on.
+    /// The port that its server must listen on.
     pub port: u16,
     /// The port for the other servers, if it is not the one for clients.
     pub peer_port: Option<u16>,
@@ -97,6 +111,16 @@ pub struct Seat {
 }
 
 impl Seat {
+    /// The IP address that its server must listen on: its own in a network namespace, and otherwise loopback.
+    #[doc(hidden)]
+    pub fn host(&self) -> &str {
+        let own = self
+            .links
+            .get(&self.id)
+            .and_then(|link| link.rsplit_once(':'));
+        own.map_or("127.0.0.1", |(host, _)| host)
+    }
+
     /// The address of n1; `None` if this node is n1.
     #[doc(hidden)]
     pub fn primary(&self) -> Option<&String> {
@@ -117,9 +141,12 @@ pub fn build(system: &Choice) -> anyhow::Result<Option<ForeignStore>> {
     Ok((entry.build)(&system.options)?)
 }
 
-/// Finds a program by any of these names, on the PATH or in one of these folders.
+/// Finds a program by any of these names, on the PATH or in one of these folders. A name with a `/` is a path.
 #[doc(hidden)]
 pub fn installed(names: &[&str], folders: Vec<PathBuf>) -> Option<PathBuf> {
+    if let Some(path) = names.iter().find(|name| name.contains('/')) {
+        return std::path::absolute(path).ok().filter(|path| path.is_file());
+    }
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders: Vec<_> = std::env::split_paths(&path).chain(folders).collect();
     let programs = names.iter();

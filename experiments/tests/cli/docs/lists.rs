@@ -30,7 +30,7 @@ fn every_strategy_is_listed() {
 #[test]
 fn every_plan_is_listed() {
     let link = |name: &str| format!("[`{name}`](../../experiments/plans/{name}.toml)");
-    for folder in ["anomalies", "systems"] {
+    for folder in ["anomalies", "systems", "models"] {
         let plans = builtin().filter(|(name, _)| name.starts_with(&format!("{folder}/")));
         let rows = plans.map(|(name, question)| [link(name), question]);
         quote(PLANS, folder, &table(["plan", "question"], rows));

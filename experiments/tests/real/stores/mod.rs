@@ -6,12 +6,15 @@
 )]
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod client_programs;
 mod etcd;
 mod harm;
 mod measuring;
 mod mysql;
+mod namespaces;
 mod postgres;
 mod redis;
+mod scripted;
 mod servers;
 
 use crate::missing::is_installed;

@@ -23,7 +23,7 @@ pub(super) fn size(figures: &SweepFigures, width: u32) -> (u32, u32) {
 
 /// The room above the first panel, for the titles and the legend.
 fn top(figures: &SweepFigures) -> f64 {
-    match (is_coloured(figures), figures.facts.plan.is_empty()) {
+    match (coloured(figures).is_some(), figures.facts.plan.is_empty()) {
         (true, _) => 118.0,
         (false, false) => 82.0,
         (false, true) => 46.0,
@@ -134,24 +134,21 @@ impl Group {
     }
 }
 
-/// Groups cells by all cases but the first, which determines the colour. Without colours, each label is a group.
+/// Groups cells by all cases but the one that determines the colour. Without colours, each label is a group.
 fn groups(figures: &SweepFigures) -> Vec<Group> {
     let facts = &figures.facts;
     let mut groups: Vec<Group> = Vec::new();
     for (number, cell) in facts.cells.iter().enumerate() {
-        let colour = if is_coloured(figures) {
-            SERIES[cell.cases[0]]
-        } else {
-            SERIES[0]
-        };
-        let label = if is_coloured(figures) {
-            let others = facts.axes.iter().zip(&cell.cases).skip(1);
-            others
-                .map(|(axis, case)| axis.cases[*case].as_str())
-                .collect::<Vec<_>>()
-                .join(" · ")
-        } else {
-            cell.label.clone()
+        let (colour, label) = match coloured(figures) {
+            None => (SERIES[0], cell.label.clone()),
+            Some(coloured) => {
+                let cases = facts.axes.iter().zip(&cell.cases).enumerate();
+                let others = cases.filter(|(place, _)| *place != coloured);
+                let others: Vec<_> = others
+                    .map(|(_, (axis, case))| axis.cases[*case].as_str())
+                    .collect();
+                (SERIES[cell.cases[coloured]], others.join(" · "))
+            }
         };
         match groups.iter_mut().find(|group| group.label == label) {
             Some(group) => group.cells.push((number, colour)),
@@ -164,9 +161,12 @@ fn groups(figures: &SweepFigures) -> Vec<Group> {
     groups
 }
 
-fn is_coloured(figures: &SweepFigures) -> bool {
-    let axes = &figures.facts.axes;
-    axes.len() > 1 && axes[0].cases.len() <= SERIES.len()
+/// The place of the axis whose cases get colours: that of the back-ends if they are compared, and otherwise the first.
+fn coloured(figures: &SweepFigures) -> Option<usize> {
+    let facts = &figures.facts;
+    let last = facts.axes.len().checked_sub(1).filter(|last| *last > 0)?;
+    let place = if facts.by_backend { last } else { 0 };
+    (facts.axes[place].cases.len() <= SERIES.len()).then_some(place)
 }
 
 fn height(groups: &[Group]) -> f64 {
@@ -174,7 +174,7 @@ fn height(groups: &[Group]) -> f64 {
 }
 
 fn legend(sheet: &mut Sheet, figures: &SweepFigures) {
-    let cases = figures.facts.axes.first().filter(|_| is_coloured(figures));
+    let cases = coloured(figures).map(|place| &figures.facts.axes[place]);
     let Some(axis) = cases else {
         return;
     };

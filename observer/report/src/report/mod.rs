@@ -46,7 +46,7 @@ pub fn page(
 ) -> String {
     let plots = plot::render(figures);
     let shown = (scenes, timeline, plots.as_slice());
-    page_with_plots(figures, question, shown, (promises, None), manifest)
+    page_with_plots(figures, question, shown, (promises, None, &[]), manifest)
 }
 
 /// Like [`page`], with plots that are drawn already. They may include those that need more than the figures.
@@ -56,7 +56,7 @@ pub fn page_with_plots(
     figures: &Figures,
     question: &str,
     (scenes, timeline, plots): (&[Scene], &Timeline, &[Plot]),
-    (promises, servers): (&Promises, Option<&Servers>),
+    (promises, servers, notes): (&Promises, Option<&Servers>, &[String]),
     manifest: &Manifest,
 ) -> String {
     let run = &figures.run;
@@ -115,6 +115,7 @@ pub fn page_with_plots(
         .into_iter()
         .chain(servers.into_iter().flat_map(Servers::verdict))
         .chain(verdict::verdict(figures))
+        .chain(notes.iter().cloned())
         .collect();
     let body = html! {
         header {

@@ -48,6 +48,7 @@ pub fn verdict(figures: &Figures) -> Vec<String> {
     let kept = kept.filter(|kept| *kept != Hints::default());
     sentences.extend(kept.map(|kept| sentence(&hints(&kept))));
     sentences.extend(figures.lost_writes.known().map(lost));
+    sentences.extend(overwritten(figures));
     sentences.extend(wrong(figures));
     sentences.extend(guarantees(&figures.guarantees));
     sentences.extend(effects(figures));
@@ -82,6 +83,7 @@ pub fn facts(figures: &Figures, manifest: &Manifest) -> String {
     let operations = counted(figures.whole.operations, "operations");
     let backend = match run.backend.as_str() {
         "real" => "real processes",
+        "namespaces" => "real servers in namespaces",
         "sim" => "simulated",
         other => other,
     };
@@ -286,6 +288,14 @@ fn available(phase: &PhaseFigures) -> Option<String> {
     (!parts.is_empty()).then(|| format!("{} succeeded.", parts.join(" and ")))
 }
 
+/// Another store is read only at the end, when later writes may have hidden what it had lost.
+fn overwritten(figures: &Figures) -> Option<String> {
+    let (lost, unseen) = (figures.lost_writes.known()?, figures.lifecycle.lost);
+    (figures.causes.known()?.is_likely && unseen > lost.lost.count).then(|| {
+        format!("That leaves out writes that were overwritten later: the last read that could have returned them missed {}.", counted(unseen, "writes"))
+    })
+}
+
 /// What happened after the last fault, and whether replicas converged.
 fn after(figures: &Figures) -> Option<String> {
     let last = figures
@@ -303,7 +313,9 @@ fn after(figures: &Figures) -> Option<String> {
             let causes = figures.causes.known().filter(|causes| causes.is_likely);
             let is_held =
                 causes.is_some_and(|it| it.rows.iter().any(|row| row.cause == Cause::Cut));
-            let why = if is_held {
+            let is_closed = |fault: &FaultFigures| fault.about.contains("connections closed");
+            let has_arrived = figures.lifecycle.lost == 0 && !figures.faults.iter().any(is_closed);
+            let why = if is_held && has_arrived {
                 ", when TCP sent lost data again"
             } else {
                 ""

@@ -132,6 +132,7 @@ pub fn facts(figures: &SweepFigures, started_utc: &str) -> String {
     };
     let backend = match facts.backend.as_str() {
         "real" => "real processes",
+        "namespaces" => "real servers in namespaces",
         "sim" => "simulated",
         other => other,
     };

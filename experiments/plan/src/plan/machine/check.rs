@@ -37,7 +37,7 @@ pub(in crate::plan) fn faults(plan: &Plan) -> Vec<PlanError> {
 }
 
 pub(in crate::plan) fn in_backend(plan: &Plan, backend: &str) -> Vec<PlanError> {
-    if backend != "real" {
+    if !crate::plan::backends::is_real(backend) {
         return Vec::new();
     }
     let of_power = |(place, fault): (usize, &Fault)| match fault {
@@ -47,7 +47,7 @@ pub(in crate::plan) fn in_backend(plan: &Plan, backend: &str) -> Vec<PlanError> 
                 format!("{path} is not possible: a machine can lose power, a process cannot");
             let error = PlanError::new(path, reason)
                 .of_key()
-                .label("not in the back-end \"real\"");
+                .label(format!("not in the back-end {backend:?}"));
             Some(error.help(
                 "choose the back-end sim for this plan, or another fault: crash (keeps unsynced \
                  data), wipe (keeps nothing)",

@@ -1,35 +1,47 @@
 //! Servers of a store that is not Tidemark's own, in the place of its nodes.
 
-use super::super::child::Start;
-use super::super::process::Process;
-use super::Cluster;
+use super::wiring::Wiring;
+use super::{Cluster, Place};
 use crate::real::calls::Calls;
-use crate::real::deploy::Host;
-use anyhow::{Context as _, anyhow};
+use crate::real::child::Start;
+use crate::real::client::ClientPrograms;
+use crate::real::namespaces::{self, Namespace};
+use crate::real::process::{Process, Surroundings};
+use crate::real::program::last_words;
+use anyhow::{Context as _, anyhow, bail};
 use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
-use std::{fs, io};
+use tidemark_harness::backend::Progress;
+use tidemark_harness::run_dir::RunDir;
 use tidemark_plan::plan::Plan;
 use tidemark_proto::id::{NodeId, Role};
+use tidemark_proto::span::Span;
+use tidemark_stats::words::counted;
 use tidemark_store::store::Store;
-use tidemark_store::system::{ForeignSystem, Nodes, Seat, SharedPort, build, installed};
+use tidemark_store::system::{
+    ForeignSystem, Hosting, Nodes, Seat, SharedPort, build, installed, installed_by_script,
+};
 use tidemark_support::exit::{Class, Classed as _};
-use tokio::time::timeout;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
 
 pub(super) struct ForeignServers {
     system: Box<dyn ForeignSystem>,
     program: PathBuf,
+    pub(super) hosting: Hosting,
     /// Where each server listens for the others, if all of them dial the same address. It is empty if clients use that address too.
     shared: Option<BTreeMap<NodeId, SocketAddr>>,
 }
 
 impl ForeignServers {
     /// `None` if the plan runs Tidemark's own nodes. Fails if the store's program is not installed.
-    pub(super) fn of(plan: &Plan) -> anyhow::Result<Option<Self>> {
+    pub(super) fn of(plan: &Plan, place: Place<'_>) -> anyhow::Result<Option<Self>> {
         let store = build(&plan.system)?;
         let Some(Nodes::Servers(system)) = store.map(|store| store.nodes) else {
             return Ok(None);
@@ -38,7 +50,13 @@ impl ForeignServers {
         let program = installed(&names, system.folders());
         let missing = || {
             let names = names.join(" or ");
+            let kind = &plan.system.kind;
             match package {
+                "" if system.folders().contains(&installed_by_script(kind)) => {
+                    anyhow!(
+                        "{names} is not installed; put it on the PATH, or run this in Tidemark's repository: experiments/install-store {kind}"
+                    )
+                }
                 "" => anyhow!("there is no program {names}"),
                 package => anyhow!(
                     "{names} is not installed; on Debian and Ubuntu: apt-get install {package}"
@@ -47,14 +65,17 @@ impl ForeignServers {
         };
         let program = program.ok_or_else(missing).class(Class::Process)?;
         let shared = system.shared_port(plan.cluster.gateways > 0);
-        let shared = shared.map(|port| {
-            let members = plan.members().into_iter();
-            let members = members.filter(|_| port == SharedPort::OfServers);
-            members
-                .map(|id| Ok((id, free_port()?)))
-                .collect::<io::Result<_>>()
-        });
+        let shared = shared
+            .filter(|_| !matches!(place, Place::Namespaces))
+            .map(|port| {
+                let members = plan.members().into_iter();
+                let members = members.filter(|_| port == SharedPort::OfServers);
+                members
+                    .map(|id| Ok((id, free_port()?)))
+                    .collect::<io::Result<_>>()
+            });
         Ok(Some(Self {
+            hosting: system.hosting(),
             system,
             program,
             shared: shared.transpose()?,
@@ -81,51 +102,195 @@ impl ForeignServers {
 impl Cluster {
     /// How clients reach the nodes.
     pub(crate) fn store(&self) -> anyhow::Result<Arc<dyn Store>> {
-        match &self.foreign {
-            None => Ok(Arc::new(Calls::on(&self.client_links())?)),
-            Some(foreign) => foreign.system.connect(&self.links),
+        match (&self.clients, &self.foreign) {
+            (Some(clients), _) => Ok(Arc::clone(clients) as _),
+            (None, Some(foreign)) => foreign.system.connect(&self.links),
+            (None, None) => Ok(Arc::new(Calls::on(&self.client_links())?)),
         }
     }
 
-    /// Starts foreign servers, and waits until all of them take part. Does nothing if the nodes are Tidemark's own.
-    pub(super) fn start_foreign(
+    pub(crate) fn has_client_programs(&self) -> bool {
+        self.clients.is_some()
+    }
+
+    /// Copies the end of what each foreign server and client program has printed into the run's folder.
+    pub(crate) fn keep_logs(&self, folder: &RunDir) -> io::Result<()> {
+        for id in self
+            .plan
+            .spec()
+            .participants
+            .into_iter()
+            .filter(|_| self.is_foreign())
+        {
+            let Ok(mut log) = File::open(self.data.of(id).with_extension("log")) else {
+                continue;
+            };
+            let (logs, length) = (folder.path().join("logs"), log.metadata()?.len());
+            fs::create_dir_all(&logs)?;
+            log.seek(SeekFrom::Start(length.saturating_sub(LONGEST_LOG)))?;
+            io::copy(
+                &mut log.take(LONGEST_LOG),
+                &mut File::create(logs.join(format!("{id}.log")))?,
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a client program has died, hangs, or has answered nonsense.
+    pub(crate) fn check_clients(&self) -> anyhow::Result<()> {
+        self.clients
+            .as_ref()
+            .map_or(Ok(()), |clients| clients.check())
+    }
+
+    /// What the report must say of how the run was carried out.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let traffic = self.foreign.as_ref().and_then(|_| self.traffic().ok());
+        let unrecognized = traffic.map(|it| it.unrecognized).filter(|count| *count > 0);
+        let unrecognized = unrecognized.map(|count| {
+            format!(
+                "{} to servers passed without faults, because the proxy could not tell which server had dialled. The back-end namespaces has no such gap.",
+                counted(count, "connections")
+            )
+        });
+        unrecognized
+            .into_iter()
+            .chain(self.clients.iter().flat_map(|it| it.notes()))
+            .collect()
+    }
+
+    /// Starts the process of a node. The process releases its port before it becomes a foreign server, so the port must be one that Linux
+    /// will not assign to another cluster in the meantime.
+    pub(super) fn start_node(&self, id: NodeId) -> anyhow::Result<Process> {
+        let name = id.to_string();
+        match (self.hosts.get(&id), self.namespace(id)) {
+            (Some(host), _) => Process::start_on(host, &name),
+            (None, namespace @ Some(_)) => Process::start_in(
+                &Surroundings {
+                    namespace,
+                    variables: Vec::new(),
+                },
+                &name,
+            ),
+            (None, None) => Process::start(
+                "node",
+                &name,
+                self.foreign.as_ref().map(|_| free_port()).transpose()?,
+            ),
+        }
+    }
+
+    /// Where the node that this process is, or will become, takes clients.
+    pub(super) fn address_of(
         &self,
+        id: NodeId,
+        process: &mut Process,
+    ) -> anyhow::Result<SocketAddr> {
+        let listening = process.address()?;
+        let port = self
+            .foreign
+            .as_ref()
+            .and_then(|it| it.hosting.port)
+            .filter(|_| self.namespace(id).is_some());
+        Ok(port.map_or(listening, |port| (namespaces::address(id), port).into()))
+    }
+
+    /// Starts foreign servers and their client programs, and waits until all take part. Does nothing if the nodes are Tidemark's own.
+    pub(super) fn start_foreign(
+        &mut self,
         processes: &mut BTreeMap<NodeId, Process>,
         addresses: &BTreeMap<NodeId, SocketAddr>,
+        progress: &Progress,
     ) -> anyhow::Result<()> {
         let Some(foreign) = &self.foreign else {
             return Ok(());
         };
+        if let Some(client) = &foreign.hosting.client {
+            let clients = self
+                .plan
+                .clients()
+                .into_iter()
+                .map(|id| (id, self.namespace(id)));
+            let clients = ClientPrograms::spawn(
+                client,
+                clients,
+                &self.links,
+                &self.data.path().canonicalize()?,
+            )?;
+            self.runtime.block_on(clients.begin())?;
+            self.clients = Some(Arc::new(clients));
+        }
+        let mut waiting = Waiting {
+            cluster: self,
+            processes,
+            progress,
+            within: foreign.hosting.ready_within,
+        };
         // Gateways may only know the nodes that they find when they start.
         for role in [Role::Node, Role::Gateway] {
-            let is_due = |id: &NodeId| id.role() == role;
-            for (id, process) in processes.iter_mut().filter(|(id, _)| is_due(id)) {
-                process.order(&self.program(*id, addresses[id])?)?;
+            let due = || addresses.iter().filter(|(id, _)| id.role() == role);
+            for (id, address) in due() {
+                let process = waiting.processes.get_mut(id).context("it has no process")?;
+                process.order(&self.program(*id, *address)?)?;
             }
-            let due = addresses.iter().filter(|(id, _)| is_due(id));
-            self.wait_for(foreign, due)?;
+            for (id, address) in due() {
+                let why = || {
+                    let listening = self.namespace(*id).map(|namespace| namespace.listening());
+                    let instead = match listening.unwrap_or_default() {
+                        all if all.is_empty() || all.contains(address) => String::new(),
+                        all => format!(" (it listens at {all:?})"),
+                    };
+                    let hint = if self.plan.system.kind == "command" {
+                        "; it must listen at {host}:{port}"
+                    } else {
+                        ""
+                    };
+                    format!(
+                        "the server of {id} did not become ready at {address}{instead}{hint}; {}",
+                        self.last_words(*id)
+                    )
+                };
+                waiting.wait(self.ready(foreign, *id, *address), why)?;
+            }
         }
-        Ok(())
+        match &self.clients {
+            Some(clients) => waiting.wait(clients.set_up(), || clients.awaited()),
+            None => Ok(()),
+        }
     }
 
-    /// Waits until these servers take part.
-    fn wait_for<'a>(
+    /// Returns when a server takes part or, if a client program is to find that out, when it listens.
+    async fn ready(
         &self,
         foreign: &ForeignServers,
-        servers: impl Iterator<Item = (&'a NodeId, &'a SocketAddr)>,
+        id: NodeId,
+        address: SocketAddr,
     ) -> anyhow::Result<()> {
-        for (id, address) in servers {
-            let seat = self.seat(*id, *address)?;
-            let ready = async { timeout(READY_WITHIN, foreign.system.ready(&seat)).await };
-            let log = || {
-                let log = fs::read_to_string(seat.data.with_extension("log")).unwrap_or_default();
-                let last = log.lines().last().unwrap_or("nothing").to_owned();
-                format!("the server of {id} did not become ready; it last printed: {last}")
-            };
-            let ready = self.runtime.block_on(ready).with_context(log);
-            ready.class(Class::Process)?.class(Class::Process)?;
+        if self.clients.is_none() {
+            let door = self.doors.of(id).context("it is down")?;
+            return foreign.system.ready(&self.seat(id, door)?).await;
         }
-        Ok(())
+        loop {
+            let connected = match self.namespace(id) {
+                Some(namespace) => namespace.dial(address).await,
+                None => TcpStream::connect(address).await,
+            };
+            if connected.is_ok() {
+                return Ok(());
+            }
+            sleep(LOOK_EVERY).await;
+        }
+    }
+
+    fn namespace(&self, id: NodeId) -> Option<Arc<Namespace>> {
+        match &self.wiring {
+            Wiring::Namespaces(namespaces) => Some(namespaces.of(id)),
+            Wiring::Proxy(..) => None,
+        }
+    }
+
+    fn last_words(&self, id: NodeId) -> String {
+        last_words(&self.data.of(id).with_extension("log"))
     }
 
     /// The orders for a foreign server.
@@ -140,11 +305,14 @@ impl Cluster {
     fn seat(&self, id: NodeId, address: SocketAddr) -> anyhow::Result<Seat> {
         let links = self.links.iter().filter(|((from, _), _)| *from == id);
         let shared = self.foreign.as_ref().and_then(ForeignServers::shared);
-        let shared = shared.and_then(|shared| shared.get(&id));
+        let shared = shared
+            .and_then(|shared| shared.get(&id))
+            .map(SocketAddr::port);
+        let own = self.foreign.as_ref().and_then(|it| it.hosting.peer_port);
         Ok(Seat {
             id,
             port: address.port(),
-            peer_port: shared.map(SocketAddr::port),
+            peer_port: shared.or(own),
             data: self.data.path().canonicalize()?.join(id.to_string()),
             links: links
                 .map(|((_, to), address)| (*to, address.clone()))
@@ -153,18 +321,51 @@ impl Cluster {
     }
 }
 
-/// Starts the process of a node. The process releases its port before it becomes a foreign server, so the port must be one that Linux will
-/// not assign to another cluster in the meantime.
-pub(super) fn start_node(
-    id: NodeId,
-    foreign: Option<&ForeignServers>,
-    host: Option<&Arc<Host>>,
-) -> anyhow::Result<Process> {
-    if let Some(host) = host {
-        return Process::start_on(host, &id.to_string());
+/// A cluster whose servers are starting.
+struct Waiting<'a> {
+    cluster: &'a Cluster,
+    processes: &'a mut BTreeMap<NodeId, Process>,
+    progress: &'a Progress,
+    within: Duration,
+}
+
+impl Waiting<'_> {
+    /// Waits for a step of the start. Fails if a server ends, if the run is stopped, or if it takes too long, which `why` explains.
+    fn wait(
+        &mut self,
+        step: impl Future<Output = anyhow::Result<()>>,
+        why: impl Fn() -> String,
+    ) -> anyhow::Result<()> {
+        let (cluster, within) = (self.cluster, self.within);
+        let watch = async {
+            while !self.progress.is_stopped() {
+                for (id, process) in &mut *self.processes {
+                    if let Some(status) = process.ended() {
+                        let hint = match (status.success(), cluster.namespace(*id)) {
+                            (false, _) => "",
+                            (true, Some(_)) => "; it must stay in the foreground",
+                            (true, None) => {
+                                "; it must stay in the foreground, and what it has left in the background still runs"
+                            }
+                        };
+                        bail!(
+                            "the server of {id} ended before it was ready ({status}){hint}; {}",
+                            cluster.last_words(*id)
+                        );
+                    }
+                }
+                sleep(LOOK_EVERY).await;
+            }
+            Err(anyhow!("interrupted while the servers were starting")).class(Class::Interrupted)
+        };
+        let waited = cluster.runtime.block_on(async {
+            tokio::select! {
+                done = timeout(within, step) => done.unwrap_or_else(|_| bail!("after {}, {}", Span(within), why())),
+                failed = watch => failed,
+            }
+        });
+        waited.class(Class::Process)
     }
-    let listen = foreign.map(|_| free_port()).transpose()?;
-    Process::start("node", &id.to_string(), listen)
 }
 
 /// A port that was free a moment ago. Linux assigns only higher ports by default, so no connection takes it before its server starts.
@@ -179,4 +380,5 @@ fn free_port() -> io::Result<SocketAddr> {
     TcpListener::bind(&candidates[..])?.local_addr()
 }
 
-const READY_WITHIN: Duration = Duration::from_secs(20);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+const LONGEST_LOG: u64 = 1 << 20;

@@ -1,9 +1,9 @@
-//! The links between the processes of a run: the proxy opens them, and redirects them when a member restarts.
+//! The links between the processes of a run: who dials which address, also after a member has restarted.
 
 use super::foreign::ForeignServers;
+use super::wiring::Wiring;
 use super::{Cluster, Links};
 use crate::real::process::Process;
-use anyhow::{Context as _, anyhow};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use tidemark_plan::plan::Fault;
 use tidemark_plan::plan::machine::Blow;
 use tidemark_proto::event::Event;
 use tidemark_proto::id::{NodeId, Role};
-use tidemark_proto::wire::{Caller, Link, LoadRequest, OpenRequest, StatusReply, StatusRequest};
+use tidemark_proto::wire::{Caller, Link, OpenRequest, StatusReply};
 
 impl Cluster {
     pub(crate) fn client_links(&self) -> Links {
@@ -39,13 +39,14 @@ impl Cluster {
 
     #[doc(hidden)]
     pub fn traffic(&self) -> anyhow::Result<StatusReply> {
-        let mut control = self.control.clone();
-        let status = self.runtime.block_on(control.status(StatusRequest {}));
-        Ok(status.context("the proxy does not answer")?.into_inner())
+        self.wiring.traffic(&self.runtime)
     }
 
     /// Opens the links to these members, or redirects open ones to the members' new addresses.
     pub(super) fn open(&mut self, addresses: &BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
+        if matches!(self.wiring, Wiring::Namespaces(_)) {
+            return self.open_namespaces(addresses);
+        }
         let members = self.plan.members();
         // Where all other servers dial the same address of a server, the proxy finds out which one did.
         let shared = self.foreign.as_ref().and_then(ForeignServers::shared);
@@ -90,16 +91,44 @@ impl Cluster {
             callers: callers.collect(),
         };
         self.doors.open(addresses);
-        let mut control = self.control.clone();
-        let reply = self.runtime.block_on(control.open(request));
-        let reply = reply.map_err(|status| anyhow!("{}", status.message()))?;
-        let mut listeners = reply.into_inner().listeners.into_iter();
+        let mut listeners = self.wiring.open(request, &self.runtime)?.into_iter();
         let links = ends.into_iter().zip(listeners.by_ref());
         self.links.extend(links);
         // Without shared addresses, there are no listeners left.
         for (to, listener) in addresses.keys().zip(listeners) {
             let links = members.iter().map(|from| ((*from, *to), listener.clone()));
             self.links.extend(links);
+        }
+        Ok(())
+    }
+
+    /// Servers and client programs dial these members directly. The runner's own clients need relays.
+    fn open_namespaces(&mut self, addresses: &BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
+        let (Wiring::Namespaces(namespaces), Some(foreign)) = (&mut self.wiring, &self.foreign)
+        else {
+            return Ok(());
+        };
+        for (to, address) in addresses {
+            let for_peers = SocketAddr::new(
+                address.ip(),
+                foreign.hosting.peer_port.unwrap_or(address.port()),
+            );
+            self.links.extend(
+                self.plan
+                    .members()
+                    .into_iter()
+                    .map(|from| ((from, *to), for_peers.to_string())),
+            );
+            for from in self.plan.clients() {
+                let dialled = match foreign.hosting.client {
+                    Some(_) => *address,
+                    None => namespaces.relay(from, *address, &self.runtime)?,
+                };
+                self.links.insert((from, *to), dialled.to_string());
+            }
+            // What is dialled from the node's own namespace does not pass the switch.
+            let door = namespaces.relay(*to, *address, &self.runtime)?;
+            self.doors.open(&BTreeMap::from([(*to, door)]));
         }
         Ok(())
     }
@@ -128,10 +157,7 @@ impl Cluster {
                 links: vec![link],
                 callers: Vec::new(),
             };
-            let mut control = self.control.clone();
-            let reply = self.runtime.block_on(control.open(request));
-            let reply = reply.map_err(|status| anyhow!("{}", status.message()))?;
-            let listeners = reply.into_inner().listeners.into_iter();
+            let listeners = self.wiring.open(request, &self.runtime)?.into_iter();
             let front = self.fronts.entry(*protocol).or_default();
             front.extend(listeners.map(|listener| (id, listener)));
         }
@@ -146,16 +172,8 @@ impl Cluster {
     }
 
     pub(super) fn load(&mut self) -> anyhow::Result<()> {
-        let request = LoadRequest {
-            rules_json: serde_json::to_string(&self.plan.spec())?,
-            seed: self.plan.seed,
-            epoch_ns: self.clock.epoch_ns(),
-        };
-        let mut control = self.control.clone();
-        self.runtime
-            .block_on(control.load(request))
-            .context("the rules cannot be loaded")?;
-        Ok(())
+        self.wiring
+            .load(&self.plan, self.clock.epoch_ns(), &self.runtime)
     }
 }
 

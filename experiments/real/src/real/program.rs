@@ -1,12 +1,12 @@
-//! The program of a node: a process that reads and prints messages.
+//! The program of a node or a client: a process that reads and prints messages.
 
 #![expect(
     clippy::disallowed_methods,
     reason = "a shell: threads read and write, so that a slow program blocks nobody else"
 )]
 
-use crate::real::child::Start;
-use crate::real::process::Process;
+use super::child::Start;
+use super::process::{Process, Surroundings};
 use anyhow::{Context as _, anyhow};
 use rustix::process::Signal;
 use std::io::Write as _;
@@ -17,22 +17,22 @@ use tidemark_proto::id::NodeId;
 use tidemark_store::system::{EXAMPLES, installed};
 use tidemark_support::exit::{Class, Classed as _};
 
-/// How to start the program of every node.
-pub(super) struct Command {
+/// How to start a program.
+pub(crate) struct Command {
     program: PathBuf,
     arguments: Vec<String>,
 }
 
 /// What a program has printed.
-pub(super) struct Heard {
-    pub(super) node: NodeId,
+pub(crate) struct Heard {
+    pub(crate) node: NodeId,
     /// The life of the node in which it printed this.
-    pub(super) life: u32,
+    pub(crate) life: u32,
     /// `None` once it has ended.
-    pub(super) line: Option<String>,
+    pub(crate) line: Option<String>,
 }
 
-pub(super) struct Program {
+pub(crate) struct Program {
     process: Process,
     messages: Sender<String>,
     log: PathBuf,
@@ -40,7 +40,7 @@ pub(super) struct Program {
 
 impl Command {
     /// Finds the program on the PATH or as a file. A script in a known language needs no permission to be executed.
-    pub(super) fn find(words: &[String]) -> anyhow::Result<Self> {
+    pub(crate) fn find(words: &[String]) -> anyhow::Result<Self> {
         let (name, arguments) = words.split_first().context("the command is empty")?;
         let file = Path::new(name);
         let is_file = file.is_file();
@@ -52,7 +52,17 @@ impl Command {
             None if is_file => Some(file.canonicalize()?),
             _ => installed(&[interpreter.unwrap_or(name)], Vec::new()),
         };
-        let missing = || anyhow!("there is no program {:?}", interpreter.unwrap_or(name));
+        let hint = if name.contains(' ') && arguments.is_empty() {
+            "; give each argument as a word of its own"
+        } else {
+            ""
+        };
+        let missing = || {
+            anyhow!(
+                "there is no program {:?}{hint}",
+                interpreter.unwrap_or(name)
+            )
+        };
         let script = interpreter.map(|_| name.clone());
         Ok(Self {
             program: program.ok_or_else(missing).class(Class::Process)?,
@@ -65,18 +75,28 @@ impl Command {
 }
 
 impl Program {
-    pub(super) fn id(&self) -> u32 {
+    pub(crate) fn id(&self) -> u32 {
         self.process.id()
     }
 
     /// Starts the program of a node. `heard` gets all that it prints.
-    pub(super) fn start(
+    pub(crate) fn start(
+        command: &Command,
+        whose: (NodeId, u32),
+        log: PathBuf,
+        heard: Sender<Heard>,
+    ) -> anyhow::Result<Self> {
+        Self::start_in(&Surroundings::default(), command, whose, log, heard)
+    }
+
+    pub(super) fn start_in(
+        surroundings: &Surroundings,
         command: &Command,
         (node, life): (NodeId, u32),
         log: PathBuf,
         heard: Sender<Heard>,
     ) -> anyhow::Result<Self> {
-        let mut process = Process::start("node", &node.to_string(), None)?;
+        let mut process = Process::start_in(surroundings, &node.to_string())?;
         process.address()?;
         process.order(&Start::Program {
             program: command.program.clone(),
@@ -108,25 +128,30 @@ impl Program {
         })
     }
 
-    pub(super) fn tell(&self, message: String) {
+    pub(crate) fn tell(&self, message: String) {
         // An error means that the program has ended, which `Heard` says too.
         let _ = self.messages.send(message + "\n");
     }
 
-    pub(super) fn signal(&self, signal: Signal) {
+    pub(crate) fn signal(&self, signal: Signal) {
         self.process.signal(signal);
     }
 
     /// The last lines that it printed to standard error.
-    pub(super) fn last_words(&self) -> String {
-        let log = fs::read_to_string(&self.log).unwrap_or_default();
-        let lines: Vec<_> = log.lines().filter(|line| !line.trim().is_empty()).collect();
-        let last = &lines[lines.len().saturating_sub(LINES_TOLD)..];
-        match last {
-            [] => "it printed no error".to_owned(),
-            last => format!("it last printed:\n  {}", last.join("\n  ")),
-        }
+    pub(crate) fn last_words(&self) -> String {
+        last_words(&self.log)
     }
 }
 
-const LINES_TOLD: usize = 5;
+/// The last lines of a program's log.
+pub(super) fn last_words(log: &Path) -> String {
+    let log = fs::read(log).unwrap_or_default();
+    let log = String::from_utf8_lossy(&log);
+    let lines: Vec<_> = log.lines().filter(|line| !line.trim().is_empty()).collect();
+    match &lines[lines.len().saturating_sub(LINES_TOLD)..] {
+        [] => "it printed no error".to_owned(),
+        last => format!("it last printed:\n  {}", last.join("\n  ")),
+    }
+}
+
+const LINES_TOLD: usize = 12;

@@ -1,0 +1,102 @@
+"""A client of a MongoDB replica set, with the default settings of its driver.
+
+Reference: https://pymongo.readthedocs.io/en/stable/examples/server_selection.html
+"""
+
+import contextlib
+import functools
+import json
+import sys
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+import pymongo
+from pymongo.client_session import ClientSession
+from pymongo.server_description import ServerDescription
+from tidemark.client import Node, Read, nodes, serve, until
+
+OPTIONS = json.loads(sys.argv[1])
+Client = pymongo.MongoClient[dict[str, Any]]
+asking = threading.local()
+# A session takes one request at a time, so each request gets one that continues the others.
+times: dict[str, Any] = {}
+times_lock = threading.Lock()
+
+
+def own_node(servers: list[ServerDescription]) -> list[ServerDescription]:
+    host = getattr(asking, "host", None)
+    return [it for it in servers if host in (None, it.address[0])]
+
+
+@functools.cache
+def member(node: Node) -> Client:
+    return Client(node.host, node.port, directConnection=True)
+
+
+@functools.cache
+def replica_set() -> Client:
+    return Client(
+        [f"{node.host}:{node.port}" for node in nodes()],
+        replicaSet="tidemark",
+        w={"one": 1, "majority": "majority"}[OPTIONS["write_concern"]],
+        readConcernLevel=OPTIONS["read_concern"],
+        readPreference={"primary": "primary", "node": "nearest"}[OPTIONS["read_from"]],
+        server_selector=own_node,
+    )
+
+
+def setup(all: list[Node]) -> None:
+    members = [{"_id": id, "host": f"{it.host}:{it.port}"} for id, it in enumerate(all)]
+    admin = member(all[0]).admin
+    admin.command("replSetInitiate", {"_id": "tidemark", "members": members})
+    # Without this, the first election comes after 10 s, and any member may win it.
+    until(admin.command, "replSetStepUp")
+    until(lambda: admin.command("hello")["isWritablePrimary"])
+
+
+@contextlib.contextmanager
+def session(node: Node, host: str | None) -> Iterator[ClientSession]:
+    asking.host = host
+    begun = replica_set().start_session(causal_consistency=OPTIONS["causal"])
+    with pymongo.timeout(node.timeout), begun as own:
+        with times_lock:
+            follow(own)
+        yield own
+        with times_lock:
+            follow(own)
+            if OPTIONS["causal"]:
+                times.update(cluster=own.cluster_time, operation=own.operation_time)
+
+
+def follow(own: ClientSession) -> None:
+    if times:
+        own.advance_cluster_time(times["cluster"])
+        own.advance_operation_time(times["operation"])
+
+
+def get(node: Node, key: str) -> Read:
+    with session(node, node.host if OPTIONS["read_from"] == "node" else None) as own:
+        found = replica_set().tidemark.kv.find({"_id": key}, session=own)
+        values = [document["value"] for document in found]
+        host = found.address[0] if found.address else node.host
+        return Read(values, by=next(it for it in nodes() if it.host == host))
+
+
+def peek(node: Node, key: str) -> list[str]:
+    with pymongo.timeout(node.timeout):
+        return [it["value"] for it in member(node).tidemark.kv.find({"_id": key})]
+
+
+def put(node: Node, key: str, value: str) -> None:
+    with session(node, None) as own:
+        documents = replica_set().tidemark.kv
+        documents.replace_one({"_id": key}, {"value": value}, upsert=True, session=own)
+
+
+def delete(node: Node, key: str) -> None:
+    with session(node, None) as own:
+        replica_set().tidemark.kv.delete_one({"_id": key}, session=own)
+
+
+serve(get, put, delete=delete, setup=setup, peek=peek)

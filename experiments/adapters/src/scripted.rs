@@ -1,0 +1,91 @@
+//! Stores that run in network namespaces, and whose clients are Python scripts.
+
+use anyhow::{anyhow, bail};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::span::Span;
+use tidemark_store::store::scheme::NO_PROTOCOL;
+use tidemark_store::store::{Soon, Store};
+use tidemark_store::system::{
+    ForeignStore, ForeignSystem, Hosting, Model, Nodes, Seat, SharedPort, installed,
+    installed_by_script,
+};
+
+/// What such a store's file says of it.
+pub(crate) trait Scripted: Send + serde::Serialize + 'static {
+    /// Its name in plans, and for `experiments/install-store`.
+    const NAME: &str;
+    const PROGRAM: &str;
+    /// The port for clients.
+    const PORT: u16;
+    const HAS_SIBLINGS: bool;
+    /// The text of the client program. Its argument is the plan's options as JSON, with the server's path as `program`.
+    const CLIENT: &str;
+
+    /// As [`ForeignSystem::command`].
+    fn command(&self, program: &Path, seat: &Seat) -> anyhow::Result<Vec<String>>;
+
+    /// As [`ForeignSystem::model`].
+    fn model(&self, _nodes: u16, _timeout: Span) -> Option<Model> {
+        None
+    }
+}
+
+pub(crate) fn store(options: impl Scripted) -> Option<ForeignStore> {
+    Some(ForeignStore {
+        has_primary: false,
+        acknowledges_at_once: false,
+        can_pause: true,
+        gateways: None,
+        nodes: Nodes::Servers(Box::new(System(options))),
+    })
+}
+
+/// The IP addresses of all servers, n1 first.
+pub(crate) fn hosts(seat: &Seat) -> impl Iterator<Item = &str> {
+    seat.links
+        .values()
+        .filter_map(|link| Some(link.rsplit_once(':')?.0))
+}
+
+struct System<S>(S);
+
+impl<S: Scripted> ForeignSystem for System<S> {
+    fn program(&self) -> (Vec<&str>, &str) {
+        (vec![S::PROGRAM], "")
+    }
+
+    fn folders(&self) -> Vec<PathBuf> {
+        vec![installed_by_script(S::NAME)]
+    }
+
+    fn shared_port(&self, _: bool) -> Option<SharedPort> {
+        None
+    }
+
+    fn command(&self, program: &Path, seat: &Seat) -> anyhow::Result<Vec<String>> {
+        self.0.command(program, seat)
+    }
+
+    fn ready(&self, _: &Seat) -> Soon<anyhow::Result<()>> {
+        Box::pin(async { Err(anyhow!(NO_PROTOCOL)) })
+    }
+
+    fn connect(&self, _: &BTreeMap<(NodeId, NodeId), String>) -> anyhow::Result<Arc<dyn Store>> {
+        bail!(NO_PROTOCOL)
+    }
+
+    fn hosting(&self) -> Hosting {
+        let mut options = serde_json::to_value(&self.0).unwrap_or_default();
+        let program = installed(&[S::PROGRAM], self.folders());
+        options["program"] = program.map_or(Value::Null, |it| it.display().to_string().into());
+        Hosting::scripted(S::NAME, S::PORT, (S::CLIENT, options), S::HAS_SIBLINGS)
+    }
+
+    fn model(&self, nodes: u16, timeout: Span) -> Option<Model> {
+        self.0.model(nodes, timeout)
+    }
+}

@@ -1,0 +1,95 @@
+//! What a run must know of a store besides its start command: its ports, its client program, and its model.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// Where the servers of a store can run, and whether its clients are programs.
+#[derive(Clone, Debug)]
+pub struct Hosting {
+    /// The port for clients of a server that has a network namespace of its own; `None` if it cannot run in one.
+    pub port: Option<u16>,
+    /// The port for other servers there, if it is another one.
+    pub peer_port: Option<u16>,
+    /// Whether its servers cannot share one machine's ports, and so cannot run behind the proxy.
+    pub needs_namespaces: bool,
+    /// `None` if Tidemark speaks the store's protocol itself.
+    pub client: Option<Client>,
+    /// How long its servers may take to start.
+    pub ready_within: Duration,
+}
+
+impl Default for Hosting {
+    fn default() -> Self {
+        Self {
+            port: None,
+            peer_port: None,
+            needs_namespaces: false,
+            client: None,
+            ready_within: Duration::from_secs(20),
+        }
+    }
+}
+
+impl Hosting {
+    /// For a store that runs only in namespaces, and whose client is a Python script that takes these options as JSON.
+    pub fn scripted(
+        store: &str,
+        port: u16,
+        (script, options): (&str, serde_json::Value),
+        has_siblings: bool,
+    ) -> Self {
+        // Its driver is installed beside the server.
+        let python = installed_by_script(store).join("python3");
+        let python = if python.is_file() {
+            python.display().to_string()
+        } else {
+            "python3".to_owned()
+        };
+        Self {
+            port: Some(port),
+            peer_port: None,
+            needs_namespaces: true,
+            client: Some(Client {
+                command: vec![
+                    python,
+                    "-c".to_owned(),
+                    script.to_owned(),
+                    options.to_string(),
+                ],
+                has_siblings,
+            }),
+            ready_within: Duration::from_secs(180),
+        }
+    }
+}
+
+/// A program that does the reads and writes of one client.
+#[derive(Clone, Debug)]
+pub struct Client {
+    /// The program with its arguments.
+    pub command: Vec<String>,
+    /// Whether a read may return several versions, and a context that a write passes on.
+    pub has_siblings: bool,
+}
+
+/// A preset of Tidemark's own store that stands for another store.
+#[derive(Clone, Debug)]
+pub struct Model {
+    /// The name of the built-in plan.
+    pub preset: &'static str,
+    /// Changes to it, as for `--set`.
+    pub changes: Vec<String>,
+}
+
+/// The folder in which `experiments/install-store` puts the programs of a store.
+pub fn installed_by_script(store: &str) -> PathBuf {
+    let variable = |name| {
+        std::env::var_os(name)
+            .filter(|it| !it.is_empty())
+            .map(PathBuf::from)
+    };
+    let data =
+        || variable("XDG_DATA_HOME").or_else(|| Some(variable("HOME")?.join(".local/share")));
+    let stores = variable("TIDEMARK_STORES").or_else(|| Some(data()?.join("tidemark/stores")));
+    stores.unwrap_or_default().join(store).join("bin")
+}

@@ -1,0 +1,97 @@
+//! Garage, CouchDB and MongoDB under a short cut. `experiments/install-store` installs them.
+
+use super::namespaces::run;
+use crate::missing::missing;
+use serde_json::Value;
+use tidemark_store::system::{installed, installed_by_script};
+
+/// If this fails, Garage's siblings or causality tokens are misread, or the cut does not reach it.
+#[test]
+fn garage_keeps_the_writes_of_both_sides_as_siblings() {
+    let Some(found) = cut(
+        "garage",
+        "garage",
+        &["system.mode=dangerous", "duration=12s"],
+    ) else {
+        return;
+    };
+    assert!(
+        count(&found, 1, "stale") > 0 && count(&found, 2, "siblings") > 0,
+        "{}",
+        found["phases"]
+    );
+    assert_eq!(found["lost_writes"]["known"]["lost"]["count"], 0);
+    let rows = found["causes"]["known"]["rows"].as_array().unwrap().iter();
+    let cut: u64 = rows
+        .filter(|row| row["cause"] == "cut")
+        .filter_map(|row| row["reads"].as_u64())
+        .sum();
+    assert!(
+        cut * 10 >= count(&found, 1, "stale") * 9,
+        "{}",
+        found["causes"]
+    );
+}
+
+/// If this fails, the cut closes no connection of CouchDB, or its conflicts are not read.
+#[test]
+fn a_node_of_couchdb_that_is_alone_answers_with_old_data() {
+    let Some(found) = cut("couchdb", "couchdb", &["duration=12s", "client.rate=10"]) else {
+        return;
+    };
+    assert!(
+        count(&found, 1, "stale") > 0 && count(&found, 2, "siblings") > 0,
+        "{}",
+        found["phases"]
+    );
+}
+
+/// If this fails, reads do not go to the secondary that the plan chooses, or sessions are not continued.
+#[test]
+fn only_a_causal_session_of_mongodb_reads_its_writes_from_a_secondary() {
+    for is_causal in [false, true] {
+        let causal = format!("system.causal={is_causal}");
+        let concerns = [
+            "system.write_concern=majority",
+            "system.read_concern=majority",
+        ];
+        let sets = [
+            &causal,
+            concerns[0],
+            concerns[1],
+            "fault[0].partition.isolate=n3",
+            "duration=7s",
+        ];
+        let Some(found) = cut("mongodb", "mongod", &sets) else {
+            return;
+        };
+        let broken = &found["guarantees"][0];
+        assert_eq!(broken["name"], "read_your_writes");
+        assert_eq!(
+            broken["broken"]["count"] == 0,
+            is_causal,
+            "{}",
+            found["guarantees"]
+        );
+    }
+}
+
+/// Runs a store's plan with a cut from 3 s to 7 s; `None` if the store is not installed.
+fn cut(store: &str, program: &str, sets: &[&str]) -> Option<Value> {
+    if installed(&[program], vec![installed_by_script(store)]).is_none() {
+        missing(store, ".ci/stores");
+        return None;
+    }
+    let short = [
+        "fault[0].at=3s",
+        "fault[0].for=4s",
+        "settle=2s",
+        "workload.keys=4",
+        "client.timeout=3s",
+    ];
+    Some(run(store, "namespaces", &[&short, sets].concat()))
+}
+
+fn count(found: &Value, phase: usize, figure: &str) -> u64 {
+    found["phases"][phase][figure]["count"].as_u64().unwrap()
+}

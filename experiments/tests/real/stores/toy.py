@@ -1,0 +1,104 @@
+"""A store for tests. `toy.py HOST PORT PEERS` is a server, and `toy.py client [TRAIT]` its client program.
+
+A server passes each write on to its peers once, over one connection each. It never repairs anything, so a
+replica gets a write only if TCP delivers it.
+"""
+
+import json
+import os
+import socket
+import socketserver
+import subprocess
+import sys
+import threading
+
+held, lock = {}, threading.Lock()
+
+
+def server(host, port, peers):
+    links = dict.fromkeys(peer.split("=")[1] for peer in peers.split(",") if peer)
+
+    def pass_on(line):
+        for address, link in links.items():
+            try:
+                place = address.split(":")
+                links[address] = link = link or socket.create_connection(place, 5)
+                link.sendall(line)
+            except OSError:
+                links[address] = None
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            for line in self.rfile:
+                do, key, value = json.loads(line)
+                with lock:
+                    if do != "get":
+                        held[key] = value
+                    if do == "put":
+                        pass_on(json.dumps(["copy", key, value]).encode() + b"\n")
+                    answer = held.get(key) if key else sum(map(bool, held.values()))
+                if do != "copy":
+                    self.wfile.write(json.dumps(answer).encode() + b"\n")
+
+    if os.environ.get("TOY_DAEMON"):
+        subprocess.Popen(["sleep", "600"], start_new_session=True)
+    socketserver.ThreadingTCPServer.allow_reuse_address = True
+    socketserver.ThreadingTCPServer.request_queue_size = 128
+    socketserver.ThreadingTCPServer((host, int(port)), Handler).serve_forever()
+
+
+def ask(node, *request):
+    with socket.create_connection((node.host, node.port), node.timeout) as link:
+        link.sendall(json.dumps(request).encode() + b"\n")
+        return json.loads(link.makefile().readline())
+
+
+def client(trait=None):
+    from tidemark.client import serve
+
+    def get(node, key):
+        value = ask(node, "get", key, None)
+        if value and value != "ready":
+            print("this is no answer")
+            if trait == "dies":
+                os._exit(3)
+            if trait == "hangs":
+                os.kill(os.getpid(), 19)
+            if trait == "typo":
+                return node.adress
+            if trait == "bytes":
+                return str(value.encode())
+            if trait == "siblings":
+                return [value, "c1.1 ."]
+        return value
+
+    def forgetful(node, key):
+        get(node, key)
+
+    def delete(node, key):
+        ask(node, "put", key, None)
+
+    def setup(nodes):
+        if trait == "no-setup":
+            raise OSError("the cluster has no quorum")
+
+    if trait == "chats":
+        print("connecting ...", flush=True)
+    serve(
+        forgetful if trait == "no-return" else get,
+        lambda node, key, value: ask(node, "put", key, value),
+        delete=None if trait == "no-delete" else delete,
+        setup=setup,
+        peek=get,
+    )
+
+
+def raw(answer):
+    """Answers every request in the same way."""
+    for line in sys.stdin:
+        print(answer.replace("ID", str(json.loads(line)["id"])), flush=True)
+
+
+{"client": client, "raw": raw}.get(sys.argv[1], lambda *it: server(sys.argv[1], *it))(
+    *sys.argv[2:]
+)

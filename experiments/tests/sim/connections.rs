@@ -1,0 +1,146 @@
+//! Simulated links that behave like TCP, and the models of other stores that rest on them.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use serde_json::Value;
+use std::process::Command;
+use tidemark::plan::load;
+
+/// If this fails, simulated TCP loses what real TCP delivers late, or delivers what a closed connection loses.
+#[test]
+fn only_a_connection_that_stays_open_repairs_a_cut() {
+    for (tcp, connections, is_repaired) in [
+        (true, "stall", true),
+        (true, "close", false),
+        (false, "stall", false),
+    ] {
+        let fault = format!(
+            "{{ at = '2s', for = '2s', partition = {{ isolate = 'n3', connections = '{connections}' }} }}"
+        );
+        let found = unrepaired(tcp.then_some("'210ms'"), &fault, "duration=4s");
+        let convergence = &found["convergence"]["known"];
+        assert_eq!(
+            convergence["diverged_at_end"] == 0,
+            is_repaired,
+            "{tcp}, {connections}"
+        );
+        // The tries come 0.21, 0.63, 1.47 and 3.15 s after the first loss.
+        let after = convergence["after_heal_s"].as_f64();
+        assert_eq!(
+            after.is_some_and(|after| (1.15..1.3).contains(&after)),
+            is_repaired,
+            "{after:?}"
+        );
+    }
+}
+
+/// If this fails, a link that behaves like TCP loses messages.
+#[test]
+fn no_loss_is_final() {
+    let found = unrepaired(
+        Some("'210ms'"),
+        "{ at = '1s', for = '3s', links = 'peers', loss = 0.3 }",
+        "duration=4s",
+    );
+    assert!(found["whole"]["stale"]["count"].as_u64() > Some(20));
+    assert_eq!(found["convergence"]["known"]["diverged_at_end"], 0);
+}
+
+/// If this fails, peers reach a node that has restarted before they have dialled it again.
+#[test]
+fn a_node_misses_writes_until_it_is_dialled_again() {
+    let stale_after = |redial: &str| {
+        let found = unrepaired(
+            Some(&format!("{{ redial = {redial} }}")),
+            "{ at = '2s', crash = 'n3', restart_after = '2s' }",
+            "duration=20s",
+        );
+        found["phases"][2]["stale"]["share"].as_f64().unwrap()
+    };
+    let (soon, late) = (stale_after("['100ms']"), stale_after("['1s', '30s']"));
+    assert!(soon < 0.05 && late > 0.2, "{soon}, {late}");
+}
+
+/// If this fails, the simulator runs some other store under the name of Garage.
+#[test]
+fn the_simulator_runs_the_model_of_a_store_or_nothing() {
+    for (mode, r, w) in [
+        ("consistent", 2, 2),
+        ("degraded", 1, 2),
+        ("dangerous", 1, 1),
+    ] {
+        let (_, plan) = load("garage", "sim", &[format!("system.mode={mode}")]).unwrap();
+        let quorums = plan.quorums().unwrap();
+        assert_eq!(
+            (quorums.n, quorums.r, quorums.w, plan.has_tcp_links()),
+            (3, r, w, true)
+        );
+    }
+    for (plan, sets) in [
+        ("mongodb", vec![]),
+        (
+            "garage",
+            vec!["system.config.rpc_timeout_msec=300".to_owned()],
+        ),
+    ] {
+        let error = load(plan, "sim", &sets).unwrap_err().to_string();
+        assert!(error.contains("has no model"), "{error}");
+    }
+}
+
+/// If this fails, the model's quorums are requirements, where CouchDB's are wishes.
+#[test]
+fn the_model_of_couchdb_goes_on_alone_only_if_its_connections_are_closed() {
+    for (connections, goes_on) in [("close", true), ("stall", false)] {
+        let found = figures(
+            "couchdb",
+            &[&format!("fault[0].partition.connections={connections}")],
+        );
+        let during = &found["phases"][1];
+        assert_eq!(during["stale"]["count"] != 0, goes_on, "{during}");
+        assert_eq!(
+            during["reads_available"]["share"] == 1.0,
+            goes_on,
+            "{during}"
+        );
+    }
+}
+
+/// Three replicas that nothing repairs, with R = W = 1.
+fn unrepaired(tcp: Option<&str>, fault: &str, duration: &str) -> Value {
+    let tcp = tcp.map_or_else(String::new, |tcp| format!("{{ tcp = {tcp} }}"));
+    let network =
+        format!("network=[{{ links = 'peers', latency = {{ constant = '2ms' }} }}, {tcp}]");
+    figures(
+        "quickstart",
+        &[
+            "cluster.nodes=3",
+            "repair=[]",
+            "settle=20s",
+            "client.rate=200",
+            "workload.keys=20",
+            &network,
+            &format!("fault=[{fault}]"),
+            duration,
+        ],
+    )
+}
+
+fn figures(plan: &str, sets: &[&str]) -> Value {
+    let (out, mut run) = (
+        tempfile::tempdir().unwrap(),
+        Command::new(env!("CARGO_BIN_EXE_tidemark")),
+    );
+    run.args(["run", plan, "--backend", "sim", "--json", "--out"])
+        .arg(out.path());
+    let ran = run
+        .args(sets.iter().flat_map(|set| ["--set", set]))
+        .output()
+        .unwrap();
+    assert!(
+        ran.status.success(),
+        "{}",
+        String::from_utf8_lossy(&ran.stderr)
+    );
+    serde_json::from_slice(&ran.stdout).unwrap()
+}
