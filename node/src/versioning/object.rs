@@ -148,6 +148,11 @@ pub(crate) fn sync(a: &Versions, b: &Versions, memory: Memory) -> Versions {
             kept.push((dot_of(version), version));
         }
     }
+    // A delete without a context that is retried elsewhere may supersede what has superseded it. One tombstone must keep the clock.
+    if kept.is_empty() {
+        let tombstones = a.iter().chain(b).filter(|version| version.value.is_none());
+        kept.extend(tombstones.map(|it| (dot_of(it), it)).min_by_key(rank));
+    }
     // Two stamps of one write may both have matched the same version in `b`.
     kept.sort_unstable_by_key(rank);
     kept.dedup_by_key(|(dot, _)| *dot);
@@ -229,4 +234,39 @@ fn object(mut versions: Vec<(Dot, &StoredVersion)>, clock: &[u8]) -> Versions {
         }
     };
     versions.into_iter().map(restamp).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+    use tidemark_proto::id::NodeId;
+    use tidemark_proto::time::Now;
+
+    /// If this fails, a key loses its clock: its next write gets a dot that other replicas have seen, and they drop it.
+    #[test]
+    fn deletes_that_have_superseded_each_other_leave_a_tombstone() {
+        let memory = Memory::default();
+        let delete = |stored: &Versions, node, name: &str| {
+            let write = Write {
+                context: clock_of(stored),
+                value: None,
+                operation: name.parse().unwrap(),
+                may_repeat: true,
+                stamp: Stamp::Replica(Actor::new(NodeId::node(node), 1, 1)),
+                now: Now::at(Timestamp(0), Duration::ZERO),
+            };
+            let dot = next_dot(clock_of(stored), &write);
+            let clock = context_with(dot, &write, None, memory);
+            with_written([].iter(), dot, write, &clock)
+        };
+        let one = delete(&delete(&Versions::new(), 1, "c1.1"), 1, "c2.1");
+        let other = delete(&delete(&Versions::new(), 2, "c2.1"), 2, "c1.1");
+        let joined = sync(&one, &other, memory);
+        assert_eq!((joined.len(), &joined), (1, &sync(&other, &one, memory)));
+        assert_eq!(
+            mark(&joined),
+            join_marks(&mark(&one), &mark(&other)).unwrap()
+        );
+    }
 }

@@ -164,6 +164,19 @@ impl Ancestry {
         if excused.covers(&reached.numbers) {
             return None;
         }
+        // A delete that is retried elsewhere takes a new context there, so it may supersede what has superseded it. Neither is held then.
+        let all = || reached.writes.iter().filter_map(written);
+        let deletes = self.deletes.iter().map(|place| &self.writes[*place]);
+        for delete in deletes.filter(|it| it.is_repeated && it.past.surely.is_empty()) {
+            let is_mutual = |other: &Written| {
+                other.past.perhaps.contains(delete.number)
+                    && delete.past.perhaps.contains(other.number)
+            };
+            if all().any(|other| other.key == delete.key && is_mutual(other)) {
+                excused.insert(delete.number);
+                excused.join(&delete.past.perhaps);
+            }
+        }
         let mut writes = reached.writes.iter().copied();
         writes.find(|write| written(write).is_some_and(|it| !excused.contains(it.number)))
     }
