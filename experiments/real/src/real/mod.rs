@@ -103,9 +103,7 @@ fn run_at(
             inventory.as_mut().map(Inventory::look_last);
         }
         folder.write_notes(&cluster.notes())?;
-        cluster
-            .keep_logs(folder)
-            .context("the logs of the servers")?;
+        cluster.keep_logs(folder)?;
         ended.and_then(|ended| cluster.check_clients().map(|()| ended))
     });
     runtime.shutdown_background();

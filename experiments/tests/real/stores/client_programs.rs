@@ -114,7 +114,7 @@ fn the_report_says_what_the_program_adds_to_latency() {
     let (code, said, out) = ended(tidemark().args(["run", TOY, "--set", "settle=0s"]));
     let page = fs::read_to_string(out.path().join("latest/report.html")).unwrap();
     assert_eq!(code, Some(0), "{said}");
-    let log = fs::read_to_string(out.path().join("latest/logs/c1.log")).unwrap();
+    let log = fs::read_to_string(out.path().join("latest/c1.log")).unwrap();
     assert!(log.contains("this is no answer"), "{log}");
     assert!(
         [said, page]

@@ -125,6 +125,12 @@ fn recorded(config: &Config) -> (Vec<Message>, Vec<Bytes>) {
         story.wait(6);
         if round == 1 {
             story.cluster.restart(NodeId::node(2));
+            // These reads repair what n2 has missed.
+            for key in ["key0", "key1", "key2", "key3"] {
+                let read = get(OperationId::NONE, key, Some(2));
+                drop(story.cluster.ask(NodeId::node(1), read));
+                story.settle();
+            }
             let join = Input::Enrol(Ticket(0), Some(Change::Join(SPARE)));
             drop(story.cluster.handle(NodeId::node(1), join));
         }

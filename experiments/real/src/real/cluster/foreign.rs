@@ -10,13 +10,12 @@ use crate::real::process::{Process, Surroundings};
 use crate::real::program::last_words;
 use anyhow::{Context as _, anyhow, bail};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use std::{fs, io};
 use tidemark_harness::backend::Progress;
 use tidemark_harness::run_dir::RunDir;
 use tidemark_plan::plan::Plan;
@@ -113,27 +112,10 @@ impl Cluster {
         self.clients.is_some()
     }
 
-    /// Copies the end of what each foreign server and client program has printed into the run's folder.
-    pub(crate) fn keep_logs(&self, folder: &RunDir) -> io::Result<()> {
-        for id in self
-            .plan
-            .spec()
-            .participants
-            .into_iter()
-            .filter(|_| self.is_foreign())
-        {
-            let Ok(mut log) = File::open(self.data.of(id).with_extension("log")) else {
-                continue;
-            };
-            let (logs, length) = (folder.path().join("logs"), log.metadata()?.len());
-            fs::create_dir_all(&logs)?;
-            log.seek(SeekFrom::Start(length.saturating_sub(LONGEST_LOG)))?;
-            io::copy(
-                &mut log.take(LONGEST_LOG),
-                &mut File::create(logs.join(format!("{id}.log")))?,
-            )?;
-        }
-        Ok(())
+    /// Copies what foreign servers and client programs have printed into the run's folder.
+    pub(crate) fn keep_logs(&self, folder: &RunDir) -> anyhow::Result<()> {
+        let mut all = self.plan.spec().participants.into_iter();
+        all.try_for_each(|id| folder.keep_log(&self.data.of(id).with_extension("log")))
     }
 
     /// Fails if a client program has died, hangs, or has answered nonsense.
@@ -381,4 +363,3 @@ fn free_port() -> io::Result<SocketAddr> {
 }
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-const LONGEST_LOG: u64 = 1 << 20;

@@ -15,6 +15,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use tidemark_netfuzz::proxy::switch::{Host, Switch};
 use tidemark_proto::id::{NodeId, Role};
+use tidemark_proto::socket::raise_file_limit;
 use tokio::runtime::Handle;
 
 pub(super) struct Namespaces {
@@ -27,6 +28,8 @@ pub(super) struct Namespaces {
 
 impl Namespaces {
     pub(super) fn make(participants: &[NodeId]) -> anyhow::Result<Self> {
+        // Each link of a client has a relay.
+        raise_file_limit();
         let addresses: Vec<_> = participants.iter().map(|id| address(*id)).collect();
         let (keeper, files) = Keeper::start(&addresses)?;
         let keeper = Arc::new(keeper);
