@@ -47,7 +47,7 @@ pub(super) fn changes(trial: &Trial<'_>) -> Record {
 }
 
 /// Whether nodes stop trying to reach those that they have forgotten, and one still believes another to be down at the end.
-fn stays_split(trial: &Trial<'_>) -> bool {
+pub(super) fn stays_split(trial: &Trial<'_>) -> bool {
     let mut down = BTreeSet::new();
     for event in &trial.events {
         match event {
@@ -118,7 +118,7 @@ fn forgets_members(trial: &Trial<'_>) -> bool {
         })
 }
 
-const SPLIT: &str =
+pub(super) const SPLIT: &str =
     "with forget_when_isolated, nodes that were cut off from each other never meet again";
 const THROTTLED: &str = "handover.rate is too low to move all keys before the run ends";
 const NARROW: &str =

@@ -1,6 +1,6 @@
 //! Runs a plan, and finds the promises that it breaks.
 
-use super::changes::changes;
+use super::changes::{SPLIT, changes, stays_split};
 use super::history::Ancestry;
 use super::judged::Seen;
 use super::promised::{comes_to_rest, garbles_calls, loses_writes, outlasts_sweeps, promised};
@@ -204,6 +204,14 @@ pub(super) fn records(trial: &Trial<'_>) -> Records {
     findings.insert(RETURNS, returns(&trial.events));
     if comes_to_rest(plan) && (plan.log().is_none() || !loses_writes(trial)) {
         findings.insert(CHANGES, changes(trial));
+    }
+    for promise in [Promise::DeliversHints, Promise::Converges] {
+        let broken = findings
+            .get_mut(promise.text())
+            .filter(|it| it.broken.is_some());
+        if let Some(record) = broken.filter(|_| stays_split(trial)) {
+            (record.broken, record.skipped) = (None, Some(SPLIT));
+        }
     }
     for (_, record) in findings.iter_mut().filter(|(name, _)| takes_time(name)) {
         if record.broken.is_some() && logs::loses_leaders(trial) {

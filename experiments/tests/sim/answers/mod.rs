@@ -168,10 +168,12 @@ fn only_offered_keys_count_towards_the_rate_of_a_handover() {
 
 /// If this fails, the store is blamed for a split that the plan has made permanent.
 #[test]
-fn a_change_is_not_judged_if_nodes_have_forgotten_each_other() {
-    let run = Run::of("sim/answers/split-for-good", &[]);
-    assert_eq!(run.code, Some(10), "{}", run.text);
-    assert!(run.text.contains("never meet again"), "{}", run.text);
+fn changes_and_hints_are_not_judged_if_nodes_have_forgotten_each_other() {
+    for plan in ["split-for-good", "hint-across-a-split"] {
+        let run = Run::of(&format!("sim/answers/{plan}"), &[]);
+        assert_eq!(run.code, Some(10), "{}", run.text);
+        assert!(run.text.contains("never meet again"), "{}", run.text);
+    }
 }
 
 struct Run {
