@@ -139,6 +139,17 @@ impl Ancestry {
         write.is_repeated && (is_old || self.writes.iter().filter(is_before).count() > memory.most)
     }
 
+    /// Whether this is a delete that was sent more than once, and took a new context each time.
+    pub(super) fn is_repeated_delete(&self, write: OperationId) -> bool {
+        let place = self
+            .places
+            .get(&write)
+            .filter(|place| self.deletes.binary_search(place).is_ok());
+        place.is_some_and(|place| {
+            self.writes[*place].is_repeated && self.writes[*place].past.surely.is_empty()
+        })
+    }
+
     /// Notes that these writes have reached a replica.
     pub(super) fn reach<'a>(
         &self,

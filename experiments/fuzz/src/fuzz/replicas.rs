@@ -108,6 +108,9 @@ impl<'a> Replicas<'a> {
         let back = versions.iter().find(|version| {
             held.reached.writes.contains(version) && !held.versions.contains(version)
         });
+        // Of deletes that have superseded each other, one stays to keep the clock. No client can tell which.
+        let back =
+            back.filter(|back| versions.len() > 1 || !self.ancestry.is_repeated_delete(**back));
         if let (Some(back), Some(memory)) = (back, self.memory) {
             self.has_forgotten |= self.ancestry.may_be_forgotten(*back, *at, memory);
         }

@@ -214,7 +214,7 @@ impl ClientProgram {
             &mut self.state().errors,
             error.chars().take(LONGEST_QUOTE).collect(),
         );
-        if errors.len() < MOST_ERRORS || errors.contains_key(&quoted) {
+        if request["do"] != "peek" && (errors.len() < MOST_ERRORS || errors.contains_key(&quoted)) {
             *errors.entry(quoted).or_default() += 1;
         }
         Err(Refusal::new(code, error))
