@@ -140,12 +140,13 @@ impl Streams {
         let (storage, count) = (&*context.shelf.storage, self.members.len());
         self.received = records::received(storage);
         self.received.resize(count, 0);
+        // Nobody hears of the new number before it is on the disk: after a crash, the clock may give a lower one.
+        self.durable = self.received.clone();
         // No number may be used twice, even if the storage is lost. And the tokens of an earlier cluster must lie in the past.
         if let Some(own) = self.own {
             let first = context.now.wall.0 / 1_000 + (u64::from(context.life) << 32);
             self.received[own] = self.received[own].max(first);
         }
-        self.durable = self.received.clone();
         for (node, write) in UNSENT.load(storage).filter(|(node, _)| *node < count) {
             self.members[node].outbox.writes.push_back(write);
         }
