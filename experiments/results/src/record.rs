@@ -191,6 +191,12 @@ fn manifest(path: &Path, started_utc: String, plan_toml: String, replay: String)
     }
 }
 
+/// Creates the folder for results that are no run of a plan, and names it as a run's.
+#[doc(hidden)]
+pub fn fresh_folder(parent: &Path, seed: u64) -> anyhow::Result<PathBuf> {
+    fresh(parent, &utc_now(), seed)
+}
+
 /// Creates a new folder. If another run started in the same second, the name gets a number.
 fn fresh(parent: &Path, started_utc: &str, seed: u64) -> anyhow::Result<PathBuf> {
     fs::create_dir_all(parent).with_context(|| parent.display().to_string())?;

@@ -5,6 +5,8 @@ use std::fs::File;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::ExitCode;
+use tidemark_maelstrom::starter;
+use tidemark_maelstrom::workload::{self, Entry};
 use tidemark_store::system::EXAMPLES;
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::program::program;
@@ -15,6 +17,9 @@ pub(super) struct Arguments {
     /// The language.
     #[arg(long, default_value = EXAMPLES[0].language, value_parser = languages())]
     language: String,
+    /// Write a node for this workload of `tidemark test -w`, in place of a replicated store.
+    #[arg(long, short, value_name = "NAME", value_parser = workload::named)]
+    workload: Option<&'static Entry>,
 }
 
 /// Writes a small node into the current folder.
@@ -23,12 +28,34 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let example = examples.find(|example| example.language == arguments.language);
     let example = example.context("there is no example for this language")?;
     let name = example.file;
-    let file = create(name, example.text)?;
-    let mut permissions = file.metadata()?.permissions();
-    permissions.set_mode(permissions.mode() | 0o111);
-    file.set_permissions(permissions)?;
+    let starter = arguments.workload.map(|workload| {
+        starter::text(example.language, workload).context("there is no node for this language")
+    });
+    let file = create(
+        name,
+        starter.transpose()?.as_deref().unwrap_or(example.text),
+    )?;
+    let (build, node) = match example.interpreter {
+        Some(_) => {
+            let mut permissions = file.metadata()?.permissions();
+            permissions.set_mode(permissions.mode() | 0o111);
+            file.set_permissions(permissions)?;
+            (String::new(), name)
+        }
+        None => (
+            format!("  {} build -o node {name}\n", example.language),
+            "node",
+        ),
+    };
+    let (what, options) = match arguments.workload {
+        Some(Entry { name, .. }) => (
+            format!("a first node for {name}"),
+            format!("-w {name} --time-limit 10 --rate 50 --bin "),
+        ),
+        None => ("a small replicated store".to_owned(), String::new()),
+    };
     print(&format!(
-        "{name} is a small replicated store. Test it, change it, and test it again:\n  {} test ./{name}\n",
+        "{name} is {what}. Test it, change it, and test it again:\n{build}  {} test {options}./{node}\n",
         program()
     ))?;
     Ok(ExitCode::SUCCESS)

@@ -1,42 +1,86 @@
 //! `tidemark test`.
 
+mod exercise;
+
 use anyhow::anyhow;
+use exercise::Exercise;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 use tidemark_harness::backend::Progress;
+use tidemark_maelstrom::figures::FIGURES;
+use tidemark_maelstrom::test::{Grade, Test};
+use tidemark_maelstrom::workload::{self, ENTRIES, Entry};
 use tidemark_runner::run::ctrlc;
-use tidemark_runner::trial::{PROMISES, Promise, Trial};
+use tidemark_runner::trial::{PROMISES, Promise, Reach, Trial, time_of};
 use tidemark_stats::words::counted;
 use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::{program, quoted};
+use tidemark_support::terminal::escaped;
 
 #[derive(clap::Args)]
-#[command(after_help = after())]
+#[command(after_help = after(), args_override_self = true)]
+#[command(group = clap::ArgGroup::new("exercise").args(["workload", "bins"]).multiple(true))]
 pub(super) struct Arguments {
     /// The program to run as a node, such as ./node.py, with its arguments. `tidemark node new` creates a starter program.
-    #[arg(required = true, value_name = "PROGRAM")]
+    #[arg(required_unless_present = "bins", value_name = "PROGRAM")]
     command: Vec<String>,
     /// More arguments for the program, after `--`.
     #[arg(last = true)]
     arguments: Vec<String>,
+    /// Run this workload of Maelstrom, in place of testing promises.
+    #[arg(long, short, value_name = "NAME", value_parser = workload::named)]
+    workload: Option<&'static Entry>,
+    /// The program, as Maelstrom takes it; without -w, the workload is lin-kv. Name several to compare them.
+    #[arg(long = "bin", value_name = "PROGRAM")]
+    bins: Vec<String>,
     /// Test this promise, in place of those that the program claims; may be repeated.
-    #[arg(long = "promise", value_name = "PROMISE", value_parser = promise)]
+    #[arg(long = "promise", value_name = "PROMISE", value_parser = promise, conflicts_with = "exercise")]
     promises: Vec<String>,
+    /// Leave out the runs in which nodes crash.
+    #[arg(long, conflicts_with = "exercise")]
+    no_crashes: bool,
+    /// How many runs to carry out at a time; by default all, or in the simulator one per core.
+    #[arg(long, conflicts_with = "exercise")]
+    jobs: Option<NonZeroUsize>,
     /// The seed of the load and of the network.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// Try this many seeds, and stop at the first that does not pass.
+    #[arg(long, visible_alias = "test-count", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: u64,
+    /// How long a node may take to answer "init".
+    #[arg(long, default_value = "10", value_name = "SECONDS", value_parser = exercise::seconds)]
+    init_timeout: Duration,
     /// Where to run the nodes; by default in the simulator, if the program can run there.
     #[arg(long, value_parser = super::run::backends())]
     backend: Option<String>,
     /// Folder for results.
     #[arg(long, default_value = "results")]
     out: PathBuf,
+    #[command(flatten)]
+    exercise: Exercise,
 }
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let progress = Arc::new(Progress::default());
     let stop = Arc::clone(&progress);
     ctrlc(move || stop.stop())?;
+    match arguments.workload.is_some() || !arguments.bins.is_empty() {
+        true => run_workload(arguments, &progress),
+        false => test_promises(arguments, &progress),
+    }
+}
+
+fn test_promises(arguments: Arguments, progress: &Arc<Progress>) -> anyhow::Result<ExitCode> {
+    let reach = Reach {
+        seeds: arguments.seeds,
+        has_crashes: !arguments.no_crashes,
+        jobs: arguments.jobs,
+        init_timeout: arguments.init_timeout,
+    };
     let trial = Trial {
         command: [arguments.command, arguments.arguments].concat(),
         promises: arguments.promises,
@@ -44,7 +88,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         backend: arguments.backend,
         out: arguments.out,
     };
-    match trial.run(&progress)? {
+    match trial.run_with(&reach, progress)? {
         (0, 0) => Ok(ExitCode::SUCCESS),
         (0, unknown) => Err(anyhow!(
             "not judged: {}",
@@ -57,15 +101,86 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     }
 }
 
+fn run_workload(arguments: Arguments, progress: &Progress) -> anyhow::Result<ExitCode> {
+    let Arguments {
+        command,
+        bins,
+        seed,
+        exercise,
+        ..
+    } = arguments;
+    // Word processors and web pages turn the dashes of an option into other ones.
+    for word in command.iter().filter(|word| word.starts_with(['–', '—'])) {
+        eprintln!(
+            "{} begins with a long dash, so it is no option; the program gets it as an argument.",
+            escaped(word)
+        );
+    }
+    let words = [command, arguments.arguments].concat();
+    let commands = match &bins[..] {
+        [] => vec![words],
+        bins => bins
+            .iter()
+            .map(|bin| [std::slice::from_ref(bin), &words].concat())
+            .collect(),
+    };
+    let test = Test {
+        workload: arguments
+            .workload
+            .map_or_else(|| workload::named("lin-kv"), Ok)
+            .map_err(anyhow::Error::msg)?,
+        commands,
+        settings: exercise
+            .settings(seed, arguments.init_timeout)
+            .class(Class::Usage)?,
+        seeds: seed..=seed.saturating_add(arguments.seeds - 1),
+        time: arguments.backend.as_deref().map(time_of).transpose()?,
+        goals: exercise.goals,
+        out: arguments.out,
+        json: exercise.json,
+        shows_logs: exercise.log_stderr,
+        replay: &|bin, seed| replay(Some(bin).filter(|_| !bins.is_empty()), seed),
+    };
+    match test.run(progress)? {
+        Grade::Pass => Ok(ExitCode::SUCCESS),
+        Grade::Unknown => Err(anyhow!("not judged")).class(Class::Untold),
+        Grade::Fail => Err(anyhow!("failed")).class(Class::Missed),
+    }
+}
+
+/// This command line, for one program and one seed.
+fn replay(bin: Option<&str>, seed: u64) -> String {
+    let mut line = format!("{} test --seed {seed}", program());
+    line.extend(bin.map(|bin| format!(" --bin {}", quoted(bin))));
+    let mut words = std::env::args_os()
+        .skip(2)
+        .map(|word| word.to_string_lossy().into_owned());
+    let mut has_options = true;
+    while let Some(word) = words.next() {
+        has_options &= word != "--";
+        let (option, value) = word.split_once('=').unzip();
+        if !has_options
+            || !["--bin", "--seed", "--seeds", "--test-count"].contains(&option.unwrap_or(&word))
+        {
+            line += &format!(" {}", quoted(&word));
+        } else if value.is_none() {
+            words.next();
+        }
+    }
+    line
+}
+
 fn promise(name: &str) -> Result<String, String> {
     Promise::named(name).map(|promise| promise.name.to_owned())
 }
 
 fn after() -> String {
-    let promises = PROMISES.iter();
-    let lines = promises.map(|it| format!("\n  {:16}  {}", it.name, it.about));
+    let line = |name: &str, about: &str| format!("\n  {name:16}  {about}");
     format!(
-        "Promises:{}\n\nA program claims promises in its answer to \"init\": {{\"type\": \"init_ok\", \"promises\": [\"converges\"]}}. If it claims none, it is tested for linearizability.",
-        lines.collect::<String>()
+        "Promises:{}\n\nA program claims promises in its answer to \"init\": {{\"type\": \"init_ok\", \"promises\": [\"converges\"]}}. If it claims none, it is tested for linearizability.\n\nWorkloads:{}\n\nFigures of a workload, for goals:{}{}",
+        String::from_iter(PROMISES.iter().map(|it| line(it.name, it.about))),
+        String::from_iter(ENTRIES.iter().map(|it| line(it.name, it.about))),
+        String::from_iter(FIGURES.iter().map(|it| line(it.name, it.about))),
+        line("fresh at 500ms", "reads that had a write of this age")
     )
 }

@@ -2,6 +2,7 @@
 
 #[path = "../real/missing.rs"]
 mod missing;
+mod nodes;
 mod parity;
 mod programs;
 

@@ -94,7 +94,7 @@ fn a_node_that_answers_wrongly_does_not_pass() {
     said(&mut in_place(&["node", "new"]), 0);
     let file = place.path().join("node.py");
     let good = fs::read_to_string(&file).unwrap();
-    let silent = good.replace("type=\"write_ok\"", "type=\"nothing\"");
+    let silent = good.replace("type=\"write_ok\"", "type=\"error\", code=13");
     let careless = good.replace(
         "        keep(key, [now, me, body[\"value\"]])\n",
         "        if body[\"msg_id\"] % 8: keep(key, [now, me, body[\"value\"]])\n",

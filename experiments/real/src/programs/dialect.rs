@@ -3,12 +3,12 @@
 //!
 //! Reference: <https://github.com/jepsen-io/maelstrom/blob/main/doc/workloads.md>.
 
+use super::message::{is_definite, text};
 use bytes::Bytes;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tidemark_node::request::{Call, Code, Refusal, Reply, Request};
 use tidemark_proto::id::NodeId;
-use tidemark_proto::registry::Options;
 use tidemark_store::store::{found, written};
 
 /// The keys and values that were sent so far, with their numbers.
@@ -26,12 +26,12 @@ struct Numbers {
 
 impl Dialect {
     /// The body of a request; `None` if there are no such messages.
-    pub(super) fn ask(&mut self, id: u64, request: &Request) -> Option<Options> {
+    pub(super) fn ask(&mut self, id: u64, request: &Request) -> Option<Value> {
         Some(match &request.call {
             Call::Get { .. } | Call::Probe => self.read(id, &request.key),
             Call::Put { value, .. } => {
                 let (key, value) = (self.keys.number(&request.key), self.values.number(value));
-                body(json!({ "type": "write", "msg_id": id, "key": key, "value": value }))
+                json!({ "type": "write", "msg_id": id, "key": key, "value": value })
             }
             Call::Delete { .. }
             | Call::Update { .. }
@@ -41,9 +41,9 @@ impl Dialect {
         })
     }
 
-    pub(super) fn read(&mut self, id: u64, key: &Bytes) -> Options {
+    pub(super) fn read(&mut self, id: u64, key: &Bytes) -> Value {
         let key = self.keys.number(key);
-        body(json!({ "type": "read", "msg_id": id, "key": key }))
+        json!({ "type": "read", "msg_id": id, "key": key })
     }
 
     /// Every key so far.
@@ -51,10 +51,14 @@ impl Dialect {
         &self.keys.texts
     }
 
-    pub(super) fn reply(&self, node: NodeId, body: &Options) -> Reply {
+    pub(super) fn reply(&self, node: NodeId, body: &Value) -> Reply {
         let value = body.get("value").filter(|value| !value.is_null());
         let refuse = |code, text: &str| Reply::Refused(Refusal::new(code, text.to_owned()));
         match text(body, "type") {
+            "read_ok" if body.get("value").is_none() => refuse(
+                Code::Unavailable,
+                "the node answered \"read_ok\" without \"value\"",
+            ),
             "read_ok" => found(node, value.map(|value| self.value(value))),
             "write_ok" => written(node),
             "error" => {
@@ -62,9 +66,7 @@ impl Dialect {
                 match body.get("code").and_then(Value::as_u64) {
                     Some(NO_SUCH_KEY) => found(node, None),
                     Some(TRY_LATER) => refuse(Code::ResourceExhausted, reason),
-                    Some(code) if DEFINITE.contains(&code) => {
-                        refuse(Code::FailedPrecondition, reason)
-                    }
+                    Some(code) if is_definite(code) => refuse(Code::FailedPrecondition, reason),
                     _ => refuse(Code::Unavailable, reason),
                 }
             }
@@ -72,11 +74,30 @@ impl Dialect {
         }
     }
 
+    /// Says so if no client has written a value that a node returns.
+    pub(super) fn invented(&self, value: &Value) -> Option<String> {
+        if value.is_null() || self.written(value).is_some() {
+            return None;
+        }
+        let number = value.as_f64().or_else(|| value.as_str()?.parse().ok());
+        let meant = number
+            .filter(|it| it.fract() == 0.0)
+            .map(|it| json!(it as u64));
+        let meant = meant.filter(|meant| self.written(meant).is_some());
+        let meant = meant.map_or_else(String::new, |it| format!("; it was written as {it}"));
+        Some(format!(
+            "It returned {value}, which no client wrote{meant}."
+        ))
+    }
+
     fn value(&self, value: &Value) -> Bytes {
-        let place = value.as_u64().and_then(|it| usize::try_from(it).ok());
-        let known = place.and_then(|place| self.values.texts.get(place.checked_sub(1)?));
-        // Nobody wrote it.
-        known.cloned().unwrap_or_else(|| value.to_string().into())
+        let written = self.written(value).cloned();
+        written.unwrap_or_else(|| value.to_string().into())
+    }
+
+    fn written(&self, value: &Value) -> Option<&Bytes> {
+        let place = usize::try_from(value.as_u64()?).ok()?;
+        self.values.texts.get(place.checked_sub(1)?)
     }
 }
 
@@ -92,20 +113,6 @@ impl Numbers {
     }
 }
 
-/// A field of a message; empty if it is missing or not a text.
-pub(super) fn text<'a>(body: &'a Options, field: &str) -> &'a str {
-    body.get(field).and_then(Value::as_str).unwrap_or_default()
-}
-
-pub(super) fn body(value: Value) -> Options {
-    match value {
-        Value::Object(body) => body,
-        _ => Options::new(),
-    }
-}
-
-/// After these errors, an operation certainly did not happen.
-const DEFINITE: [u64; 7] = [1, 10, 12, 14, 21, 22, 30];
 const NO_SUCH_KEY: u64 = 20;
 /// The node cannot serve now, for example because it knows no leader. Clients may retry.
 const TRY_LATER: u64 = 11;
@@ -121,7 +128,7 @@ mod tests {
         let (dialect, node) = (Dialect::default(), NodeId::node(1));
         let reply = |code: u64| {
             let error = json!({ "type": "error", "code": code, "text": "no" });
-            dialect.reply(node, &body(error))
+            dialect.reply(node, &error)
         };
         for (code, expected) in [(11, false), (22, false), (0, true), (13, true), (99, true)] {
             let Reply::Refused(refusal) = reply(code) else {

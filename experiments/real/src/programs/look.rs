@@ -3,20 +3,23 @@
 
 use super::{Delivery, Happening, RUNNER, World};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_harness::census::Census;
 use tidemark_harness::client::writer_of;
 use tidemark_node::request::Reply;
 use tidemark_proto::event::Milestone;
 use tidemark_proto::id::{NodeId, OperationId};
-use tidemark_proto::registry::Options;
 
 #[derive(Default)]
 pub(super) struct Looks {
     census: Census,
-    /// Reads without an answer, by their numbers.
-    open: BTreeMap<u64, (Bytes, NodeId)>,
+    /// The keys that a node has not returned since it was last asked.
+    open: BTreeSet<(Bytes, NodeId)>,
+    /// Reads without an answer, by their numbers. A slow node may answer one after the next was sent.
+    asked: BTreeMap<u64, (Bytes, NodeId)>,
+    has_found: bool,
     count: u64,
     /// When to give up the last reads; `None` before the end of the run.
     until: Option<Duration>,
@@ -25,6 +28,11 @@ pub(super) struct Looks {
 impl Looks {
     pub(super) fn has_begun(&self) -> bool {
         self.count > 0
+    }
+
+    /// Whether reads were sent, and none has an answer yet.
+    pub(super) fn awaits_first(&self) -> bool {
+        !self.has_found && !self.open.is_empty()
     }
 }
 
@@ -48,7 +56,10 @@ impl World<'_> {
             }
         };
         if !is_over {
-            self.look()?;
+            match self.looks.until {
+                Some(_) => self.ask(self.looks.open.iter().cloned().collect())?,
+                None => self.look()?,
+            }
             // In virtual time, nodes that can answer by themselves have done so now.
             let soon = match (self.looks.until, self.looks.open.is_empty()) {
                 (Some(_), true) => Duration::ZERO,
@@ -60,7 +71,7 @@ impl World<'_> {
         if self.looks.until.is_none() {
             return Ok(None);
         }
-        for (key, node) in std::mem::take(&mut self.looks.open).into_values() {
+        for (key, node) in std::mem::take(&mut self.looks.open) {
             self.find(key, node, Some(OperationId::NONE));
         }
         Ok(Some(Milestone::Ended))
@@ -69,38 +80,41 @@ impl World<'_> {
     /// Asks one last time.
     pub(super) fn look_last(&mut self) -> anyhow::Result<()> {
         self.looks.until = Some(self.now + ANSWERED_WITHIN);
+        self.looks.asked.clear();
         self.look()?;
         self.queue.push(self.now, Happening::Look);
         Ok(())
     }
 
-    /// Reads every key from every node. Reads without an answer are given up.
+    /// Reads every key from every node.
     fn look(&mut self) -> anyhow::Result<()> {
-        self.looks.open.clear();
-        let nodes: Vec<_> = self.nodes.keys().copied().collect();
-        for key in self.dialect.keys().to_vec() {
-            for node in &nodes {
-                self.looks.count += 1;
-                let id = self.looks.count;
-                self.looks.open.insert(id, (key.clone(), *node));
-                let body = self.dialect.read(id, &key);
-                self.hand(Delivery {
-                    from: RUNNER.to_owned(),
-                    to: *node,
-                    body,
-                })?;
-            }
+        let keys = self.dialect.keys().iter();
+        let all = keys.flat_map(|key| self.nodes.keys().map(|node| (key.clone(), *node)));
+        self.ask(all.collect())
+    }
+
+    fn ask(&mut self, reads: Vec<(Bytes, NodeId)>) -> anyhow::Result<()> {
+        for (key, node) in reads {
+            self.looks.count += 1;
+            let body = self.dialect.read(self.looks.count, &key);
+            self.looks.open.insert((key.clone(), node));
+            self.looks.asked.insert(self.looks.count, (key, node));
+            self.hand(Delivery {
+                from: RUNNER.to_owned(),
+                to: node,
+                body,
+            })?;
         }
         Ok(())
     }
 
     /// Takes the answer to such a read. After an error, it is asked again later.
-    pub(super) fn found(&mut self, node: NodeId, body: &Options) {
+    pub(super) fn found(&mut self, node: NodeId, body: &Value) {
         let id = body.get("in_reply_to").and_then(|id| id.as_u64());
-        let Reply::Got(answer) = self.dialect.reply(node, body) else {
-            return;
-        };
-        if let Some((key, node)) = id.and_then(|id| self.looks.open.remove(&id)) {
+        let asked = id.and_then(|id| self.looks.asked.remove(&id));
+        if let (Some((key, node)), Reply::Got(answer)) = (asked, self.dialect.reply(node, body)) {
+            self.looks.open.remove(&(key.clone(), node));
+            self.looks.has_found = true;
             let write = answer.versions.first();
             let write = write.and_then(|version| writer_of(&version.value));
             self.find(key, node, write);
@@ -114,8 +128,8 @@ impl World<'_> {
     }
 }
 
-/// Requests of clients have smaller numbers. All are below 2^53, the largest that every language reads exactly.
-const FIRST: u64 = 1 << 52;
+/// Requests of clients have smaller numbers. All fit into a signed integer of 32 bits.
+const FIRST: u64 = 1_000_000_000;
 /// More keys than this are read only at the end.
 const MOST_KEYS: usize = 1_000;
 const LOOK_EVERY: Duration = Duration::from_millis(250);

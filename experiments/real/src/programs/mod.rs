@@ -8,18 +8,31 @@
 mod dialect;
 mod fault;
 mod introduction;
+pub mod journal;
 mod look;
+pub mod message;
+pub mod mistakes;
+mod node;
 mod post;
 mod printed;
+mod scrutiny;
+pub mod services;
 
+pub use crate::real::program::{Command, Heard, Program};
 pub use introduction::introduce;
+pub use node::{IDLE_WITHIN, NO_LOCKSTEP, not_idle};
 
-use crate::real::program::{Command, Heard, Program};
-use anyhow::{Context as _, anyhow, bail};
-use dialect::{Dialect, body};
+use anyhow::{Context as _, bail};
+use dialect::Dialect;
+use journal::Journal;
 use look::Looks;
+use message::SIMULATOR;
+use mistakes::Suspicions;
+use node::Node;
 use post::OpenCall;
-use serde_json::json;
+use scrutiny::Scrutiny;
+use serde_json::{Value, json};
+use services::Services;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -35,7 +48,6 @@ use tidemark_plan::plan::machine::{Blow, Strike, strikes};
 use tidemark_proto::clock::Clock;
 use tidemark_proto::event::{Event, FaultSpan, MachineChange, Milestone};
 use tidemark_proto::id::NodeId;
-use tidemark_proto::registry::Options;
 use tidemark_proto::span::Span;
 use tidemark_store::system::{Nodes, build};
 use tidemark_support::exit::{Class, Classed as _};
@@ -65,6 +77,27 @@ pub fn run(
     time: Time,
     steering: &mut dyn Steering,
 ) -> anyhow::Result<Milestone> {
+    run_or_test(run, folder, (command, time), None, steering)
+}
+
+/// Does what [`run`] does, but keeps a [`Journal`], and stops at the first mistake of a node.
+pub fn test(
+    run: &Run,
+    folder: &RunDir,
+    (command, time): (&[String], Time),
+    init_timeout: Duration,
+) -> anyhow::Result<Milestone> {
+    run_or_test(run, folder, (command, time), Some(init_timeout), &mut ())
+}
+
+/// `test` is the time that nodes have for `init`, if the run is a test.
+fn run_or_test(
+    run: &Run,
+    folder: &RunDir,
+    (command, time): (&[String], Time),
+    test: Option<Duration>,
+    steering: &mut dyn Steering,
+) -> anyhow::Result<Milestone> {
     let command = Command::find(command)?;
     let mut recorder = Recorder::create(folder)?;
     if time == Time::Real {
@@ -76,8 +109,19 @@ pub fn run(
         }
     };
     let data = Scratch::new()?;
-    let ended = World::start(run, command, time, &data, &mut note)
-        .and_then(|world| world.go(run, steering));
+    let journal = test.map(|_| Journal::create(folder.path())).transpose()?;
+    let scrutiny = journal.map(|journal| Scrutiny {
+        journal,
+        suspicions: Suspicions::default(),
+    });
+    let ended = World::start(
+        run,
+        (command, time),
+        test.unwrap_or(INIT_TIMEOUT),
+        &data,
+        &mut note,
+    )
+    .and_then(|world| World { scrutiny, ..world }.go(run, steering));
     let ended = ended.class(Class::Process);
     for node in run.plan.nodes() {
         folder.keep_log(&data.path().join(log_of(node)))?;
@@ -110,21 +154,12 @@ struct World<'a> {
     /// Requests of clients that were not answered yet, by their numbers.
     calls: BTreeMap<u64, OpenCall>,
     looks: Looks,
-}
-
-#[derive(Default)]
-struct Node {
-    life: u32,
-    /// `None` while it is down.
-    program: Option<Program>,
-    /// Whether it has answered `init`.
-    is_ready: bool,
-    /// Whether it has worked off all messages.
-    is_idle: bool,
-    /// When it wants to be woken.
-    alarm: Option<Duration>,
-    /// What it has missed, if it is paused.
-    missed: Option<Vec<Delivery>>,
+    services: Services,
+    /// Whether a node has ever said that it is idle.
+    has_lockstep: bool,
+    init_timeout: Duration,
+    /// `None` unless the run is a test.
+    scrutiny: Option<Scrutiny>,
 }
 
 enum Happening {
@@ -150,15 +185,15 @@ enum Happening {
 struct Delivery {
     from: String,
     to: NodeId,
-    body: Options,
+    body: Value,
 }
 
 impl<'a> World<'a> {
     /// Starts every node, and waits until all of them are ready.
     fn start(
         run: &'a Run,
-        command: Command,
-        time: Time,
+        (command, time): (Command, Time),
+        init_timeout: Duration,
         data: &'a Scratch,
         note: &'a mut dyn FnMut(Event),
     ) -> anyhow::Result<Self> {
@@ -187,12 +222,16 @@ impl<'a> World<'a> {
             dialect: Dialect::default(),
             calls: BTreeMap::new(),
             looks: Looks::default(),
+            services: Services::new(plan.seed),
+            has_lockstep: false,
+            init_timeout,
+            scrutiny: None,
             plan,
         };
         for id in plan.nodes() {
             world.boot(id)?;
         }
-        world.wait_until_ready()?;
+        world.wait_until_ready(init_timeout)?;
         world.clock = world.clock.map(|_| Clock::start());
         for node in plan.nodes() {
             world.change(node, MachineChange::Started);
@@ -240,7 +279,8 @@ impl<'a> World<'a> {
             at: self.now,
             milestone: *ended.as_ref().unwrap_or(&Milestone::Aborted),
         });
-        ended
+        let kept = self.scrutiny.map_or(Ok(()), |it| it.journal.close());
+        ended.and_then(|ended| kept.map(|()| ended))
     }
 
     fn carry_out(&mut self, run: &Run, steering: &mut dyn Steering) -> anyhow::Result<Milestone> {
@@ -262,6 +302,9 @@ impl<'a> World<'a> {
                 None => self.now = due,
             }
             self.progress.reach(self.now);
+            if let Some(scrutiny) = &self.scrutiny {
+                scrutiny.suspicions.judge(self.now)?;
+            }
             if due <= self.now
                 && let Some((_, happening)) = self.queue.pop()
                 && let Some(end) = self.happen(happening)?
@@ -283,7 +326,7 @@ impl<'a> World<'a> {
             Happening::Answer { attempt, reply } => {
                 let mut wants = Vec::new();
                 self.clients.answered(self.now, attempt, *reply, &mut wants);
-                self.satisfy(wants);
+                self.satisfy(wants)?;
             }
             Happening::Wake(id) => {
                 let node = self.nodes.get_mut(&id).context("it is a node")?;
@@ -291,9 +334,9 @@ impl<'a> World<'a> {
                 if node.alarm.is_some_and(|alarm| alarm <= self.now) {
                     node.alarm = None;
                     self.hand(Delivery {
-                        from: SELF.to_owned(),
+                        from: SIMULATOR.to_owned(),
                         to: id,
-                        body: body(json!({ "type": "wake" })),
+                        body: json!({ "type": "wake" }),
                     })?;
                 }
             }
@@ -302,7 +345,7 @@ impl<'a> World<'a> {
                     self.clients_alarm = None;
                     let mut wants = Vec::new();
                     self.clients.act(self.now, &mut wants);
-                    self.satisfy(wants);
+                    self.satisfy(wants)?;
                 }
             }
             Happening::Begin(span) => (self.note)(Event::Fault(span)),
@@ -314,7 +357,7 @@ impl<'a> World<'a> {
         Ok(None)
     }
 
-    fn satisfy(&mut self, wants: Vec<Want>) {
+    fn satisfy(&mut self, wants: Vec<Want>) -> anyhow::Result<()> {
         for want in wants {
             match want {
                 Want::Note(event) => {
@@ -328,10 +371,11 @@ impl<'a> World<'a> {
                     client,
                     node,
                     request,
-                } => self.request(attempt, client, node, &request),
+                } => self.request(attempt, client, node, &request)?,
             }
         }
         self.arm_clients();
+        Ok(())
     }
 
     fn arm_clients(&mut self) {
@@ -343,83 +387,17 @@ impl<'a> World<'a> {
         }
     }
 
-    /// Starts a node's program, and introduces the others to it.
-    fn boot(&mut self, id: NodeId) -> anyhow::Result<()> {
-        let folder = self.data.path().join(id.to_string());
-        std::fs::create_dir_all(&folder)?;
-        let names: Vec<_> = self.nodes.keys().map(NodeId::to_string).collect();
-        let node = self.nodes.get_mut(&id).context("it is a node")?;
-        node.life += 1;
-        let (log, hear) = (self.data.path().join(log_of(id)), self.hear.clone());
-        node.program = Some(Program::start(&self.command, (id, node.life), log, hear)?);
-        let mut init = json!({ "type": "init", "msg_id": INIT, "node_id": id, "node_ids": names, "folder": folder });
-        if self.clock.is_none() {
-            init["lockstep"] = true.into();
-            init["seed"] = self.plan.seed.into();
-        }
-        self.hand(Delivery {
-            from: RUNNER.to_owned(),
-            to: id,
-            body: body(init),
-        })
-    }
-
-    fn wait_until_ready(&mut self) -> anyhow::Result<()> {
-        let begun = Clock::start();
-        while let Some((id, _)) = self.nodes.iter().find(|(_, node)| !node.is_ready) {
-            let id = *id;
-            let left = READY_WITHIN.saturating_sub(begun.elapsed());
-            let heard = self.heard.recv_timeout(left);
-            let seconds = READY_WITHIN.as_secs();
-            let heard =
-                heard.map_err(|_| self.silent(id, &format!("answered \"init\" for {seconds} s")));
-            self.take(heard?)?;
-        }
-        Ok(())
-    }
-
-    /// Passes a message to a node. In virtual time, nothing else happens until the node is idle again.
-    fn hand(&mut self, delivery: Delivery) -> anyhow::Result<()> {
-        let id = delivery.to;
-        let node = self.nodes.get_mut(&id).context("it is a node")?;
-        if let Some(missed) = &mut node.missed {
-            missed.push(delivery);
-            return Ok(());
-        }
-        let Some(program) = &node.program else {
-            self.bounce(&delivery);
-            return Ok(());
-        };
-        let Delivery { from, to, body } = delivery;
-        let kind = body["type"].as_str().unwrap_or_default().to_owned();
-        let now = self.now.as_secs_f64();
-        let message = json!({ "src": from, "dest": to, "now": now, "body": body });
-        program.tell(message.to_string());
-        node.is_idle = self.clock.is_some();
-        while !self.nodes[&id].is_idle {
-            let heard = self.heard.recv_timeout(IDLE_WITHIN);
-            let heard = heard.map_err(|_| {
-                let cause = self.silent(id, "said that it is idle");
-                cause.context(format!(
-                    "after {kind:?}, {id} did not report that it is idle, which the simulator requires; look for an endless loop, or choose the back-end \"real\""
-                ))
-            });
-            self.take(heard?)?;
-        }
-        Ok(())
-    }
-
-    fn silent(&self, id: NodeId, what: &str) -> anyhow::Error {
-        let program = self.nodes.get(&id).and_then(|node| node.program.as_ref());
-        let last = program.map(Program::last_words).unwrap_or_default();
-        anyhow!("{id} has not {what}; {last}")
-    }
-
     fn reach(&mut self, milestone: Milestone) -> anyhow::Result<()> {
+        let is_early =
+            self.now < self.plan.duration.0 + FIRST_ANSWER_WITHIN.min(self.plan.settle.0 / 2);
         match milestone {
-            Milestone::Healed if !self.looks.has_begun() => {
+            Milestone::Healed
+                if !self.looks.has_begun() || self.looks.awaits_first() && is_early =>
+            {
                 // What the nodes hold when the faults end is known only if they are asked before.
-                self.look_first()?;
+                if !self.looks.has_begun() {
+                    self.look_first()?;
+                }
                 let soon = self.now + ANSWERED_WITHIN;
                 self.queue.push(soon, Happening::Milestone(milestone));
                 return Ok(());
@@ -449,11 +427,11 @@ fn log_of(node: NodeId) -> String {
 
 /// Who sends what does not come from a client or a node.
 const RUNNER: &str = "c0";
-/// Where a node says that it is idle.
-const SELF: &str = "tidemark";
 const INIT: u64 = 1;
-const READY_WITHIN: Duration = Duration::from_secs(10);
-const IDLE_WITHIN: Duration = Duration::from_secs(5);
-/// How long a node may take to say what it holds.
+/// How long a node may take to answer `init`, as in Maelstrom.
+pub const INIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the end of the faults waits for any node to say what it holds.
+const FIRST_ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// How long it waits at a time.
 const ANSWERED_WITHIN: Duration = Duration::from_millis(50);
 const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -1,19 +1,23 @@
 //! Sends messages through the fault model, which may delay or lose them.
 
-use super::dialect::text;
+use super::message::text;
 use super::{Delivery, Happening, World};
+use serde_json::Value;
 use std::time::Duration;
 use tidemark_netfuzz::{Fate, LaneId};
 use tidemark_node::request::{Code, Refusal, Reply, Request};
 use tidemark_proto::event::{Detail, Direction, Event};
-use tidemark_proto::id::NodeId;
-use tidemark_proto::registry::Options;
+use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_store::call::intercepted;
 
 /// A client's request that was not answered yet.
 #[derive(Clone, Copy)]
 pub(super) struct OpenCall {
     pub(super) node: NodeId,
+    pub(super) client: NodeId,
+    /// The type of the request.
+    pub(super) kind: &'static str,
+    operation: OperationId,
     /// The lane of the answer.
     answers: LaneId,
     /// The request's number on its lane.
@@ -27,14 +31,15 @@ impl World<'_> {
         client: NodeId,
         node: NodeId,
         request: &Request,
-    ) {
+    ) -> anyhow::Result<()> {
         let Some(body) = self.dialect.ask(attempt, request) else {
             let reason = "lin-kv has no deletes";
-            return self.answer(
+            self.answer(
                 attempt,
                 Duration::ZERO,
                 refused(Code::FailedPrecondition, reason),
             );
+            return Ok(());
         };
         let method = path(&body);
         let asks = self.network.lane(client, node, &method, Direction::Request);
@@ -42,13 +47,28 @@ impl World<'_> {
             .network
             .lane(client, node, &method, Direction::Response);
         let k = self.count(asks);
-        let size = body.values().map(|value| value.to_string().len()).sum();
+        let fields = body.as_object().into_iter().flat_map(|body| body.values());
+        let size = fields.map(|value| value.to_string().len()).sum();
         let fate = self.fate(asks, k, size);
         if let Some(refusal) = intercepted(&fate) {
-            return self.answer(attempt, Duration::ZERO, Reply::Refused(refusal));
+            self.answer(attempt, Duration::ZERO, Reply::Refused(refusal));
+            return Ok(());
         }
-        self.calls.insert(attempt, OpenCall { node, answers, k });
+        let call = OpenCall {
+            node,
+            client,
+            kind: if body["type"] == "read" {
+                "read"
+            } else {
+                "write"
+            },
+            operation: request.operation,
+            answers,
+            k,
+        };
+        self.calls.insert(attempt, call);
         self.deliver(&fate, &client.to_string(), node, &body);
+        self.keep((client, node), Some(call.operation), &body, delay(&fate))
     }
 
     /// Sends a message from a node. The receiver answers `src`.
@@ -56,9 +76,9 @@ impl World<'_> {
         &mut self,
         (from, src): (NodeId, &str),
         to: NodeId,
-        body: &Options,
+        body: &Value,
         size: usize,
-    ) {
+    ) -> anyhow::Result<()> {
         let fate = if from == to {
             Fate::delivered()
         } else {
@@ -67,22 +87,37 @@ impl World<'_> {
             self.fate(lane, k, size)
         };
         self.deliver(&fate, src, to, body);
+        self.keep((from, to), None, body, delay(&fate))
     }
 
     /// A node answers a client. Only the first answer counts.
-    pub(super) fn reply(&mut self, node: NodeId, body: &Options, size: usize) {
+    pub(super) fn reply(
+        &mut self,
+        (node, to): (NodeId, NodeId),
+        body: &Value,
+        line: &str,
+    ) -> anyhow::Result<()> {
         let attempt = body.get("in_reply_to").and_then(|id| id.as_u64());
         let Some((attempt, call)) = attempt.and_then(|id| Some((id, self.calls.remove(&id)?)))
         else {
-            return;
+            self.suspect((node, to), body, line);
+            return Ok(());
         };
-        let fate = self.fate(call.answers, call.k, size);
+        self.examine(node, &call, body, line)?;
+        let fate = self.fate(call.answers, call.k, line.len());
         if let Some(refusal) = intercepted(&fate) {
-            return self.answer(attempt, Duration::ZERO, Reply::Refused(refusal));
+            self.answer(attempt, Duration::ZERO, Reply::Refused(refusal));
+            return Ok(());
         }
-        if let Some(copy) = fate.copies.iter().find(|copy| copy.corruption.is_none()) {
-            self.answer(attempt, copy.delay, self.dialect.reply(node, body));
+        if let Some(delay) = delay(&fate) {
+            self.answer(attempt, delay, self.dialect.reply(node, body));
         }
+        self.keep(
+            (node, call.client),
+            Some(call.operation),
+            body,
+            delay(&fate),
+        )
     }
 
     /// Tells a client at once that the node it asked is down. It does not learn that of a node to which its request was forwarded.
@@ -115,7 +150,7 @@ impl World<'_> {
     }
 
     /// Delivers the copies that arrive intact. A network drops others, since their checksums are wrong.
-    fn deliver(&mut self, fate: &Fate, from: &str, to: NodeId, body: &Options) {
+    fn deliver(&mut self, fate: &Fate, from: &str, to: NodeId, body: &Value) {
         for copy in fate.copies.iter().filter(|copy| copy.corruption.is_none()) {
             let delivery = Delivery {
                 from: from.to_owned(),
@@ -147,11 +182,17 @@ impl World<'_> {
     }
 }
 
+/// The delay of the first copy that arrives intact.
+fn delay(fate: &Fate) -> Option<Duration> {
+    let intact = fate.copies.iter().find(|copy| copy.corruption.is_none());
+    intact.map(|copy| copy.delay)
+}
+
 fn refused(code: Code, reason: impl Into<std::borrow::Cow<'static, str>>) -> Reply {
     Reply::Refused(Refusal::new(code, reason))
 }
 
 /// The type of a message, as rules know methods that are not Tidemark's own: `/read`.
-fn path(body: &Options) -> String {
+fn path(body: &Value) -> String {
     format!("/{}", text(body, "type"))
 }

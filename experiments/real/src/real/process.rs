@@ -13,7 +13,7 @@ use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 use std::ffi::OsString;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, PipeReader, Write as _};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -83,6 +83,13 @@ impl Process {
         let mut process = Self::spawn(command, "node", name, None)?;
         process.namespace.clone_from(&surroundings.namespace);
         Ok(process)
+    }
+
+    /// Does the same on this host, and returns a pipe from its standard error.
+    pub(super) fn start_piped(name: &str) -> anyhow::Result<(Self, PipeReader)> {
+        let (mut command, (errors, pipe)) = (Command::new(THIS), std::io::pipe()?);
+        command.stderr(pipe);
+        Ok((Self::spawn(command, "node", name, None)?, errors))
     }
 
     /// Starts a program as `tidemark <role>` in its own process group; it binds a port and says which.
@@ -211,6 +218,10 @@ impl Process {
             Place::Here(child) => child.id(),
             Place::Remote(node) => node.id,
         }
+    }
+
+    pub(super) const fn has_namespace(&self) -> bool {
+        self.namespace.is_some()
     }
 
     pub(super) fn ended(&mut self) -> Option<ExitStatus> {

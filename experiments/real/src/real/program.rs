@@ -6,48 +6,68 @@
 )]
 
 use super::child::Start;
-use super::process::{Process, Surroundings};
+use super::process::{Process, Surroundings, wait};
 use anyhow::{Context as _, anyhow};
-use rustix::process::Signal;
-use std::io::Write as _;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Sender, channel};
-use std::{fs, thread};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Duration;
+use std::{fs, io, thread};
 use tidemark_proto::id::NodeId;
 use tidemark_store::system::{EXAMPLES, installed};
 use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::program::quoted;
 
 /// How to start a program.
-pub(crate) struct Command {
+pub struct Command {
     program: PathBuf,
     arguments: Vec<String>,
 }
 
 /// What a program has printed.
-pub(crate) struct Heard {
-    pub(crate) node: NodeId,
+pub struct Heard {
+    /// Whose program it is.
+    pub node: NodeId,
     /// The life of the node in which it printed this.
-    pub(crate) life: u32,
+    pub life: u32,
     /// `None` once it has ended.
-    pub(crate) line: Option<String>,
+    pub line: Option<String>,
 }
 
-pub(crate) struct Program {
+/// A program that runs. Dropping it ends it.
+pub struct Program {
     process: Process,
     messages: Sender<String>,
+    /// The bytes of the messages that wait for room in its input.
+    unread: Arc<AtomicUsize>,
     log: PathBuf,
+    /// It closes when all of a pipe from standard error is in the log.
+    copied: Option<Receiver<()>>,
 }
 
 impl Command {
-    /// Finds the program on the PATH or as a file. A script in a known language needs no permission to be executed.
-    pub(crate) fn find(words: &[String]) -> anyhow::Result<Self> {
+    /// Finds the program on the PATH or as a file. A script in a known language runs even if the system could not execute it.
+    pub fn find(words: &[String]) -> anyhow::Result<Self> {
         let (name, arguments) = words.split_first().context("the command is empty")?;
         let file = Path::new(name);
         let is_file = file.is_file();
         let extension = file.extension();
         let mut examples = EXAMPLES.iter();
         let known = examples.find(|it| is_file && extension == Path::new(it.file).extension());
-        let interpreter = known.map(|known| known.interpreter);
+        let interpreter = match known.filter(|_| !runs_by_itself(file)) {
+            Some(known) if known.interpreter.is_none() => {
+                let (file, language) = (quoted(name), known.language);
+                let error = anyhow!(
+                    "{name} is source code; compile it first, as in `{language} build -o node {file}`"
+                );
+                return Err(error).class(Class::Process);
+            }
+            known => known.and_then(|known| known.interpreter),
+        };
         let program = match interpreter {
             None if is_file => Some(file.canonicalize()?),
             _ => installed(&[interpreter.unwrap_or(name)], Vec::new()),
@@ -74,29 +94,69 @@ impl Command {
     }
 }
 
+/// Whether a file may be executed, and its first line names an interpreter that exists.
+fn runs_by_itself(file: &Path) -> bool {
+    let mut line = String::new();
+    let may_run = fs::File::open(file).and_then(|file| {
+        let mode = file.metadata()?.permissions().mode();
+        BufReader::new(file.take(LONGEST_FIRST_LINE)).read_line(&mut line)?;
+        Ok(mode & 0o111 != 0)
+    });
+    let words = line
+        .strip_prefix("#!")
+        .unwrap_or_default()
+        .split([' ', '\t', '\n']);
+    let mut words =
+        words.filter(|word| !word.is_empty() && !word.starts_with('-') && !word.contains('='));
+    let interpreter = words.find(|word| !word.ends_with("/env"));
+    may_run.unwrap_or(false) && interpreter.is_some_and(|it| installed(&[it], Vec::new()).is_some())
+}
+
 impl Program {
     pub(crate) fn id(&self) -> u32 {
         self.process.id()
     }
 
-    /// Starts the program of a node. `heard` gets all that it prints.
-    pub(crate) fn start(
+    /// Starts the program of a node. `heard` gets all that it prints. Its standard error is a pipe, which some libraries insist on.
+    pub fn start(
         command: &Command,
         whose: (NodeId, u32),
         log: PathBuf,
         heard: Sender<Heard>,
     ) -> anyhow::Result<Self> {
-        Self::start_in(&Surroundings::default(), command, whose, log, heard)
+        let file = fs::File::options().append(true).create(true).open(&log);
+        let mut file = file.with_context(|| log.display().to_string())?;
+        let (process, mut errors) = Process::start_piped(&whose.0.to_string())?;
+        let (copying, copied) = channel();
+        thread::spawn(move || {
+            // The program must not wait, even if its log cannot be written.
+            let _ = io::copy(&mut errors, &mut file);
+            let _ = io::copy(&mut errors, &mut io::sink());
+            drop(copying);
+        });
+        let mut program = Self::order(process, command, whose, "/dev/stderr".into(), heard)?;
+        (program.log, program.copied) = (log, Some(copied));
+        Ok(program)
     }
 
     pub(super) fn start_in(
         surroundings: &Surroundings,
         command: &Command,
+        whose: (NodeId, u32),
+        log: PathBuf,
+        heard: Sender<Heard>,
+    ) -> anyhow::Result<Self> {
+        let process = Process::start_in(surroundings, &whose.0.to_string())?;
+        Self::order(process, command, whose, log, heard)
+    }
+
+    fn order(
+        mut process: Process,
+        command: &Command,
         (node, life): (NodeId, u32),
         log: PathBuf,
         heard: Sender<Heard>,
     ) -> anyhow::Result<Self> {
-        let mut process = Process::start_in(surroundings, &node.to_string())?;
         process.address()?;
         process.order(&Start::Program {
             program: command.program.clone(),
@@ -106,8 +166,11 @@ impl Program {
         })?;
         let (mut input, lines) = process.take_pipes().context("the program has no pipes")?;
         let (messages, waiting) = channel::<String>();
+        let unread = Arc::new(AtomicUsize::new(0));
+        let left = Arc::clone(&unread);
         thread::spawn(move || {
             for message in waiting {
+                left.fetch_sub(message.len(), Ordering::Relaxed);
                 // An error means that the program has ended.
                 if input.write_all(message.as_bytes()).is_err() {
                     return;
@@ -124,13 +187,60 @@ impl Program {
         Ok(Self {
             process,
             messages,
+            unread,
             log,
+            copied: None,
         })
     }
 
-    pub(crate) fn tell(&self, message: String) {
+    /// Sends it a line.
+    pub fn tell(&self, message: String) {
+        self.unread.fetch_add(message.len() + 1, Ordering::Relaxed);
         // An error means that the program has ended, which `Heard` says too.
         let _ = self.messages.send(message + "\n");
+    }
+
+    /// How many bytes of messages it has not taken yet, beyond those in its pipe.
+    #[must_use]
+    pub fn unread(&self) -> usize {
+        self.unread.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn close_input(&mut self) {
+        self.messages = channel().0;
+    }
+
+    /// The error for a program that has closed its output.
+    #[must_use]
+    pub fn ended(&self, name: &str) -> anyhow::Error {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let status = (0..20).find_map(|_| {
+            wait(Duration::from_millis(10));
+            waitid(WaitId::Pid(self.pid()?), options).ok().flatten()
+        });
+        let how = match status.map(|it| (it.exit_status(), it.terminating_signal())) {
+            Some((Some(0), _)) => {
+                " with exit code 0, but a node must read messages until its input ends".to_owned()
+            }
+            Some((Some(code), _)) => format!(" with exit code {code}"),
+            Some((_, Some(signal))) => format!(" by signal {signal}"),
+            _ => String::new(),
+        };
+        self.await_log();
+        anyhow!(
+            "the program of {name} has ended{how}; {}",
+            self.last_words()
+        )
+    }
+
+    fn await_log(&self) {
+        if let Some(copied) = &self.copied {
+            let _ = copied.recv_timeout(Duration::from_millis(500));
+        }
+    }
+
+    fn pid(&self) -> Option<Pid> {
+        Pid::from_raw(self.id().try_into().ok()?)
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
@@ -138,8 +248,20 @@ impl Program {
     }
 
     /// The last lines that it printed to standard error.
-    pub(crate) fn last_words(&self) -> String {
+    #[must_use]
+    pub fn last_words(&self) -> String {
         last_words(&self.log)
+    }
+}
+
+impl Drop for Program {
+    /// Ends what the program has started too, such as the node behind a script. Its group's id is not reused before it is waited for.
+    fn drop(&mut self) {
+        if let Some(group) = self.pid().filter(|_| !self.process.has_namespace()) {
+            // An error means that all of them have ended.
+            let _ = kill_process_group(group, Signal::KILL);
+            self.await_log();
+        }
     }
 }
 
@@ -154,4 +276,5 @@ pub(super) fn last_words(log: &Path) -> String {
     }
 }
 
+const LONGEST_FIRST_LINE: u64 = 1_024;
 const LINES_TOLD: usize = 12;

@@ -1,16 +1,15 @@
 //! What a program can promise, and how a run shows whether that holds.
 
+use super::ran::Ran;
 use anyhow::Context as _;
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tidemark_checker::checker::{Budget, Model, Verdict, check, shrink};
-use tidemark_checker::recording::{Call, Recorded, Recording};
-use tidemark_harness::run_dir::RunRecord;
-use tidemark_history::history::Events;
-use tidemark_metrics::figures::{Figures, Measured};
-use tidemark_proto::event::Event;
-use tidemark_results::check::told;
-use tidemark_results::record::Folder;
+use tidemark_checker::recording::{Call, Recorded};
+use tidemark_metrics::figures::Measured;
+use tidemark_proto::event::Outcome;
+use tidemark_proto::id::OperationId;
+use tidemark_stats::words::{percent, seconds};
 
 /// A promise that can be tested.
 pub struct Promise {
@@ -18,10 +17,11 @@ pub struct Promise {
     pub name: &'static str,
     /// What it means.
     pub about: &'static str,
-    judge: fn(&Ran<'_>) -> anyhow::Result<Judgement>,
+    judge: fn(&Ran) -> anyhow::Result<Finding>,
 }
 
 /// Whether a run kept a promise.
+#[doc(hidden)]
 pub enum Judgement {
     /// It did.
     Kept,
@@ -31,12 +31,19 @@ pub enum Judgement {
     Unknown(String),
 }
 
-/// A run with its results.
-pub(super) struct Ran<'a> {
-    folder: &'a Folder,
-    record: &'a RunRecord,
-    figures: &'a Figures,
-    recording: Recording,
+/// Whether a run kept a promise, with the operations that show it.
+pub(super) enum Finding {
+    Kept,
+    Broken(Shown),
+    Unknown(Shown),
+}
+
+pub(super) struct Shown {
+    pub(super) sentence: String,
+    /// The names of the operations that show it.
+    pub(super) operations: Vec<String>,
+    /// Whether it is also about the state at the end.
+    pub(super) is_of_end: bool,
 }
 
 /// Every promise, the strongest first.
@@ -49,7 +56,7 @@ pub const PROMISES: &[Promise] = &[
     Promise {
         name: "durable",
         about: "no acknowledged write is lost",
-        judge: |ran| ran.durable(),
+        judge: |ran| Ok(ran.durable()),
     },
     Promise {
         name: "read-your-writes",
@@ -64,7 +71,12 @@ pub const PROMISES: &[Promise] = &[
     Promise {
         name: "converges",
         about: "once messages get through again, all nodes return the same values",
-        judge: |ran| ran.converges(),
+        judge: |ran| Ok(ran.converges()),
+    },
+    Promise {
+        name: AVAILABLE,
+        about: "requests are served while nothing is wrong, and again after faults",
+        judge: |ran| Ok(ran.available()),
     },
 ];
 
@@ -81,36 +93,55 @@ impl Promise {
         })
     }
 
-    pub(super) fn judge(&self, ran: &Ran<'_>) -> anyhow::Result<Judgement> {
+    pub(super) fn judge(&self, ran: &Ran) -> anyhow::Result<Finding> {
         let whole = &ran.figures.whole;
-        let operations = [
-            ("write", whole.writes_available.count),
-            ("read", whole.reads_available.count),
-        ];
+        let finding = (self.judge)(ran)?;
         // A program that does nothing breaks no promise.
-        if let Some((what, _)) = operations.iter().find(|(_, succeeded)| *succeeded == 0) {
-            let reason = format!("no {what} succeeded, so there is nothing to judge");
-            return Ok(Judgement::Unknown(reason));
-        }
-        (self.judge)(ran)
+        let doubt = match (
+            whole.writes_available.count,
+            whole.reads_available.count,
+            whole.availability.share,
+        ) {
+            _ if matches!(finding, Finding::Broken(_)) => return Ok(finding),
+            (0, ..) => "no write succeeded, so there is nothing to judge".to_owned(),
+            (_, 0, _) => "no read succeeded, so there is nothing to judge".to_owned(),
+            (.., Some(share)) if share < HARDLY => {
+                format!("only {} of the operations succeeded", percent(share))
+            }
+            _ => match ran.available() {
+                Finding::Broken(shown) => {
+                    format!("the nodes were not available: {}", shown.sentence)
+                }
+                Finding::Kept | Finding::Unknown(_) => return Ok(finding),
+            },
+        };
+        Ok(Finding::Unknown(Shown::new(doubt, [])))
     }
 }
 
-impl<'a> Ran<'a> {
-    pub(super) fn new(
-        folder: &'a Folder,
-        record: &'a RunRecord,
-        figures: &'a Figures,
-    ) -> anyhow::Result<Self> {
-        Ok(Self {
-            folder,
-            record,
-            figures,
-            recording: folder.recording(record)?,
-        })
+impl Shown {
+    fn new<'a>(
+        sentence: impl Into<String>,
+        operations: impl IntoIterator<Item = &'a Recorded>,
+    ) -> Self {
+        let names = operations.into_iter().filter_map(|it| it.name.as_deref());
+        Self {
+            sentence: sentence.into(),
+            operations: names.map(str::to_owned).collect(),
+            is_of_end: false,
+        }
     }
 
-    fn linearizable(&self) -> anyhow::Result<Judgement> {
+    fn of_end(self) -> Self {
+        Self {
+            is_of_end: true,
+            ..self
+        }
+    }
+}
+
+impl Ran {
+    fn linearizable(&self) -> anyhow::Result<Finding> {
         let model = Model::new("register", None)?;
         let mut is_over = || false;
         let mut budget = Budget::new(MEMORY, &mut is_over);
@@ -121,131 +152,206 @@ impl<'a> Ran<'a> {
             .find(|(_, key)| key.linearizable == Verdict::False);
         Ok(match (wrong, report.valid) {
             (Some((key, _)), _) => {
-                let short = shrink(&self.recording, key, &model, &mut budget);
-                let operations = self.list(short.operations.iter())?;
-                Judgement::Broken(format!(
-                    "No order of these operations on {key} explains their results:\n{operations}"
-                ))
+                let short = shrink(&self.recording, key, &model, &mut budget).operations;
+                let mut behind = short.iter().filter_map(|it| self.write_behind(it));
+                let refused = behind.find(|write| write.outcome == Outcome::Failed);
+                let more = refused.and_then(|it| it.name.as_ref()).map(|name| {
+                    format!(" The error of {name} says that it certainly had no effect.")
+                });
+                let sentence = format!(
+                    "No order of these operations explains their results.{}",
+                    more.unwrap_or_default()
+                );
+                Finding::Broken(Shown::new(sentence, short.iter().chain(refused)))
             }
-            (None, Verdict::Unknown(doubt)) => Judgement::Unknown(doubt.to_string()),
-            (None, Verdict::True | Verdict::False) => Judgement::Kept,
+            (None, Verdict::Unknown(doubt)) => Finding::Unknown(Shown::new(doubt.to_string(), [])),
+            (None, Verdict::True | Verdict::False) => Finding::Kept,
         })
     }
 
     /// Judges a session guarantee. The evidence is the earlier operation of this kind that showed the client a newer value.
-    fn session(&self, name: &str, is_kind: fn(&Call) -> bool) -> anyhow::Result<Judgement> {
+    fn session(&self, name: &str, is_kind: fn(&Call) -> bool) -> anyhow::Result<Finding> {
         let name = format!("{name}_single_value");
         let mut guarantees = self.figures.guarantees.iter();
         let guarantee = guarantees.find(|guarantee| guarantee.name == name);
         let guarantee = guarantee.with_context(|| format!("there is no figure {name}"))?;
         let Some(witness) = guarantee.witnesses.first() else {
-            return Ok(Judgement::Kept);
+            return Ok(Finding::Kept);
         };
-        let operations = &self.recording.operations;
-        let read = operations
-            .iter()
-            .find(|it| it.name.as_deref() == Some(witness));
-        let read = read.with_context(|| format!("there is no {witness}"))?;
-        let old = self.write_behind(read);
-        // In the simulator, operations can take no time, so a write could come after itself.
-        let comes_after =
-            |newer: &Recorded, old: &Recorded| newer.name != old.name && old.end <= newer.start;
-        let is_newer = |it: &Recorded| {
-            let newer = self.write_behind(it);
-            newer.is_some_and(|newer| old.is_none_or(|old| comes_after(newer, old)))
-        };
-        let mut before = operations.iter().rev().filter(|it| {
+        let read = self
+            .named(witness)
+            .with_context(|| format!("there is no {witness}"))?;
+        let mut before = self.recording.operations.iter().rev().filter(|it| {
             (client(it), &it.key) == (client(read), &read.key) && it.end <= read.start
         });
-        let newer = before.find(|it| is_kind(&it.call) && is_newer(it));
-        let operations = self.list(newer.into_iter().chain([read]))?;
-        Ok(Judgement::Broken(format!(
-            "A client made these two operations on {}. The later one found an older state:\n{operations}",
-            read.key
+        let newer = before.find(|it| is_kind(&it.call) && self.is_older(read, it));
+        let sentence = "A client made these two operations. The later one found an older state.";
+        Ok(Finding::Broken(Shown::new(
+            sentence,
+            newer.into_iter().chain([read]),
         )))
     }
 
-    /// The write whose value an operation wrote or returned.
-    fn write_behind<'b>(&'b self, operation: &'b Recorded) -> Option<&'b Recorded> {
-        let Call::Read(value) = &operation.call else {
-            return Some(operation);
+    /// Whether a read returned a state from before what another operation wrote or returned.
+    fn is_older(&self, read: &Recorded, other: &Recorded) -> bool {
+        // In the simulator, operations can take no time, so a write could come after itself.
+        let comes_after =
+            |newer: &Recorded, old: &Recorded| newer.name != old.name && old.end <= newer.start;
+        let old = self.write_behind(read);
+        self.write_behind(other)
+            .is_some_and(|newer| old.is_none_or(|old| comes_after(newer, old)))
+    }
+
+    fn durable(&self) -> Finding {
+        let hidden = self.overwritten_loss();
+        match &self.figures.lost_writes {
+            Measured::Known(lost) if lost.lost.count > 0 => {
+                let example = lost
+                    .examples
+                    .first()
+                    .and_then(|it| self.named(it.split(' ').next()?));
+                let sentence = format!(
+                    "At the end, {} of {} acknowledged writes are on no node, although no newer write replaced them. This is one of them:",
+                    lost.lost.count, lost.lost.of
+                );
+                Finding::Broken(Shown::new(sentence, example).of_end())
+            }
+            Measured::Missing(reason) if matches!(hidden, Finding::Kept) => {
+                Finding::Unknown(Shown::new(reason, []))
+            }
+            Measured::Known(_) | Measured::Missing(_) => hidden,
+        }
+    }
+
+    /// Looks for a loss that a later write has hidden: after a crash, a node that had a write returns an older state, and no node ever
+    /// returns that write again. Another node may still have had it, unless all of them returned an older state.
+    fn overwritten_loss(&self) -> Finding {
+        let succeeded = || {
+            self.recording
+                .operations
+                .iter()
+                .filter(|it| it.outcome == Outcome::Ok)
         };
-        let mut all = self.recording.operations.iter();
-        all.find(|it| {
-            it.key == operation.key
-                && matches!(&it.call, Call::Write(written) if Some(written) == value.as_ref())
-        })
-    }
-
-    fn durable(&self) -> anyhow::Result<Judgement> {
-        Ok(match &self.figures.lost_writes {
-            Measured::Missing(reason) => Judgement::Unknown(reason.clone()),
-            Measured::Known(lost) if lost.lost.count == 0 => Judgement::Kept,
-            Measured::Known(lost) => Judgement::Broken(format!(
-                "At the end, {} of {} acknowledged writes are on no node, although no newer write replaced them, for example {}.\n",
-                lost.lost.count,
-                lost.lost.of,
-                lost.examples.first().map_or("", String::as_str)
-            )),
-        })
-    }
-
-    fn converges(&self) -> anyhow::Result<Judgement> {
-        let convergence = match &self.figures.convergence {
-            Measured::Missing(reason) => return Ok(Judgement::Unknown(reason.clone())),
-            Measured::Known(convergence) if convergence.diverged_at_end == 0 => {
-                return Ok(Judgement::Kept);
+        let mut finding = Finding::Kept;
+        for (crash, write) in self
+            .crashes
+            .iter()
+            .flat_map(|crash| succeeded().map(move |it| (crash.at.as_nanos() as u64, it)))
+        {
+            if !matches!(write.call, Call::Write(_)) || write.end > crash {
+                continue;
             }
-            Measured::Known(convergence) => convergence,
+            let reads =
+                succeeded().filter(|it| it.key == write.key && matches!(it.call, Call::Read(_)));
+            let is_it = |read: &&Recorded| matches!((&read.call, &write.call), (Call::Read(Some(got)), Call::Write(value)) if got == value);
+            let knew: BTreeSet<_> = reads
+                .clone()
+                .filter(is_it)
+                .chain([write])
+                .map(|it| self.asked(it))
+                .collect();
+            let older: Vec<_> = reads
+                .clone()
+                .filter(|it| it.start >= crash && self.is_older(it, write))
+                .collect();
+            let Some(first) = older.iter().find(|it| knew.contains(&self.asked(it))) else {
+                continue;
+            };
+            let mut held = self
+                .held
+                .get(&*write.key)
+                .into_iter()
+                .flat_map(|nodes| nodes.values().flatten());
+            if reads.filter(is_it).any(|it| it.end > first.start)
+                || held.any(|id| Some(&*id.to_string()) == write.name.as_deref())
+            {
+                continue;
+            }
+            let mut nodes = BTreeSet::new();
+            let each: Vec<_> = older
+                .iter()
+                .copied()
+                .filter(|it| nodes.insert(self.asked(it)))
+                .collect();
+            if each.len() == self.record.plan.nodes().len() {
+                let sentence = "After a crash, every node returned a state from before this acknowledged write, and none returned the write again.";
+                return Finding::Broken(Shown::new(sentence, [write].into_iter().chain(each)));
+            }
+            if matches!(finding, Finding::Kept) {
+                let sentence = "After a crash, a node no longer had this acknowledged write. It was replaced before any node returned it again, so it may have been lost.";
+                finding = Finding::Unknown(Shown::new(sentence, [write, first]));
+            }
+        }
+        finding
+    }
+
+    fn converges(&self) -> Finding {
+        let differs = |nodes: &&BTreeMap<_, _>| {
+            BTreeSet::from_iter(nodes.values().filter(|it| **it != UNANSWERED)).len() > 1
         };
-        let mut held: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
-        for event in Events::new(self.folder.history(self.record)?)? {
-            if let Event::Stored(stored) = event? {
-                let write = stored.versions.first().copied();
-                held.entry(stored.key)
-                    .or_default()
-                    .insert(stored.node, write);
-            }
-        }
-        let mut text = format!(
-            "{} of {} keys differ between nodes at the end.",
-            convergence.diverged_at_end, convergence.keys
-        );
-        let is_equal =
-            |nodes: &BTreeMap<_, _>| nodes.values().all(|it| Some(it) == nodes.values().next());
-        if let Some((key, nodes)) = held.iter().find(|(_, nodes)| !is_equal(nodes)) {
-            writeln!(text, " For example, {}:", String::from_utf8_lossy(key))?;
-            for (node, write) in nodes {
-                let write = write.map_or("nothing".to_owned(), |write| {
-                    format!("the value of {write}")
-                });
-                writeln!(text, "  {node} returns {write}")?;
-            }
-        }
-        Ok(Judgement::Broken(text))
-    }
-
-    /// One line for each operation, with the node that the client asked.
-    fn list<'b>(&self, operations: impl Iterator<Item = &'b Recorded>) -> anyhow::Result<String> {
-        let operations: Vec<_> = operations.collect();
-        let mut asked = BTreeMap::new();
-        for event in Events::new(self.folder.history(self.record)?)? {
-            if let Event::Returned(it) = event? {
-                let name = it.id.to_string();
-                if operations
-                    .iter()
-                    .any(|known| known.name.as_deref() == Some(&name))
-                {
-                    asked.insert(name, it.asked);
-                }
-            }
-        }
-        let lines = operations.into_iter().map(|it| {
-            let node = it.name.as_deref().and_then(|name| asked.get(name));
-            let node = node.map_or_else(String::new, |node| format!(", at {node}"));
-            format!("  {}{node}\n", told(it, self.recording.times))
+        let Some(nodes) = self.held.values().find(differs) else {
+            let silent = self
+                .held
+                .values()
+                .flatten()
+                .find(|(_, write)| **write == UNANSWERED);
+            let doubt = silent.map(|(node, _)| {
+                format!("{node} did not serve every final read, so it is not known what it has")
+            });
+            return doubt.map_or(Finding::Kept, |doubt| {
+                Finding::Unknown(Shown::new(doubt, []))
+            });
+        };
+        let answered = nodes.iter().filter(|(_, write)| **write != UNANSWERED);
+        let returns = answered.map(|(node, write)| match write {
+            Some(write) => format!("{node} returns the value of {write}"),
+            None => format!("{node} returns nothing"),
         });
-        Ok(lines.collect())
+        let sentence = format!(
+            "{} of {} keys differ between nodes at the end. For one of them, {}.",
+            self.held.values().filter(differs).count(),
+            self.held.len(),
+            Vec::from_iter(returns).join(", ")
+        );
+        let writes = nodes
+            .values()
+            .flatten()
+            .filter_map(|write| self.named(&write.to_string()));
+        Finding::Broken(Shown::new(sentence, writes).of_end())
+    }
+
+    fn available(&self) -> Finding {
+        let (plan, operations) = (&self.record.plan, &self.recording.operations);
+        let last = operations
+            .iter()
+            .filter(|it| it.outcome == Outcome::Ok)
+            .max_by_key(|it| it.start);
+        let since = Duration::from_nanos(last.map_or(0, |it| it.start));
+        let next = operations
+            .iter()
+            .find(|it| it.outcome != Outcome::Ok && last.is_none_or(|last| it.start > last.start));
+        let share = self.figures.whole.availability.share.unwrap_or_default();
+        let sentence = match plan.fault.is_empty() {
+            true if since + SILENCE < plan.duration.0 => format!(
+                "No operation succeeded after {}, although there was no fault.",
+                seconds(since.as_secs_f64())
+            ),
+            true if share < WHEN_CALM => format!(
+                "Only {} of the operations succeeded, although there was no fault.",
+                percent(share)
+            ),
+            _ if self
+                .held
+                .values()
+                .flatten()
+                .all(|(_, write)| *write == UNANSWERED) =>
+            {
+                "No node served a read after the faults had ended.".to_owned()
+            }
+            _ => return Finding::Kept,
+        };
+        let refused = next.or_else(|| operations.iter().rfind(|it| it.outcome != Outcome::Ok));
+        Finding::Broken(Shown::new(sentence, last.into_iter().chain(refused)))
     }
 }
 
@@ -256,4 +362,12 @@ fn client(operation: &Recorded) -> Option<&str> {
     Some(client)
 }
 
+/// Every program is tested for it, unless the user names the promises.
+pub(super) const AVAILABLE: &str = "available";
+const UNANSWERED: Option<OperationId> = Some(OperationId::NONE);
+/// The share of operations that must succeed without faults. A leader that serves only its own clients is above it.
+const WHEN_CALM: f64 = 0.15;
+/// Below this share, a run says nothing.
+const HARDLY: f64 = 0.05;
+const SILENCE: Duration = Duration::from_secs(4);
 const MEMORY: usize = 1 << 30;

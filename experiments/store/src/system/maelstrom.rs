@@ -25,10 +25,7 @@ pub const ENTRY: Entry<Build> = Entry {
     build: |options| {
         let MaelstromOptions { mut command } = parse(options)?;
         if command.is_empty() {
-            let Example {
-                interpreter, text, ..
-            } = EXAMPLES[0];
-            command = [interpreter, "-c", text].map(str::to_owned).into();
+            command = [PYTHON, "-c", EXAMPLES[0].text].map(str::to_owned).into();
         }
         Ok(Some(ForeignStore {
             has_primary: false,
@@ -46,8 +43,8 @@ pub const ENTRY: Entry<Build> = Entry {
 pub struct Example {
     /// The language, as on the command line.
     pub language: &'static str,
-    /// The program that runs it.
-    pub interpreter: &'static str,
+    /// The program that runs it; `None` if it is compiled.
+    pub interpreter: Option<&'static str>,
     /// The name of its file.
     pub file: &'static str,
     pub text: &'static str,
@@ -57,14 +54,22 @@ pub struct Example {
 pub const EXAMPLES: &[Example] = &[
     Example {
         language: "python",
-        interpreter: "python3",
+        interpreter: Some(PYTHON),
         file: "node.py",
         text: include_str!("maelstrom/node.py"),
     },
     Example {
         language: "javascript",
-        interpreter: "node",
+        interpreter: Some("node"),
         file: "node.js",
         text: include_str!("maelstrom/node.js"),
     },
+    Example {
+        language: "go",
+        interpreter: None,
+        file: "node.go",
+        text: include_str!("maelstrom/node.go"),
+    },
 ];
+
+const PYTHON: &str = "python3";

@@ -62,7 +62,7 @@ fn nobody_imports_against_the_arrows() {
 fn crates_depend_only_on_earlier_layers() {
     let observer = "proto stats history checker predict metrics sweep report observer";
     let whole = format!(
-        "{observer} node netfuzz support store plan harness sim real fuzz results runner live"
+        "{observer} node netfuzz support store plan harness sim real fuzz results maelstrom runner live"
     );
     // A crate may use those before it in the first chain that has it.
     let chains = [

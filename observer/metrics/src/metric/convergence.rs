@@ -87,7 +87,7 @@ impl Metric for Convergence {
         let is_inventory = run.holdings.inventory().is_some();
         if is_inventory && !self.was_known_at_heal {
             return Measured::Missing(
-                "there were too many keys to read all of them when the faults ended".to_owned(),
+                "the keys could not be read when the faults ended: there were too many, or the nodes did not answer".to_owned(),
             );
         }
         let Some(healed) = run.healed else {

@@ -15,6 +15,7 @@ mod overlay;
 mod paint;
 mod pdf;
 mod ring;
+mod seen;
 mod sheet;
 mod siblings;
 mod staleness;
@@ -84,6 +85,20 @@ pub fn render_clock_distance(figures: &Figures, table: &str) -> Option<Plot> {
         draw: clock_distance::draw,
     };
     drawn(&[kind], &clock_distance::Series::read(figures, table)).pop()
+}
+
+/// Draws how likely a read has a write, from pairs of the write's age in milliseconds and that share. `None` for fewer than two.
+#[doc(hidden)]
+#[must_use]
+pub fn render_seen(curve: &[(f64, f64)]) -> Option<Plot> {
+    let kind = Kind {
+        name: "freshness",
+        applies: |curve: &&[(f64, f64)]| curve.len() > 1,
+        size: |_| SIZE,
+        narrow: Some(|_| NARROW),
+        draw: |sheet, curve| seen::draw(sheet, curve),
+    };
+    drawn(&[kind], &curve).pop()
 }
 
 /// Draws all plots of a sweep that have something to show.

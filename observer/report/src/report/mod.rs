@@ -3,6 +3,8 @@
 mod causes;
 pub(crate) mod choices;
 mod diagram;
+#[doc(hidden)]
+pub mod exchange;
 mod explore;
 mod members;
 mod oracles;
@@ -207,7 +209,9 @@ pub fn document_with(title: &str, head: &Markup, body: &Markup) -> String {
 }
 
 /// Embeds a plot with a text alternative. Empty if the plot was not drawn.
-fn figure(plots: &[Plot], name: &str, words: &str) -> Markup {
+#[doc(hidden)]
+#[must_use]
+pub fn figure(plots: &[Plot], name: &str, words: &str) -> Markup {
     let drawn = plots.iter().find(|plot| plot.name == name);
     html! {
         @if let Some(plot) = drawn {

@@ -1,0 +1,120 @@
+//! Whether the nodes served enough requests. A node that does nothing breaks no promise of consistency, and must not pass for that.
+
+use crate::history::{Failure, Finding, Operation, Stage};
+use crate::network::Partition;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tidemark_stats::words::{count, percent, seconds};
+
+/// The requests that count, with their ids.
+pub(crate) fn counted(
+    history: &[Operation],
+) -> impl DoubleEndedIterator<Item = (usize, &Operation)> + Clone {
+    let counts = |(_, it): &(usize, &Operation)| !matches!(it.stage, Stage::Setup | Stage::Probe);
+    history.iter().enumerate().filter(counts)
+}
+
+/// `required` is the share of requests that must be served, if the user or the workload names one.
+pub(crate) fn judge(
+    history: &[Operation],
+    partitions: &[Partition],
+    required: Option<f64>,
+) -> Finding {
+    let all = counted(history).count() as u64;
+    let unserved = counted(history).filter(|(_, it)| !it.is_served());
+    let missing = unserved.clone().count() as u64;
+    let share = (all - missing) as f64 / all as f64;
+    let served = || {
+        format!(
+            "{} of {} requests were served ({})",
+            count(all - missing),
+            count(all),
+            percent(share)
+        )
+    };
+    let why = || commonest(unserved.clone().map(|(_, it)| it));
+    if let Some(required) = required.filter(|required| share < *required) {
+        let sentence = format!("{}, but {} must be. {}", served(), percent(required), why());
+        return Finding::Wrong(Failure::new(sentence, unserved.take(2).map(|(id, _)| id)));
+    }
+    if let Some(failure) = stopped(history, partitions).filter(|_| required.is_none()) {
+        return Finding::Wrong(failure);
+    }
+    let of_kind = |kind| {
+        counted(history)
+            .map(|(_, it)| it)
+            .filter(move |it| it.kind() == kind)
+    };
+    let kinds: BTreeSet<_> = counted(history).map(|(_, it)| it.kind()).collect();
+    match kinds
+        .iter()
+        .find(|kind| !of_kind(**kind).any(Operation::is_ok))
+    {
+        _ if !history.iter().any(|it| it.stage == Stage::Load) => {
+            Finding::Unknown("There was no load.".to_owned())
+        }
+        Some(kind) => Finding::Unknown(format!(
+            "No {kind:?} succeeded, of {}. {}",
+            count(of_kind(kind).count() as u64),
+            commonest(of_kind(kind))
+        )),
+        None if required.is_none() && share < HARDLY => {
+            Finding::Unknown(format!("Only {}. {}", served(), why()))
+        }
+        None => Finding::Right,
+    }
+}
+
+/// Finds nodes that served requests of some type, and then none for good, although the network was whole.
+fn stopped(history: &[Operation], partitions: &[Partition]) -> Option<Failure> {
+    let nodes: BTreeSet<_> = counted(history).map(|(_, it)| it.node).collect();
+    let kinds: BTreeSet<_> = counted(history).map(|(_, it)| it.kind()).collect();
+    kinds.into_iter().find_map(|kind| {
+        let of_kind = counted(history).filter(|(_, it)| it.kind() == kind);
+        let (last, served) = of_kind.clone().rfind(|(_, it)| it.is_served())?;
+        let is_calm = |it: &Operation| {
+            let since = it.start.at.saturating_sub(RECOVERED_AFTER);
+            !partitions.iter().any(|cut| cut.overlaps(since, it.end.at))
+        };
+        let later: Vec<_> = of_kind.filter(|(id, it)| *id > last && is_calm(it)).collect();
+        let asked: BTreeSet<_> = later.iter().map(|(_, it)| it.node).collect();
+        let length = later.last()?.1.end.at - later[0].1.start.at;
+        (later.len() >= ENOUGH && asked == nodes && length >= Duration::from_secs(1)).then(|| {
+            let sentence = format!(
+                "No node served a {kind:?} after {}, although {} more were sent while the network was whole. {}",
+                seconds(served.start.at.as_secs_f64()),
+                count(later.len() as u64),
+                commonest(later.iter().map(|(_, it)| *it))
+            );
+            Failure::new(sentence, [last, later[0].0, later[later.len() - 1].0])
+        })
+    })
+}
+
+/// Says what became of most of these requests.
+fn commonest<'a>(operations: impl Iterator<Item = &'a Operation>) -> String {
+    let mut codes = BTreeMap::<_, (u64, _)>::new();
+    for operation in operations {
+        let code = operation.error.as_ref().map(|(code, _)| *code);
+        codes.entry(code).or_insert((0, &operation.error)).0 += 1;
+    }
+    match codes
+        .into_values()
+        .max()
+        .and_then(|(_, error)| error.as_ref())
+    {
+        Some((Some(code), text)) if text.is_empty() => format!("The commonest error was {code}."),
+        Some((Some(code), text)) => format!("The commonest error was {code}: {text:?}."),
+        Some((None, text)) => {
+            format!("The commonest error had no number as its \"code\": {text:?}.")
+        }
+        None => "Most failures were timeouts.".to_owned(),
+    }
+}
+
+/// Below this share of served requests, a test says nothing. A leader that serves only its own clients is above it.
+const HARDLY: f64 = 0.1;
+/// The time that nodes get after a partition, for example for an election.
+const RECOVERED_AFTER: Duration = Duration::from_secs(5);
+/// How many requests in a row show that the nodes have stopped.
+const ENOUGH: usize = 20;

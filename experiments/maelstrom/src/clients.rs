@@ -1,0 +1,347 @@
+//! The clients of a test, and its phases: `init`, the workload's setup, the load, a time to recover, and the final reads.
+//!
+//! Clients are named as in Maelstrom: one for the `init` of each node, then one for the setup of each, then those of the workers.
+
+mod answers;
+
+use crate::history::{Failure, Moment, Operation, Stage};
+use crate::settings::{Purpose, Random, Settings};
+use crate::workload::{Step, Workload};
+use rand::RngExt as _;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_proto::event::Outcome;
+use tidemark_real::programs::mistakes::Suspicions;
+
+pub(crate) struct Clients<'a> {
+    settings: &'a Settings,
+    pub(crate) workload: Box<dyn Workload>,
+    pub(crate) history: Vec<Operation>,
+    /// What the clients want done. Whoever runs them takes it after each call.
+    pub(crate) wants: Vec<Want>,
+    pub(crate) suspicions: Suspicions,
+    /// The first wrong answer, which ends the test.
+    pub(crate) failure: Option<Failure>,
+    /// When the load began and ended.
+    pub(crate) load: (Duration, Duration),
+    phase: Phase,
+    now: Duration,
+    order: u64,
+    clients: Vec<Client>,
+    workers: Vec<Worker>,
+    /// The number of requests without an answer.
+    open: usize,
+    /// Whether an operation is due and waits for a free worker.
+    is_behind: bool,
+    /// For each type of request, how many have timed out; `None` once one was answered.
+    unanswered: BTreeMap<String, Option<u32>>,
+    /// Whether reads before the final ones leave the nodes as they are.
+    pub(crate) may_probe: bool,
+    requests: Random,
+    pace: Random,
+}
+
+pub(crate) enum Want {
+    /// Send the request with this id from this client.
+    Send {
+        client: usize,
+        operation: usize,
+    },
+    Alarm(Duration, Alarm),
+    /// The load begins.
+    Begin,
+    /// The load is over.
+    Heal,
+    /// This request has timed out, and no request of its type was ever answered.
+    Silence(usize),
+    End,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Alarm {
+    /// The next operation is due.
+    Pace,
+    TimeLimit,
+    Timeout {
+        client: usize,
+        operation: usize,
+    },
+    Recovered,
+    /// This worker sends its next probe or final request.
+    Resume(usize),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Init,
+    Setup,
+    Load,
+    /// The last requests of the load are open.
+    Drain,
+    Recovery,
+    /// It began at this time.
+    Final(Duration),
+}
+
+#[derive(Default)]
+struct Client {
+    /// The `msg_id` of its last request.
+    sent: u64,
+    open: Option<usize>,
+    /// The requests that it has given up, by their `msg_id`.
+    late: BTreeMap<u64, usize>,
+}
+
+#[derive(Clone, Default)]
+struct Worker {
+    client: Option<usize>,
+    is_busy: bool,
+    is_done: bool,
+}
+
+impl<'a> Clients<'a> {
+    /// Sends `init` to every node. `more` has the fields that Tidemark adds to it.
+    pub(crate) fn new(
+        settings: &'a Settings,
+        workload: Box<dyn Workload>,
+        now: Duration,
+        more: &Value,
+    ) -> Self {
+        let mut clients = Self {
+            settings,
+            workload,
+            history: Vec::new(),
+            wants: Vec::new(),
+            suspicions: Suspicions::default(),
+            failure: None,
+            load: (now, now),
+            phase: Phase::Init,
+            now,
+            order: 0,
+            clients: Vec::new(),
+            workers: vec![Worker::default(); settings.concurrency],
+            open: 0,
+            is_behind: false,
+            unanswered: BTreeMap::new(),
+            may_probe: true,
+            requests: settings.random(Purpose::Requests),
+            pace: settings.random(Purpose::Pace),
+        };
+        for (node, name) in settings.nodes.iter().enumerate() {
+            let mut init = json!({ "type": "init", "node_id": name, "node_ids": settings.nodes });
+            for (field, value) in more.as_object().into_iter().flatten() {
+                init[field] = value.clone();
+            }
+            let client = clients.open_client();
+            clients.send(client, node, Stage::Setup, init);
+        }
+        clients
+    }
+
+    /// The number of the client with this name.
+    pub(crate) fn find(&self, name: &str) -> Option<usize> {
+        let number = name.strip_prefix('c')?.parse().ok()?;
+        (number < self.clients.len()).then_some(number)
+    }
+
+    pub(crate) fn ring(&mut self, now: Duration, due: Duration, alarm: Alarm) {
+        self.now = now;
+        match alarm {
+            Alarm::Pace => self.issue(due),
+            Alarm::TimeLimit => {
+                self.phase = Phase::Drain;
+                self.advance();
+            }
+            Alarm::Timeout { client, operation } => self.time_out(client, operation),
+            Alarm::Recovered => {
+                self.phase = Phase::Final(now);
+                (0..self.workers.len()).for_each(|worker| self.resume(worker));
+            }
+            Alarm::Resume(worker) => self.resume(worker),
+        }
+    }
+
+    /// Gives an operation that was due at this time to any free worker. As in Maelstrom, the pauses are uniformly distributed.
+    fn issue(&mut self, due: Duration) {
+        if self.phase != Phase::Load {
+            return;
+        }
+        let (count, first) = (
+            self.workers.len(),
+            self.pace.random_range(0..self.workers.len()),
+        );
+        let mut workers = (0..count).map(|step| (first + step) % count);
+        let free = workers.find(|worker| !self.workers[*worker].is_busy);
+        self.is_behind = free.is_none();
+        if let Some(worker) = free {
+            let step = self.workload.step(worker, &mut self.requests);
+            self.take(worker, Stage::Load, step);
+            let pause = 2.0 * self.pace.random::<f64>() / self.settings.rate;
+            let pause = Duration::try_from_secs_f64(pause).unwrap_or(Duration::MAX);
+            self.wants
+                .push(Want::Alarm(due.saturating_add(pause), Alarm::Pace));
+        }
+    }
+
+    /// Goes on with a worker after the load.
+    fn resume(&mut self, worker: usize) {
+        let Worker {
+            is_busy, is_done, ..
+        } = self.workers[worker];
+        match self.phase {
+            _ if is_busy || is_done => {}
+            Phase::Recovery => {
+                let probe = self.workload.probe(worker).filter(|_| self.may_probe);
+                if let Some(request) = probe {
+                    self.take(worker, Stage::Probe, Step::Send(request));
+                }
+            }
+            Phase::Final(since) => match self.workload.final_step(worker) {
+                Some(step) if self.now < since + FINAL_WITHIN => {
+                    self.take(worker, Stage::Final, step)
+                }
+                _ => {
+                    self.workers[worker].is_done = true;
+                    if self.workers.iter().all(|worker| worker.is_done) {
+                        self.wants.push(Want::End);
+                    }
+                }
+            },
+            Phase::Init | Phase::Setup | Phase::Load | Phase::Drain => {}
+        }
+    }
+
+    fn take(&mut self, worker: usize, stage: Stage, step: Step) {
+        let Step::Send(request) = step else {
+            self.close_client(worker);
+            return self.resume(worker);
+        };
+        let client = self.workers[worker].client;
+        let client = client.unwrap_or_else(|| self.open_client());
+        (self.workers[worker].client, self.workers[worker].is_busy) = (Some(client), true);
+        self.send(client, worker, stage, request);
+    }
+
+    fn open_client(&mut self) -> usize {
+        self.clients.push(Client::default());
+        self.clients.len() - 1
+    }
+
+    fn close_client(&mut self, worker: usize) {
+        self.workers[worker].client = None;
+        self.workload.forget(worker);
+    }
+
+    fn send(&mut self, client: usize, worker: usize, stage: Stage, mut request: Value) {
+        let (operation, start) = (self.history.len(), self.moment());
+        let Client { sent, open, .. } = &mut self.clients[client];
+        (*sent, *open) = (*sent + 1, Some(operation));
+        request["msg_id"] = json!(sent);
+        self.history.push(Operation {
+            name: format!("c{client}.{sent}"),
+            worker,
+            node: worker % self.settings.nodes.len(),
+            stage,
+            request,
+            start,
+            end: start,
+            outcome: Outcome::Unknown,
+            error: None,
+        });
+        let timeout = match self.phase {
+            Phase::Init => self.settings.init_timeout,
+            _ => self.workload.timeout(),
+        };
+        self.open += 1;
+        self.wants.push(Want::Send { client, operation });
+        self.wants.push(Want::Alarm(
+            self.now + timeout,
+            Alarm::Timeout { client, operation },
+        ));
+    }
+
+    /// Ends a request, and lets its worker go on: with `sequel`, if there is one.
+    fn finish(&mut self, client: usize, operation: usize, sequel: Option<Value>) {
+        (self.clients[client].open, self.open) = (None, self.open - 1);
+        let Operation {
+            worker,
+            stage,
+            outcome,
+            ..
+        } = self.history[operation];
+        if stage == Stage::Setup {
+            return self.advance();
+        }
+        self.workers[worker].is_busy = false;
+        if outcome == Outcome::Unknown && !self.workload.keeps_client(&self.history[operation]) {
+            self.close_client(worker);
+        }
+        if let Some(request) = sequel {
+            return self.take(worker, Stage::Sequel, Step::Send(request));
+        }
+        let pause = match self.phase {
+            Phase::Load if self.is_behind => return self.issue(self.now),
+            Phase::Init | Phase::Setup | Phase::Load | Phase::Drain => return self.advance(),
+            Phase::Recovery => ((self.now - self.load.1) / 10).max(PROBE_PAUSE),
+            // Whoever has got something goes on at once.
+            Phase::Final(_) if stage != Stage::Final => Duration::ZERO,
+            Phase::Final(_) => FINAL_PAUSE,
+        };
+        self.wants
+            .push(Want::Alarm(self.now + pause, Alarm::Resume(worker)));
+    }
+
+    /// Begins the next phase if this one has waited for its last answer.
+    fn advance(&mut self) {
+        let (now, nodes) = (self.now, self.settings.nodes.len());
+        match self.phase {
+            _ if self.open > 0 => {}
+            Phase::Init => {
+                self.phase = Phase::Setup;
+                for node in 0..nodes {
+                    let client = self.open_client();
+                    if let Some(request) = self.workload.setup() {
+                        self.send(client, node, Stage::Setup, request);
+                    }
+                }
+                self.advance();
+            }
+            Phase::Setup => {
+                (self.phase, self.load) = (Phase::Load, (now, now));
+                self.wants.push(Want::Begin);
+                self.wants.push(Want::Alarm(
+                    now + self.settings.time_limit,
+                    Alarm::TimeLimit,
+                ));
+                if self.settings.rate > 0.0 {
+                    self.issue(now);
+                }
+            }
+            Phase::Drain => {
+                (self.phase, self.load.1) = (Phase::Recovery, now);
+                self.wants.push(Want::Heal);
+                if !self.workload.has_final_steps() {
+                    return self.wants.push(Want::End);
+                }
+                self.wants
+                    .push(Want::Alarm(now + self.settings.recovery, Alarm::Recovered));
+                (0..nodes.min(self.workers.len())).for_each(|worker| self.resume(worker));
+            }
+            Phase::Load | Phase::Recovery | Phase::Final(_) => {}
+        }
+    }
+
+    fn moment(&mut self) -> Moment {
+        self.order += 1;
+        Moment {
+            order: self.order,
+            at: self.now,
+        }
+    }
+}
+
+const PROBE_PAUSE: Duration = Duration::from_millis(20);
+const FINAL_PAUSE: Duration = Duration::from_millis(200);
+/// How long workers repeat their final requests.
+const FINAL_WITHIN: Duration = Duration::from_secs(10);

@@ -1,0 +1,153 @@
+//! What clients do with the messages that reach them, and when none does.
+
+use super::{Clients, Want};
+use crate::history::{Failure, Stage};
+use crate::workload::Answer;
+use anyhow::anyhow;
+use serde_json::Value;
+use std::time::Duration;
+use tidemark_proto::event::Outcome;
+use tidemark_real::programs::message::{Message, clipped, is_definite, text};
+use tidemark_real::programs::mistakes::{is_meant_for, is_unsupported, refused_init, stray};
+
+impl Clients<'_> {
+    /// Takes a message of `node` for a client. Returns the request that it answers, if that is still open.
+    pub(crate) fn hear(
+        &mut self,
+        now: Duration,
+        (node, client): (&str, usize),
+        (message, line): (&Message, &str),
+    ) -> anyhow::Result<Option<usize>> {
+        self.now = now;
+        let body = message.fields();
+        let id = body["in_reply_to"].as_u64();
+        let asked = &mut self.clients[client];
+        let Some(operation) = asked.open.filter(|_| id == Some(asked.sent)) else {
+            match id.and_then(|id| asked.late.remove(&id)) {
+                Some(late) => {
+                    _ = self
+                        .unanswered
+                        .insert(self.history[late].kind().to_owned(), None)
+                }
+                None => self.suspect(now, node, (&message.dest, &body), line),
+            }
+            return Ok(None);
+        };
+        self.history[operation].end = self.moment();
+        let kind = self.history[operation].kind().to_owned();
+        let mistake = |expected: &str| {
+            format!(
+                "{node} answered {kind:?} with {}\n{expected}",
+                clipped(line)
+            )
+        };
+        let is_ok = text(&body, "type").strip_suffix("_ok") == Some(&kind);
+        let entry = &mut self.history[operation];
+        match (is_ok, entry.stage) {
+            (false, Stage::Setup) if kind == "init" => return Err(refused_init(node, line)),
+            (false, Stage::Setup) => {
+                return Err(anyhow!(mistake(&format!(
+                    "Expected the type \"{kind}_ok\".{}",
+                    if is_unsupported(&body) {
+                        OTHER_WORKLOAD
+                    } else {
+                        ""
+                    }
+                ))));
+            }
+            (true, _) => entry.outcome = Outcome::Ok,
+            (false, _) if is_meant_for(&kind, &body) => {
+                let code = body["code"].as_u64();
+                if code.is_some_and(is_definite) {
+                    entry.outcome = Outcome::Failed;
+                }
+                entry.error = Some((code, clipped(text(&body, "text"))));
+            }
+            (false, _) => {
+                let expected = format!("Expected the type \"{kind}_ok\" or \"error\".");
+                self.failure = Some(Failure::new(mistake(&expected), [operation]));
+                return Ok(Some(operation));
+            }
+        }
+        if is_unsupported(&body) {
+            let expected = || mistake(&format!("It has served no such request.{OTHER_WORKLOAD}"));
+            self.suspicions.raise(now, &kind, expected);
+        } else if id != Some(1) || entry.stage == Stage::Setup {
+            // A node that always says "in_reply_to": 1 answers the first request of each client.
+            self.suspicions.clear(&kind);
+        }
+        let answer = Answer {
+            id: operation,
+            body: &body,
+            raw: &message.body,
+        };
+        let heard = match is_ok && entry.stage != Stage::Setup {
+            true => self.workload.hear(&self.history, &answer),
+            false => Ok(None),
+        };
+        match heard {
+            Ok(sequel) => self.finish(client, operation, sequel),
+            Err(mut failure) => {
+                failure.sentence = mistake(&failure.sentence);
+                self.failure = Some(failure);
+            }
+        }
+        self.unanswered.insert(kind, None);
+        Ok(Some(operation))
+    }
+
+    /// Looks at a message of a node to a client or to itself that answers no request.
+    pub(crate) fn suspect(
+        &mut self,
+        now: Duration,
+        node: &str,
+        (dest, body): (&str, &Value),
+        line: &str,
+    ) {
+        let is_meant = |client: &usize| {
+            let open = self.clients[*client].open;
+            open.is_some_and(|open| is_meant_for(self.history[open].kind(), body))
+        };
+        let has_id = |client: &usize| body["in_reply_to"] == self.clients[*client].sent;
+        let setup = 0..self.clients.len().min(2 * self.settings.nodes.len());
+        let others = setup.chain(self.workers.iter().filter_map(|worker| worker.client));
+        let named = self.find(dest).filter(is_meant);
+        let meant = named.or_else(|| others.filter(is_meant).find(has_id));
+        if let Some((client, open)) =
+            meant.and_then(|client| Some((client, self.clients[client].open?)))
+        {
+            let asker = (format!("c{client}"), self.clients[client].sent);
+            let mistake = || stray(node, line, (dest, body), (&asker.0, asker.1));
+            self.suspicions
+                .raise(now, self.history[open].kind(), mistake);
+        }
+    }
+
+    pub(super) fn time_out(&mut self, client: usize, operation: usize) {
+        let asked = &mut self.clients[client];
+        if asked.open != Some(operation) {
+            return;
+        }
+        asked.late.insert(asked.sent, operation);
+        self.history[operation].end = self.moment();
+        let entry = &self.history[operation];
+        if entry.stage == Stage::Setup {
+            return self.wants.push(Want::Silence(operation));
+        }
+        let unanswered = self.unanswered.entry(entry.kind().to_owned());
+        if let Some(count) = unanswered.or_insert(Some(0)) {
+            *count += 1;
+            // A partition explains silence, and so does an election.
+            let patience = self.workload.patience();
+            if *count > 1
+                && self.settings.partitions.is_none()
+                && self.now >= self.load.0 + patience
+            {
+                self.wants.push(Want::Silence(operation));
+            }
+        }
+        self.finish(client, operation, None);
+    }
+}
+
+const OTHER_WORKLOAD: &str = " Is the program written for the workload that -w names?";

@@ -1,0 +1,173 @@
+//! What a user requires of a figure: `msgs-per-op < 30`, `fresh at 500ms >= 99%`.
+
+use crate::figures::{FIGURES, Figure, Figures, Unit};
+use serde::Serialize;
+use std::str::FromStr;
+use tidemark_proto::span::Span;
+
+#[derive(Clone)]
+pub struct Goal {
+    given: String,
+    subject: Subject,
+    holds: Comparison,
+    bound: f64,
+}
+
+#[derive(Clone, Copy)]
+enum Subject {
+    Figure(&'static Figure),
+    /// The share of reads that have a write which is this many milliseconds old.
+    FreshAt(f64),
+}
+
+type Comparison = fn(&f64, &f64) -> bool;
+
+#[derive(Serialize)]
+pub(crate) struct Judged {
+    pub(crate) goal: String,
+    /// `None` if that cannot be told.
+    pub(crate) met: Option<bool>,
+    pub(crate) measured: String,
+}
+
+impl Goal {
+    pub(crate) fn judge(&self, figures: &Figures) -> Judged {
+        let (range, unit) = match self.subject {
+            Subject::Figure(figure) => (figure.of(figures).map(|it| [it, it]), figure.unit),
+            Subject::FreshAt(age) => (between(figures.curve(), age), Unit::Share),
+        };
+        let met = range.map(|range| range.map(|value| (self.holds)(&value, &self.bound)));
+        Judged {
+            goal: self.given.clone(),
+            met: met.and_then(|[low, high]| (low == high).then_some(low)),
+            measured: match range.map(|range| range.map(|value| unit.shown(value))) {
+                Some([low, high]) if low == high => low,
+                Some([low, high]) => format!("between {low} and {high}"),
+                None => "not measured".to_owned(),
+            },
+        }
+    }
+}
+
+/// The shares at the points of a curve before and after an age. Writes may be unseen before its first point, and seen after its last.
+fn between(curve: &[(f64, f64)], age: f64) -> Option<[f64; 2]> {
+    let (before, after) = curve.split_at(curve.partition_point(|(ms, _)| *ms <= age));
+    let (before, after) = (
+        before.last().map_or(0.0, |it| it.1),
+        after.first().map_or(1.0, |it| it.1),
+    );
+    (!curve.is_empty()).then_some([before.min(after), before.max(after)])
+}
+
+impl FromStr for Goal {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let split = SIGNS
+            .iter()
+            .find_map(|(sign, holds)| Some((text.split_once(sign)?, *holds)));
+        let Some(((name, bound), holds)) = split else {
+            return Err(
+                "a goal is a figure, one of < <= > >=, and a value, like 'msgs-per-op < 30'"
+                    .to_owned(),
+            );
+        };
+        let (name, bound) = (name.trim(), bound.trim());
+        let figure = FIGURES
+            .iter()
+            .find(|it| it.name == name.replace([' ', '_'], "-"));
+        let (subject, unit) = match (figure, name.strip_prefix("fresh at ").and_then(time)) {
+            (Some(figure), _) => (Subject::Figure(figure), figure.unit),
+            (None, Some(age)) => (Subject::FreshAt(age), Unit::Share),
+            (None, None) => {
+                let names: Vec<_> = FIGURES.iter().map(|it| it.name).collect();
+                return Err(format!(
+                    "there is no figure {name:?}; choose from: {}, or one like 'fresh at 500ms'",
+                    names.join(", ")
+                ));
+            }
+        };
+        let (value, like) = match unit {
+            Unit::Number => (bound.parse().ok(), "30"),
+            Unit::Milliseconds => (time(bound), "400ms"),
+            // 99.9 divided by 100 would not be exactly 0.999.
+            Unit::Share => (
+                bound
+                    .replace(' ', "")
+                    .replace('%', "e-2")
+                    .parse()
+                    .ok()
+                    .filter(|it| *it <= 1.0),
+                "99%",
+            ),
+        };
+        let value = value.filter(|it: &f64| it.is_finite() && *it >= 0.0);
+        Ok(Self {
+            given: text.to_owned(),
+            subject,
+            holds,
+            bound: value.ok_or_else(|| {
+                format!("{bound:?} is not a value of {name}; write one like {like}")
+            })?,
+        })
+    }
+}
+
+/// In milliseconds.
+fn time(text: &str) -> Option<f64> {
+    Some(text.trim().parse::<Span>().ok()?.as_f64() / 1e6)
+}
+
+const SIGNS: [(&str, Comparison); 6] = [
+    ("<=", f64::le),
+    (">=", f64::ge),
+    ("≤", f64::le),
+    ("≥", f64::ge),
+    ("<", f64::lt),
+    (">", f64::gt),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::staleness::Staleness;
+    use std::time::Duration;
+
+    /// If this fails, a goal counts as met or missed although the test does not show that.
+    #[test]
+    fn a_goal_is_judged_only_by_what_was_measured() {
+        let staleness = Staleness {
+            stable: vec![Duration::from_millis(400)],
+            curve: vec![(10.0, 0.5), (100.0, 0.9), (1_000.0, 1.0)],
+            ..Staleness::default()
+        };
+        let figures = Figures::new(&[], (Duration::ZERO, None), 0, Some(staleness));
+        for (goal, met) in [
+            ("stable-max <= 400ms", Some(true)),
+            ("stable max < 0.4s", Some(false)),
+            ("stale <= 100%", None),
+            ("fresh at 50ms >= 50%", Some(true)),
+            ("fresh at 50ms >= 0.7", None),
+            ("fresh at 50ms >= 99.9%", Some(false)),
+            ("fresh at 1ms >= 10%", None),
+            ("fresh at 1min >= 100%", Some(true)),
+        ] {
+            assert_eq!(
+                goal.parse::<Goal>().unwrap().judge(&figures).met,
+                met,
+                "{goal}"
+            );
+        }
+        for (goal, words) in [
+            ("stale", "one of"),
+            ("speed < 1", "msgs-per-op"),
+            ("stale < 5", "like 99%"),
+            ("stable-p50 < 400", "like 400ms"),
+        ] {
+            assert!(
+                goal.parse::<Goal>().err().unwrap().contains(words),
+                "{goal}"
+            );
+        }
+    }
+}

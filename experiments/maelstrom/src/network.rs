@@ -1,0 +1,183 @@
+//! The delays and partitions between nodes. As in Maelstrom, neither affects a message whose `src` or `dest` is a client, and no
+//! partition affects a service.
+//!
+//! Reference: Jepsen 0.3.7, `jepsen.nemesis.combined/partition-package`.
+
+use crate::settings::{Distribution, Purpose, Random, Settings};
+use rand::RngExt as _;
+use rand::seq::SliceRandom as _;
+use std::time::Duration;
+
+pub(crate) struct Network {
+    latency: (Duration, Distribution),
+    random: Random,
+    /// In the order of time.
+    pub(crate) partitions: Vec<Partition>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Partition {
+    pub(crate) from: Duration,
+    pub(crate) until: Duration,
+    /// What it does, in words.
+    pub(crate) about: String,
+    /// Each node's place in a random order.
+    places: Vec<usize>,
+    shape: Shape,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Shape {
+    /// This many nodes are cut off from the others.
+    Split(usize),
+    /// The nodes stand in a ring, and each reaches a majority around it.
+    Ring,
+}
+
+impl Network {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Self {
+            latency: (settings.latency, settings.latency_distribution),
+            random: settings.random(Purpose::Latency),
+            partitions: Vec::new(),
+        }
+    }
+
+    /// Draws the partitions of a load that begins now. The first begins at once, and the last lasts until [`Self::heal`].
+    pub(crate) fn begin(&mut self, now: Duration, settings: &Settings) {
+        let Some(interval) = settings.partitions.filter(|_| settings.nodes.len() > 1) else {
+            return;
+        };
+        let mut random = settings.random(Purpose::Partitions);
+        let (mut from, end) = (now, now + settings.time_limit);
+        while from < end {
+            let [length, pause] = [(); 2].map(|()| interval.mul_f64(2.0 * random.random::<f64>()));
+            let until = Some(from + length).filter(|until| *until < end);
+            let span = (from, until.unwrap_or(Duration::MAX));
+            self.partitions
+                .push(Partition::draw(span, &settings.nodes, &mut random));
+            from += length + pause;
+        }
+    }
+
+    pub(crate) fn heal(&mut self, now: Duration) {
+        if let Some(last) = self.partitions.last_mut() {
+            last.until = last.until.min(now);
+        }
+    }
+
+    pub(crate) fn is_cut(&self, now: Duration, from: usize, to: usize) -> bool {
+        let begun = self.partitions.partition_point(|it| it.from <= now);
+        let last = self.partitions[..begun].last();
+        last.is_some_and(|it| now < it.until && it.separates(from, to))
+    }
+
+    pub(crate) fn delay(&mut self) -> Duration {
+        let (mean, share) = (self.latency.0, self.random.random::<f64>());
+        match self.latency.1 {
+            Distribution::Constant => mean,
+            Distribution::Uniform => mean.mul_f64(2.0 * share),
+            Distribution::Exponential => mean.mul_f64(libm::log(1.0 / (1.0 - share))),
+        }
+    }
+}
+
+impl Partition {
+    fn draw((from, until): (Duration, Duration), nodes: &[String], random: &mut Random) -> Self {
+        let count = nodes.len();
+        let mut order: Vec<_> = (0..count).collect();
+        order.shuffle(random);
+        let shape = match random.random_range(0..4) {
+            0 if count > 3 => Shape::Ring,
+            1 => Shape::Split(count / 2),
+            2 => Shape::Split(((count - 1) / 3).max(1)),
+            _ => Shape::Split(1),
+        };
+        let names = |nodes_at: &[usize]| {
+            let names: Vec<_> = nodes_at.iter().map(|node| nodes[*node].as_str()).collect();
+            names.join(", ")
+        };
+        let about = match shape {
+            Shape::Split(cut) => {
+                order[..cut].sort_unstable();
+                let verb = if cut == 1 { "was" } else { "were" };
+                format!(
+                    "{} {verb} cut off from the other nodes",
+                    names(&order[..cut])
+                )
+            }
+            Shape::Ring => format!(
+                "each node reached only the {} nodes next to it in the ring {}",
+                2 * reach(count),
+                names(&order)
+            ),
+        };
+        let mut places = vec![0; count];
+        (0..count).for_each(|place| places[order[place]] = place);
+        Self {
+            from,
+            until,
+            about,
+            places,
+            shape,
+        }
+    }
+
+    pub(crate) fn separates(&self, from: usize, to: usize) -> bool {
+        let (from, to, count) = (self.places[from], self.places[to], self.places.len());
+        match self.shape {
+            Shape::Split(cut) => (from < cut) != (to < cut),
+            Shape::Ring => from.abs_diff(to).min(count - from.abs_diff(to)) > reach(count),
+        }
+    }
+
+    /// Whether it lasted at any time of this span.
+    pub(crate) fn overlaps(&self, from: Duration, until: Duration) -> bool {
+        self.from <= until && from < self.until
+    }
+}
+
+/// How many nodes to each side make a majority with a node in a ring.
+const fn reach(count: usize) -> usize {
+    (count / 2).div_ceil(2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a test with partitions has none, or a ring leaves a node without a majority.
+    #[test]
+    fn every_partition_cuts_a_link_both_ways() {
+        for count in 2..12 {
+            let settings = Settings {
+                nodes: (0..count).map(|number| format!("n{number}")).collect(),
+                partitions: Some(Duration::from_millis(500)),
+                ..Settings::example()
+            };
+            let mut network = Network::new(&settings);
+            network.begin(Duration::ZERO, &settings);
+            assert!(network.partitions.len() > 30);
+            for partition in &network.partitions {
+                let is_cut = |from, to| network.is_cut(partition.from, from, to);
+                let reached = |from| (0..count).filter(|to| !is_cut(from, *to)).count();
+                assert!(
+                    (0..count).any(|from| reached(from) < count),
+                    "{partition:?}"
+                );
+                assert!(
+                    (0..count * count)
+                        .all(|it| is_cut(it / count, it % count) == is_cut(it % count, it / count))
+                );
+                if matches!(partition.shape, Shape::Ring) {
+                    assert!(
+                        (0..count).all(|from| reached(from) > count / 2),
+                        "{partition:?}"
+                    );
+                }
+            }
+            network.heal(settings.time_limit);
+            assert!((1..count).all(|to| !network.is_cut(settings.time_limit, 0, to)));
+        }
+    }
+}

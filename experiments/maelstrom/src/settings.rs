@@ -1,0 +1,104 @@
+//! What a test does to its nodes.
+
+use rand::SeedableRng as _;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use std::time::Duration;
+
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The names of the nodes.
+    pub nodes: Vec<String>,
+    /// The number of workers. Each has one client at a time, and sends to one node.
+    pub concurrency: usize,
+    /// How long the load lasts.
+    pub time_limit: Duration,
+    /// Operations per second, of all workers together.
+    pub rate: f64,
+    /// The mean delay of messages between nodes and services.
+    pub latency: Duration,
+    pub latency_distribution: Distribution,
+    /// The mean time between the beginnings and ends of partitions; `None` for no partitions.
+    pub partitions: Option<Duration>,
+    /// The time between the end of the load and the final reads.
+    pub recovery: Duration,
+    pub init_timeout: Duration,
+    /// The share of requests that must be served.
+    pub availability: Option<f64>,
+    pub topology: Topology,
+    /// The level that transactions must keep, if one was named.
+    pub isolation: Option<Isolation>,
+    /// The number of keys in use at a time.
+    pub key_count: usize,
+    pub max_txn_length: usize,
+    pub max_writes_per_key: u64,
+    /// Whether to print each message to standard error.
+    pub shows_messages: bool,
+    pub seed: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Distribution {
+    Constant,
+    /// Between 0 and twice the mean.
+    Uniform,
+    Exponential,
+}
+
+/// The neighbours that `broadcast` suggests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topology {
+    Grid,
+    Line,
+    /// With this many children per node.
+    Tree(usize),
+    Total,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Isolation {
+    ReadUncommitted,
+    ReadCommitted,
+}
+
+pub(crate) type Random = Xoshiro256PlusPlus;
+
+/// What random numbers are drawn for. Each purpose has its own stream.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose {
+    Requests = 1,
+    Pace,
+    Latency,
+    Partitions,
+}
+
+impl Settings {
+    pub(crate) fn random(&self, purpose: Purpose) -> Random {
+        let mut random = Random::seed_from_u64(self.seed);
+        (0..purpose as u8).for_each(|_| random.jump());
+        random
+    }
+
+    /// The defaults of the command line, on three nodes.
+    #[cfg(test)]
+    pub(crate) fn example() -> Self {
+        Self {
+            nodes: ["n0", "n1", "n2"].map(str::to_owned).into(),
+            concurrency: 3,
+            time_limit: Duration::from_secs(60),
+            rate: 5.0,
+            latency: Duration::ZERO,
+            latency_distribution: Distribution::Constant,
+            partitions: None,
+            recovery: Duration::from_secs(10),
+            init_timeout: Duration::from_secs(10),
+            availability: None,
+            topology: Topology::Grid,
+            isolation: None,
+            key_count: 10,
+            max_txn_length: 4,
+            max_writes_per_key: 16,
+            shows_messages: false,
+            seed: 1,
+        }
+    }
+}

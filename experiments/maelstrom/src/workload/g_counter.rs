@@ -1,0 +1,10 @@
+//! A counter that only grows.
+
+use super::Entry;
+use super::counter::Counter;
+
+pub(super) const ENTRY: Entry = Entry {
+    name: "g-counter",
+    about: "in the end, every node has the sum of all increments",
+    build: |settings| Box::new(Counter::new(settings, 0)),
+};

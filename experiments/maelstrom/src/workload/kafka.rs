@@ -1,0 +1,441 @@
+//! Logs by key: clients send messages, poll them from an offset on, and commit what they have polled. Offsets may have gaps.
+//!
+//! Departs from Maelstrom: the first poll of a key must not skip messages either, and committed offsets are judged.
+//!
+//! Reference: Jepsen 0.3.7, `jepsen.tests.kafka`.
+
+use super::keys::Keys;
+use super::{Answer, Entry, Step, Workload, items, meant};
+use crate::history::{Failure, Finding, Operation};
+use crate::settings::{Random, Settings};
+use rand::RngExt as _;
+use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use tidemark_proto::event::Outcome;
+use tidemark_stats::words::counted;
+
+pub(super) const ENTRY: Entry = Entry {
+    name: "kafka",
+    about: "each message has one offset, polls skip none, and none is lost",
+    build: |settings| Box::new(Kafka::new(settings)),
+};
+
+struct Kafka {
+    keys: Keys,
+    /// How likely a step closes its client.
+    reconnects: f64,
+    consumers: Vec<Consumer>,
+    logs: BTreeMap<String, Log>,
+    /// What each poll returned of each key that it asked for or got.
+    polls: Vec<Poll>,
+}
+
+#[derive(Clone, Default)]
+struct Consumer {
+    /// From where it polls each of its keys.
+    next: BTreeMap<String, i64>,
+    /// The offset of its last message to each key, and the request that sent it.
+    sent: BTreeMap<String, (i64, usize)>,
+    /// How many final steps it has taken.
+    final_steps: u32,
+}
+
+#[derive(Default)]
+struct Log {
+    /// The last message that was sent. They are numbered from 1.
+    last: u64,
+    /// The message at each offset, and the request that first showed that.
+    messages: BTreeMap<i64, (u64, usize)>,
+    offsets: BTreeMap<u64, i64>,
+    /// The messages that a poll has returned, each with the first that did.
+    polled: BTreeMap<u64, usize>,
+    /// The highest offset that a client has asked to commit.
+    committed: Option<i64>,
+}
+
+struct Poll {
+    id: usize,
+    key: String,
+    from: i64,
+    offsets: Vec<i64>,
+}
+
+impl Kafka {
+    fn new(settings: &Settings) -> Self {
+        let per_second = settings.concurrency as f64 / CLIENT_LIFE_S;
+        Self {
+            keys: Keys::new(settings),
+            reconnects: per_second / (per_second + settings.rate),
+            consumers: vec![Consumer::default(); settings.concurrency],
+            logs: BTreeMap::new(),
+            polls: Vec::new(),
+        }
+    }
+
+    fn hear_poll(
+        &mut self,
+        operation: &Operation,
+        answer: &Answer<'_>,
+    ) -> Result<Option<Value>, Failure> {
+        let what = r#"a list of [offset, message] for each key, like {"7": [[0, 1], [1, 2]]}"#;
+        let mut returned = answer.field("msgs", what, |keys| {
+            let pair = |pair| match items(pair)? {
+                [offset, message] => Some((offset.as_i64()?, message)),
+                _ => None,
+            };
+            let of_key = |(key, pairs)| {
+                Some((
+                    key,
+                    items(pairs)?.iter().map(pair).collect::<Option<Vec<_>>>()?,
+                ))
+            };
+            fields(keys)?
+                .map(of_key)
+                .collect::<Option<BTreeMap<&String, _>>>()
+        })?;
+        let asked = &operation.request["offsets"];
+        for (key, _) in fields(asked).into_iter().flatten() {
+            returned.entry(key).or_default();
+        }
+        let mut commits = Map::new();
+        for (key, pairs) in returned {
+            let offsets: Vec<_> = pairs.iter().map(|(offset, _)| *offset).collect();
+            let from = asked[key]
+                .as_i64()
+                .or(offsets.first().copied())
+                .unwrap_or_default();
+            if !offsets.is_sorted_by(|one, next| one < next)
+                || offsets.first().is_some_and(|first| *first < from)
+            {
+                return Err(answer.wrong(format!(
+                    "Expected rising offsets of the key {key:?}, from {from} on."
+                )));
+            }
+            let log = self.logs.entry(key.clone()).or_default();
+            for (offset, message) in pairs {
+                let Some(message) = message.as_u64().filter(|it| (1..=log.last).contains(it))
+                else {
+                    let end = meant(message, |it| (1..=log.last).contains(&it));
+                    return Err(answer.wrong(format!(
+                        "It returned {message} for the key {key:?}, which no client sent there{end}"
+                    )));
+                };
+                log.place(key, (offset, message), answer.id)?;
+                log.polled.entry(message).or_insert(answer.id);
+            }
+            if let Some(&last) = offsets.last() {
+                self.consumers[operation.worker]
+                    .next
+                    .insert(key.clone(), last.saturating_add(1));
+                log.committed = log.committed.max(Some(last));
+                commits.insert(key.clone(), last.into());
+            }
+            // Of the polls that find nothing, only the final ones show anything.
+            if !offsets.is_empty()
+                || self.consumers[operation.worker].final_steps > 0 && log.end() >= Some(from)
+            {
+                self.polls.push(Poll {
+                    id: answer.id,
+                    key: key.clone(),
+                    from,
+                    offsets,
+                });
+            }
+        }
+        Ok((!commits.is_empty()).then(|| json!({ "offsets": commits, "type": "commit_offsets" })))
+    }
+
+    /// As in Maelstrom, the client then polls each key from where it was, or from 0.
+    fn hear_committed(
+        &mut self,
+        operation: &Operation,
+        answer: &Answer<'_>,
+    ) -> Result<(), Failure> {
+        let listed = answer.field(
+            "offsets",
+            r#"an integer for each key that has one, like {"7": 2}"#,
+            |keys| {
+                fields(keys)?
+                    .map(|(key, offset)| Some((key, offset.as_i64()?)))
+                    .collect::<Option<Vec<_>>>()
+            },
+        )?;
+        for (key, offset) in listed {
+            let Some(log) = self.logs.get(key) else {
+                continue;
+            };
+            let mut below = log.messages.range(..offset);
+            if let Some((at, (message, id))) = below.find(|(at, _)| Some(**at) > log.committed) {
+                let sentence = format!(
+                    "No client has committed the offset {at} of the key {key:?}. One that begins at {offset} loses the message {message}."
+                );
+                return Err(Failure::new(sentence, [*id, answer.id]));
+            }
+        }
+        let next = &mut self.consumers[operation.worker].next;
+        let keys = items(&operation.request["keys"])
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str);
+        *next = keys
+            .map(|key| (key.to_owned(), next.get(key).copied().unwrap_or_default()))
+            .collect();
+        Ok(())
+    }
+
+    fn skipped(&self) -> Result<(), Failure> {
+        for Poll {
+            id,
+            key,
+            from,
+            offsets,
+        } in &self.polls
+        {
+            let Some(last) = offsets.last() else { continue };
+            let mut known = self.logs[key].messages.range(from..last);
+            if let Some((offset, (message, shown_by))) =
+                known.find(|(it, _)| offsets.binary_search(it).is_err())
+            {
+                let sentence = format!(
+                    "A poll of the key {key:?} from offset {from} on returned the offset {last}, but skipped the message {message} at offset {offset}."
+                );
+                return Err(Failure::new(sentence, [*shown_by, *id]));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Log {
+    /// Takes note that a request has shown a message at an offset.
+    fn place(
+        &mut self,
+        key: &str,
+        (offset, message): (i64, u64),
+        id: usize,
+    ) -> Result<(), Failure> {
+        let (there, shown_by) = *self.messages.entry(offset).or_insert((message, id));
+        if there != message {
+            let sentence = format!(
+                "The offset {offset} of the key {key:?} has two messages, {there} and {message}."
+            );
+            return Err(Failure::new(sentence, [shown_by, id]));
+        }
+        let first = *self.offsets.entry(message).or_insert(offset);
+        if first != offset {
+            let sentence = format!(
+                "The message {message} of the key {key:?} has two offsets, {first} and {offset}."
+            );
+            return Err(Failure::new(sentence, [self.messages[&first].1, id]));
+        }
+        Ok(())
+    }
+
+    fn end(&self) -> Option<i64> {
+        self.messages.last_key_value().map(|(offset, _)| *offset)
+    }
+}
+
+impl Workload for Kafka {
+    fn step(&mut self, worker: usize, random: &mut Random) -> Step {
+        if random.random_bool(self.reconnects) {
+            return Step::Reconnect;
+        }
+        let next = &self.consumers[worker].next;
+        if random.random_ratio(1, if next.is_empty() { 8 } else { 64 }) {
+            let mut keys = BTreeSet::from([self.keys.any(random).to_string()]);
+            if random.random_ratio(1, 3) {
+                let unseen = self
+                    .logs
+                    .iter()
+                    .filter(|(_, log)| log.polled.len() < log.offsets.len());
+                keys.extend(unseen.map(|(key, _)| key.clone()));
+            }
+            return Step::Send(json!({ "keys": keys, "type": "list_committed_offsets" }));
+        }
+        if random.random() {
+            return Step::Send(json!({ "offsets": next, "type": "poll" }));
+        }
+        let (key, message) = self.keys.write(random);
+        self.logs.entry(key.to_string()).or_default().last = message;
+        Step::Send(json!({ "key": key.to_string(), "msg": message, "type": "send" }))
+    }
+
+    fn hear(
+        &mut self,
+        history: &[Operation],
+        answer: &Answer<'_>,
+    ) -> Result<Option<Value>, Failure> {
+        let operation = &history[answer.id];
+        match (operation.kind(), sent(operation)) {
+            ("poll", _) => return self.hear_poll(operation, answer),
+            ("list_committed_offsets", _) => self.hear_committed(operation, answer)?,
+            (_, Some((key, message))) => {
+                let offset = answer.field("offset", "an integer", Value::as_i64)?;
+                self.logs.entry(key.to_owned()).or_default().place(
+                    key,
+                    (offset, message),
+                    answer.id,
+                )?;
+                let before = self.consumers[operation.worker]
+                    .sent
+                    .insert(key.to_owned(), (offset, answer.id));
+                if let Some((earlier, id)) = before.filter(|(earlier, _)| *earlier > offset) {
+                    let sentence = format!(
+                        "The same client's earlier message to the key {key:?} got the higher offset {earlier}."
+                    );
+                    return Err(Failure::new(sentence, [id, answer.id]));
+                }
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    fn judge(&self, history: &[Operation]) -> Finding {
+        if let Err(failure) = self.skipped() {
+            return Finding::Wrong(failure);
+        }
+        let mut unseen = Vec::new();
+        for (id, operation) in history.iter().enumerate() {
+            let Some((key, message)) = sent(operation) else {
+                continue;
+            };
+            match (operation.outcome, self.logs[key].polled.get(&message)) {
+                (Outcome::Failed, Some(poll)) => {
+                    let sentence = format!(
+                        "A poll returned the message {message} of the key {key:?}, although an error had said that sending it certainly failed."
+                    );
+                    return Finding::Wrong(Failure::new(sentence, [id, *poll]));
+                }
+                (Outcome::Ok, None) => {
+                    unseen.push((id, key, message, self.logs[key].offsets[&message]))
+                }
+                _ => {}
+            }
+        }
+        let how_many = counted(unseen.len() as u64, "acknowledged messages");
+        let lost = unseen.iter().find_map(|(id, key, message, offset)| {
+            let poll = self.polls.iter().rfind(|it| it.key == *key && it.from <= *offset && it.offsets.is_empty())?;
+            let sentence = format!("No poll returned {how_many}. The first is {message}, at offset {offset} of the key {key:?}.");
+            Some(Failure::new(sentence, [*id, poll.id]))
+        });
+        match lost {
+            Some(failure) => Finding::Wrong(failure),
+            None if unseen.is_empty() => Finding::Right,
+            None => Finding::Unknown(format!(
+                "The final polls failed or were too slow to reach {how_many}."
+            )),
+        }
+    }
+
+    fn has_final_steps(&self) -> bool {
+        true
+    }
+
+    /// A new client polls every key from its beginning to its end.
+    fn final_step(&mut self, worker: usize) -> Option<Step> {
+        let consumer = &mut self.consumers[worker];
+        consumer.final_steps += 1;
+        if consumer.final_steps == 1 {
+            return Some(Step::Reconnect);
+        }
+        let mut is_behind = false;
+        for (key, end) in self
+            .logs
+            .iter()
+            .filter_map(|(key, log)| Some((key, log.end()?)))
+        {
+            is_behind |= *consumer.next.entry(key.clone()).or_default() <= end;
+        }
+        is_behind.then(|| Step::Send(json!({ "offsets": consumer.next, "type": "poll" })))
+    }
+
+    fn keeps_client(&self, operation: &Operation) -> bool {
+        operation.kind() == "list_committed_offsets"
+    }
+
+    fn forget(&mut self, worker: usize) {
+        self.consumers[worker].next.clear();
+        self.consumers[worker].sent.clear();
+    }
+}
+
+/// The key and the message of a `send`.
+fn sent(operation: &Operation) -> Option<(&str, u64)> {
+    operation.request["key"]
+        .as_str()
+        .zip(operation.request["msg"].as_u64())
+}
+
+/// The fields of an object. Go writes an empty one as null.
+fn fields(object: &Value) -> Option<impl Iterator<Item = (&String, &Value)>> {
+    (object.is_null() || object.is_object()).then(|| object.as_object().into_iter().flatten())
+}
+
+/// How long a client lasts on average.
+const CLIENT_LIFE_S: f64 = 30.0;
+
+#[cfg(test)]
+mod tests {
+    use super::super::script::{play, shown};
+    use super::*;
+
+    /// The messages 1 and 2 are sent, then a poll returns `first`, and a final one nothing more.
+    fn judge(second: Value, first: Value) -> Finding {
+        let mut kafka = Kafka::new(&Settings::example());
+        kafka.logs.entry("k".to_owned()).or_default().last = 2;
+        kafka.consumers[1].final_steps = 1;
+        let send = |at: u64, message: u64, answer| {
+            (
+                0,
+                (at, at + 1),
+                json!({ "type": "send", "key": "k", "msg": message }),
+                answer,
+            )
+        };
+        let poll = |at: u64, from: u64, pairs| {
+            (
+                1,
+                (at, at + 1),
+                json!({ "type": "poll", "offsets": { "k": from } }),
+                json!({ "msgs": { "k": pairs } }),
+            )
+        };
+        let lines = vec![
+            send(0, 1, json!({ "offset": 10 })),
+            send(2, 2, second),
+            poll(4, 0, first),
+            poll(1_000, 11, Value::Null),
+        ];
+        play(&mut kafka, lines).1
+    }
+
+    #[test]
+    fn each_anomaly_is_shown_by_two_operations() {
+        let (at, both) = (
+            |offset: u64| json!({ "offset": offset }),
+            || json!([[10, 1], [20, 2]]),
+        );
+        assert_eq!(judge(at(20), both()), Finding::Right);
+        assert_eq!(judge(Value::Null, both()), Finding::Right);
+        assert_eq!(judge(Value::Null, json!([[10, 1]])), Finding::Right);
+        for (second, first, words, operations) in [
+            (at(10), both(), "two messages", &[0, 1][..]),
+            (at(5), both(), "higher offset", &[0, 1]),
+            (at(30), both(), "two offsets", &[1, 2]),
+            (at(20), json!([[20, 2]]), "skipped the message 1", &[0, 2]),
+            (at(20), json!([[20, 2], [10, 1]]), "rising offsets", &[2]),
+            (
+                at(20),
+                json!([[10, 1]]),
+                "No poll returned 1 acknowledged message",
+                &[1, 3],
+            ),
+            (at(20), json!([[10, 3]]), "no client sent", &[2]),
+            (json!(11), both(), "certainly failed", &[1, 2]),
+        ] {
+            assert_eq!(shown(&judge(second, first), words), operations, "{words}");
+        }
+    }
+}

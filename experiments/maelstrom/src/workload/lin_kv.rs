@@ -1,0 +1,380 @@
+//! Registers with `read`, `write` and `cas`, whose values are 0 to 4.
+//!
+//! Departs from Maelstrom: a read that finds no key is judged too.
+
+use super::{Answer, Entry, Step, Workload, meant};
+use crate::history::{Failure, Finding, Operation};
+use crate::settings::{Random, Settings};
+use rand::RngExt as _;
+use serde_json::{Value as Json, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tidemark_checker::checker::{Budget, Model, Verdict, check};
+use tidemark_checker::recording::{Call, Recorded, Recording, Times, Value};
+use tidemark_proto::event::Outcome;
+
+pub(super) const ENTRY: Entry = Entry {
+    name: "lin-kv",
+    about: "read, write and cas are linearizable",
+    build: |settings| Box::new(Registers::new(settings)),
+};
+
+struct Registers {
+    nodes: usize,
+    workers: usize,
+    timeout: Duration,
+    /// As in Maelstrom, twice as many workers as there are nodes share a key.
+    groups: Vec<Group>,
+    keys: usize,
+    /// The result of each read.
+    results: BTreeMap<usize, Value>,
+}
+
+#[derive(Clone, Default)]
+struct Group {
+    key: usize,
+    operations: u32,
+    /// The last value that an answer has shown.
+    seen: Option<i64>,
+}
+
+impl Registers {
+    fn new(settings: &Settings) -> Self {
+        let nodes = settings.nodes.len();
+        let keys = settings.concurrency.div_ceil(2 * nodes);
+        Self {
+            nodes,
+            workers: settings.concurrency,
+            timeout: (10 * settings.latency).max(Duration::from_secs(1)),
+            groups: (0..keys)
+                .map(|key| Group {
+                    key,
+                    ..Group::default()
+                })
+                .collect(),
+            keys,
+            results: BTreeMap::new(),
+        }
+    }
+
+    /// The operation for the checker, unless it has neither result nor effect.
+    fn recorded(&self, id: usize, operation: &Operation) -> Option<Recorded> {
+        let number =
+            |field: &str| Value::Integer(operation.request[field].as_i64().unwrap_or_default());
+        let (call, outcome) = match (operation.kind(), operation.outcome) {
+            ("read", _) if operation.is_served() => (
+                Call::Read(Some(self.results.get(&id).cloned().unwrap_or(Value::Nil))),
+                Outcome::Ok,
+            ),
+            ("read", _) | (_, Outcome::Failed) => return None,
+            ("write", outcome) => (Call::Write(number("value")), outcome),
+            (_, outcome) => (Call::Cas(number("from"), number("to")), outcome),
+        };
+        Some(Recorded {
+            line: id as u64,
+            name: None,
+            process: id as u64,
+            key: "key".into(),
+            call,
+            start: operation.start.order,
+            end: if outcome == Outcome::Ok {
+                operation.end.order
+            } else {
+                u64::MAX
+            },
+            outcome,
+        })
+    }
+}
+
+impl Workload for Registers {
+    fn step(&mut self, worker: usize, random: &mut Random) -> Step {
+        let (size, place) = (2 * self.nodes, worker / (2 * self.nodes));
+        let group = &mut self.groups[place];
+        // A key with a short history is checked quickly, however many of its writes time out.
+        if group.operations == OPERATIONS_PER_KEY {
+            *group = Group {
+                key: self.keys,
+                ..Group::default()
+            };
+            self.keys += 1;
+        }
+        group.operations += 1;
+        let key = group.key;
+        let is_whole = (place + 1) * size <= self.workers;
+        let reads = if is_whole {
+            worker % size < self.nodes
+        } else {
+            random.random()
+        };
+        let [any, value] = [(); 2].map(|()| random.random_range(0..VALUES));
+        // Some expect what was seen last, so that one succeeds even in a short test.
+        let from = group.seen.filter(|_| random.random()).unwrap_or(any);
+        Step::Send(match random.random_range(0..3) {
+            _ if reads => json!({ "key": key, "type": "read" }),
+            0 => json!({ "key": key, "value": value, "type": "write" }),
+            _ => json!({ "key": key, "from": from, "to": value, "type": "cas" }),
+        })
+    }
+
+    fn hear(
+        &mut self,
+        history: &[Operation],
+        answer: &Answer<'_>,
+    ) -> Result<Option<Json>, Failure> {
+        let Operation {
+            request, worker, ..
+        } = &history[answer.id];
+        let mut value = request.get("to").unwrap_or(&request["value"]);
+        if history[answer.id].kind() == "read" {
+            value = answer.field(
+                "value",
+                "the key's value; for a key without one, the error 20",
+                Some,
+            )?;
+            let number = value.as_i64().filter(|number| (0..VALUES).contains(number));
+            if number.is_none() && !value.is_null() {
+                let end = meant(value, |number| number < VALUES as u64);
+                return Err(
+                    answer.wrong(format!("It returned {value}, which no client wrote{end}"))
+                );
+            }
+            self.results
+                .insert(answer.id, number.map_or(Value::Nil, Value::Integer));
+        }
+        self.groups[worker / (2 * self.nodes)].seen = value.as_i64();
+        Ok(None)
+    }
+
+    fn judge(&self, history: &[Operation]) -> Finding {
+        let mut keys = BTreeMap::<_, Vec<_>>::new();
+        for (id, operation) in history.iter().enumerate() {
+            if let Some((key, recorded)) = operation.request["key"]
+                .as_u64()
+                .zip(self.recorded(id, operation))
+            {
+                keys.entry(key).or_default().push(recorded);
+            }
+        }
+        let mut finding = Finding::Right;
+        for (key, operations) in keys {
+            match verdict(&operations, &Value::Nil) {
+                Verdict::True => {}
+                Verdict::False => return Finding::Wrong(explain(key, operations, history)),
+                Verdict::Unknown(doubt) => {
+                    finding = Finding::Unknown(format!("The key {key} was not judged: {doubt}."))
+                }
+            }
+        }
+        finding
+    }
+
+    fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
+    fn patience(&self) -> Duration {
+        self.timeout.max(ELECTED_WITHIN)
+    }
+}
+
+fn verdict(operations: &[Recorded], initial: &Value) -> Verdict {
+    let model =
+        Model::new("cas-register", Some(initial.clone())).expect("a register holds any value");
+    let recording = Recording {
+        operations: operations.to_vec(),
+        times: Times::Order,
+    };
+    let mut looks = 0..LOOKS;
+    let mut is_over = || looks.next().is_none();
+    let report = check(&recording, &model, &mut Budget::new(MEMORY, &mut is_over));
+    report.expect("the model has all three functions").valid
+}
+
+/// Finds a few operations of a key that no order explains, whatever the others did.
+fn explain(key: u64, all: Vec<Recorded>, history: &[Operation]) -> Failure {
+    // What a history shows between two moments. An operation that reaches beyond them may have taken effect outside.
+    let between = |from: u64, until: u64| -> Vec<Recorded> {
+        let inside = all.iter().filter(|it| it.end >= from && it.start <= until);
+        let cut = inside.filter_map(|it| match it.start >= from && it.end <= until {
+            true => Some(it.clone()),
+            false => (!is_read(it)).then(|| Recorded {
+                end: u64::MAX,
+                outcome: Outcome::Unknown,
+                ..it.clone()
+            }),
+        });
+        cut.collect()
+    };
+    let is_wrong = |operations: &[Recorded], from: u64| {
+        let earlier = all.iter().filter(|it| it.start < from);
+        let values: BTreeSet<_> = earlier.filter_map(written).chain([&Value::Nil]).collect();
+        values
+            .into_iter()
+            .all(|initial| verdict(operations, initial) == Verdict::False)
+    };
+    let mut ends: Vec<_> = all.iter().map(|it| it.end).collect();
+    ends.sort_unstable();
+    let until = ends[ends
+        .partition_point(|end| !is_wrong(&between(0, *end), 0))
+        .min(ends.len() - 1)];
+    let mut starts = all
+        .iter()
+        .rev()
+        .map(|it| it.start)
+        .filter(|start| *start < until);
+    let from = starts
+        .find(|from| is_wrong(&between(*from, until), *from))
+        .unwrap_or(0);
+    let mut left = between(from, until);
+    for place in (0..left.len()).rev() {
+        let without = [&left[..place], &left[place + 1..]].concat();
+        if is_read(&left[place]) && is_wrong(&without, from) {
+            left = without;
+        }
+    }
+    let sought: BTreeSet<_> = left
+        .iter()
+        .filter(|it| it.outcome == Outcome::Ok)
+        .filter_map(expected)
+        .collect();
+    let matters = |it: &&Recorded| {
+        it.outcome == Outcome::Ok || written(it).is_some_and(|value| sought.contains(value))
+    };
+    let shown = left.iter().filter(matters).map(|it| it.line as usize);
+    // A write that was refused explains the last result if it took effect anyway.
+    let last = all.iter().find(|it| it.end == until).and_then(expected);
+    let refused = history.iter().rposition(|it| {
+        let value = it
+            .request
+            .get("to")
+            .unwrap_or(&it.request["value"])
+            .as_i64()
+            .map(Value::Integer);
+        it.outcome == Outcome::Failed
+            && it.request["key"] == key
+            && (from..until).contains(&it.end.order)
+            && value.is_some()
+            && value.as_ref() == last
+    });
+    let more = refused.map_or_else(String::new, |id| {
+        format!(
+            " {} would, but its error says that it certainly had no effect.",
+            history[id].name
+        )
+    });
+    let is_first = all
+        .iter()
+        .all(|it| it.start >= from || written(it).is_none());
+    let first = if is_first {
+        " It had no value before them."
+    } else {
+        ""
+    };
+    let sentence = format!(
+        "No order of these operations on the key {key} explains their results.{first}{more}"
+    );
+    Failure::new(sentence, shown.chain(refused))
+}
+
+const fn is_read(operation: &Recorded) -> bool {
+    matches!(operation.call, Call::Read(_))
+}
+
+const fn written(operation: &Recorded) -> Option<&Value> {
+    match &operation.call {
+        Call::Write(value) | Call::Cas(_, value) => Some(value),
+        Call::Read(_) | Call::Append(_) | Call::Add(_) => None,
+    }
+}
+
+/// What the register must have held for an operation to succeed.
+const fn expected(operation: &Recorded) -> Option<&Value> {
+    match &operation.call {
+        Call::Read(value) => value.as_ref(),
+        Call::Cas(from, _) => Some(from),
+        Call::Write(_) | Call::Append(_) | Call::Add(_) => None,
+    }
+}
+
+const VALUES: i64 = 5;
+const OPERATIONS_PER_KEY: u32 = 100;
+const ELECTED_WITHIN: Duration = Duration::from_secs(10);
+/// The limits of one search. It looks at them about once a millisecond.
+const LOOKS: u32 = 10_000;
+const MEMORY: usize = 1 << 30;
+
+#[cfg(test)]
+mod tests {
+    use super::super::script::{Line, play, shown};
+    use super::*;
+
+    fn write(at: u64, value: i64, answer: Json) -> Line {
+        (
+            0,
+            (at, at + 1),
+            json!({ "type": "write", "key": 0, "value": value }),
+            answer,
+        )
+    }
+
+    fn read(at: u64, answer: Json) -> Line {
+        (1, (at, at + 1), json!({ "type": "read", "key": 0 }), answer)
+    }
+
+    fn judge(last: Vec<Line>) -> Finding {
+        let first = vec![
+            read(0, json!(20)),
+            write(2, 1, json!({})),
+            read(4, json!({ "value": 1 })),
+            write(6, 2, json!({})),
+        ];
+        play(
+            &mut Registers::new(&Settings::example()),
+            [first, last].concat(),
+        )
+        .1
+    }
+
+    /// If this fails, a wrong history passes, or its evidence is long or proves nothing.
+    #[test]
+    fn the_evidence_is_the_wrong_result_and_the_write_that_rules_it_out() {
+        let cas = |from: i64| {
+            (
+                0,
+                (8, 9),
+                json!({ "type": "cas", "key": 0, "from": from, "to": 3 }),
+                json!({}),
+            )
+        };
+        let returns = |at, value: i64| read(at, json!({ "value": value }));
+        assert_eq!(judge(vec![cas(2), returns(10, 3)]), Finding::Right);
+        assert_eq!(
+            judge(vec![
+                write(8, 4, Json::Null),
+                returns(10, 2),
+                returns(12, 4)
+            ]),
+            Finding::Right
+        );
+        assert_eq!(
+            shown(&judge(vec![cas(1), returns(10, 3)]), "No order"),
+            [3, 4]
+        );
+        assert_eq!(
+            shown(
+                &judge(vec![returns(8, 2), returns(10, 1), returns(12, 1)]),
+                "No order"
+            ),
+            [4, 5]
+        );
+        assert_eq!(shown(&judge(vec![read(8, json!(20))]), "No order"), [3, 4]);
+        assert_eq!(
+            shown(
+                &judge(vec![write(8, 4, json!(11)), returns(10, 4)]),
+                "c0.8 would"
+            ),
+            [3, 4, 5]
+        );
+    }
+}

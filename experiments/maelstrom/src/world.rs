@@ -1,0 +1,449 @@
+//! Runs a test: starts the nodes, and carries messages between them, the services and the clients, in real or in virtual time.
+
+use crate::clients::{Alarm, Clients, Want};
+use crate::history::Operation;
+use crate::network::{Network, Partition};
+use crate::settings::Settings;
+use crate::workload::Entry;
+use anyhow::{anyhow, ensure};
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Value, json};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+use tidemark_harness::backend::Progress;
+use tidemark_harness::queue::Queue;
+use tidemark_proto::clock::Clock;
+use tidemark_proto::id::NodeId;
+use tidemark_proto::span::Span;
+use tidemark_real::programs::journal::{self, Journal, ms};
+use tidemark_real::programs::message::{Message, SIMULATOR, clipped, misaddressed, text};
+use tidemark_real::programs::mistakes::{hints_at_silence, silent, silent_at_init};
+use tidemark_real::programs::services::{SERVICES, Services};
+use tidemark_real::programs::{Command, Heard, IDLE_WITHIN, NO_LOCKSTEP, Program, Time, not_idle};
+use tidemark_report::report::exchange::clock;
+use tidemark_stats::spread::Distribution;
+use tidemark_support::exit::{Class, Classed as _};
+use tidemark_support::terminal::escaped;
+
+pub(crate) struct World<'a> {
+    settings: &'a Settings,
+    /// `None` in virtual time.
+    clock: Option<Clock>,
+    now: Duration,
+    queue: Queue<Happening>,
+    nodes: Vec<Node>,
+    places: BTreeMap<&'a str, usize>,
+    heard: Receiver<Heard>,
+    services: Services,
+    network: Network,
+    clients: Clients<'a>,
+    journal: Journal,
+    traffic: Traffic,
+    /// Whether a node has said that it can run in the simulator.
+    pub(crate) has_lockstep: bool,
+    /// Whether no node has printed anything, and the user has not heard of that.
+    needs_hint: bool,
+    is_over: bool,
+}
+
+/// What a test leaves behind.
+pub(crate) struct Ended<'a> {
+    pub(crate) clients: Clients<'a>,
+    pub(crate) partitions: Vec<Partition>,
+    pub(crate) traffic: Traffic,
+}
+
+#[derive(Default)]
+pub(crate) struct Traffic {
+    /// The number of all messages.
+    all: u64,
+    /// The number of those whose `src` and `dest` are no clients.
+    pub(crate) between_servers: u64,
+    /// The bytes of the messages on their way.
+    bytes: usize,
+    /// How much later than planned messages were delivered.
+    pub(crate) lateness: Distribution,
+}
+
+struct Node {
+    program: Program,
+    /// Whether it has worked off all messages.
+    is_idle: bool,
+    /// When it wants to be woken.
+    alarm: Option<Duration>,
+}
+
+enum Happening {
+    Deliver(Letter),
+    Wake(usize),
+    Clients(Alarm),
+}
+
+/// A message for a node or a service.
+struct Letter {
+    id: u64,
+    src: String,
+    dest: String,
+    body: Box<RawValue>,
+}
+
+impl<'a> World<'a> {
+    /// Starts the nodes. Their logs and the journal go into `folder`.
+    pub(crate) fn start(
+        (workload, settings): (&Entry, &'a Settings),
+        command: &Command,
+        time: Time,
+        folder: &Path,
+    ) -> anyhow::Result<Self> {
+        let (hear, heard) = channel();
+        let start = |(place, name): (usize, &String)| {
+            let log = folder.join(format!("{name}.log"));
+            let program = Program::start(command, (id_of(place), 1), log, hear.clone())?;
+            anyhow::Ok(Node {
+                program,
+                is_idle: true,
+                alarm: None,
+            })
+        };
+        let nodes = settings.nodes.iter().enumerate().map(start);
+        let nodes = nodes.collect::<Result<_, _>>()?;
+        let more = match time {
+            Time::Real => Value::Null,
+            Time::Virtual => json!({ "lockstep": true, "seed": settings.seed }),
+        };
+        Ok(Self {
+            settings,
+            clock: (time == Time::Real).then(Clock::start),
+            now: Duration::ZERO,
+            queue: Queue::default(),
+            nodes,
+            places: settings.nodes.iter().map(String::as_str).zip(0..).collect(),
+            heard,
+            services: Services::new(settings.seed),
+            network: Network::new(settings),
+            clients: Clients::new(settings, (workload.build)(settings), Duration::ZERO, &more),
+            journal: Journal::create(folder)?,
+            traffic: Traffic::default(),
+            has_lockstep: false,
+            needs_hint: true,
+            is_over: false,
+        })
+    }
+
+    /// Goes on for a moment. Returns `false` once the test is over.
+    pub(crate) fn step(&mut self, progress: &Progress) -> anyhow::Result<bool> {
+        if progress.is_stopped() {
+            return Err(anyhow!("interrupted")).class(Class::Interrupted);
+        }
+        self.satisfy()?;
+        let due = self.queue.next_due().unwrap_or(Duration::MAX);
+        match self.clock {
+            _ if self.is_over || self.clients.failure.is_some() => return Ok(false),
+            Some(clock) => {
+                let left = due.saturating_sub(clock.elapsed());
+                let heard = self.heard.recv_timeout(left.min(LOOK_EVERY));
+                self.now = clock.elapsed();
+                self.needs_hint = self.needs_hint
+                    && heard.is_err()
+                    && !hints_at_silence(self.now, self.settings.init_timeout);
+                if let Ok(heard) = heard {
+                    self.take(heard)?;
+                }
+            }
+            None => self.now = due,
+        }
+        self.clients.suspicions.judge(self.now)?;
+        if self.queue.next_due().is_some_and(|due| due <= self.now)
+            && self.clients.failure.is_none()
+            && let Some((due, happening)) = self.queue.pop()
+        {
+            match happening {
+                Happening::Deliver(letter) => self.deliver(due, letter)?,
+                Happening::Wake(node) => {
+                    // An alarm that was set again comes later.
+                    if self.nodes[node]
+                        .alarm
+                        .take_if(|alarm| *alarm <= due)
+                        .is_some()
+                    {
+                        self.hand(
+                            node,
+                            0,
+                            SIMULATOR,
+                            &to_raw_value(&json!({ "type": "wake" }))?,
+                        )?;
+                    }
+                }
+                Happening::Clients(alarm) => self.clients.ring(self.now, due, alarm),
+            }
+        }
+        Ok(true)
+    }
+
+    /// Ends the nodes, and closes the journal.
+    pub(crate) fn end(self) -> anyhow::Result<Ended<'a>> {
+        self.journal.close()?;
+        Ok(Ended {
+            clients: self.clients,
+            partitions: self.network.partitions,
+            traffic: self.traffic,
+        })
+    }
+
+    fn satisfy(&mut self) -> anyhow::Result<()> {
+        for want in std::mem::take(&mut self.clients.wants) {
+            match want {
+                Want::Send { client, operation } => {
+                    let Operation {
+                        name,
+                        node,
+                        request,
+                        ..
+                    } = &self.clients.history[operation];
+                    let message = Message {
+                        src: None,
+                        dest: self.settings.nodes[*node].clone(),
+                        body: to_raw_value(request)?,
+                    };
+                    self.post(&format!("c{client}"), message, Some(name.clone()))?;
+                }
+                Want::Alarm(at, alarm) => {
+                    self.queue.push(at.min(LATEST), Happening::Clients(alarm))
+                }
+                Want::Begin => self.network.begin(self.now, self.settings),
+                Want::Heal => self.network.heal(self.now),
+                Want::Silence(operation) => return Err(self.silence(operation)),
+                Want::End => self.is_over = true,
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes a line that a node has printed.
+    fn take(&mut self, heard: Heard) -> anyhow::Result<()> {
+        let place = usize::from(heard.node.number()) - 1;
+        let (name, node) = (&self.settings.nodes[place], &mut self.nodes[place]);
+        let line = heard.line.ok_or_else(|| node.program.ended(name))?;
+        let Some(message) = Message::read(name, &line)? else {
+            return Ok(());
+        };
+        let dest = message.dest.as_str();
+        if dest == SIMULATOR {
+            (node.is_idle, self.has_lockstep) = (true, true);
+            if let Some(wake) = message.fields()["wake"].as_f64() {
+                let wake = Duration::try_from_secs_f64(wake).unwrap_or_default();
+                let wake = wake.max(self.now + HOP).min(LATEST);
+                node.alarm = Some(wake);
+                self.queue.push(wake, Happening::Wake(place));
+            }
+            return Ok(());
+        }
+        if let Some(client) = self.clients.find(dest) {
+            self.has_lockstep |= client < self.nodes.len() && message.fields()["lockstep"] == true;
+            let answered = self
+                .clients
+                .hear(self.now, (name, client), (&message, &line))?;
+            let operation = answered.map(|it| self.clients.history[it].name.clone());
+            self.traffic.all += 1;
+            self.keep(name, &message, Some(Duration::ZERO), operation)?;
+            return self.satisfy();
+        }
+        if !self.places.contains_key(dest) && !SERVICES.contains(&dest) {
+            return Err(misaddressed(name, &line, dest, &self.settings.nodes));
+        }
+        let src = message.src.as_deref().unwrap_or(name);
+        ensure!(
+            self.places.contains_key(src) || self.clients.find(src).is_some(),
+            "{name} sent a message as {src:?}: {}\nExpected \"src\": \"{name}\", the \"node_id\" of \"init\".",
+            clipped(&line)
+        );
+        if dest == name {
+            self.clients
+                .suspect(self.now, name, (dest, &message.fields()), &line);
+        }
+        // A read from a weak service moves its reader on, and could hide that the final read is stale.
+        self.clients.may_probe &= !SERVICES[1..].contains(&dest);
+        self.post(name, message, None)
+    }
+
+    /// Sends a message to a node or a service.
+    fn post(
+        &mut self,
+        from: &str,
+        message: Message,
+        operation: Option<String>,
+    ) -> anyhow::Result<()> {
+        let src = message.src.as_deref().unwrap_or(from);
+        let is_of_client = self.clients.find(src).is_some();
+        let ends = self
+            .places
+            .get(src)
+            .zip(self.places.get(message.dest.as_str()));
+        let delay = match ends {
+            Some((src, dest)) if self.network.is_cut(self.now, *src, *dest) => None,
+            _ if is_of_client => Some(Duration::ZERO),
+            _ => Some(self.network.delay()),
+        };
+        let delay = delay.map(|delay| self.clock.map_or(delay.max(HOP), |_| delay));
+        self.keep(from, &message, delay, operation)?;
+        let id = self.traffic.all;
+        self.traffic.all += 1;
+        self.traffic.between_servers += u64::from(!is_of_client);
+        if let Some(delay) = delay {
+            let letter = Letter {
+                id,
+                src: src.to_owned(),
+                dest: message.dest,
+                body: message.body,
+            };
+            self.traffic.bytes += letter.bytes();
+            self.queue
+                .push(self.now + delay, Happening::Deliver(letter));
+        }
+        Ok(())
+    }
+
+    fn keep(
+        &mut self,
+        from: &str,
+        message: &Message,
+        delay: Option<Duration>,
+        operation: Option<String>,
+    ) -> anyhow::Result<()> {
+        if self.settings.shows_messages {
+            let (body, fate) = (
+                escaped(message.body.get()),
+                if delay.is_some() { "" } else { " (lost)" },
+            );
+            eprintln!(
+                "{} {from} → {}: {body}{fate}",
+                clock(self.now),
+                message.dest
+            );
+        }
+        self.journal.write(&journal::Entry {
+            sent_ms: ms(self.now),
+            arrives_ms: delay.map(|delay| ms(self.now + delay)),
+            from: from.into(),
+            dest: message.dest.as_str().into(),
+            operation,
+            body: Cow::Borrowed(&message.body),
+        })
+    }
+
+    fn deliver(&mut self, due: Duration, letter: Letter) -> anyhow::Result<()> {
+        self.traffic.lateness.add_time(self.now - due);
+        self.traffic.bytes -= letter.bytes();
+        let Letter {
+            id,
+            src,
+            dest,
+            body,
+        } = letter;
+        if let Some(&node) = self.places.get(dest.as_str()) {
+            let waiting = self.traffic.bytes + self.nodes[node].program.unread() * self.nodes.len();
+            ensure!(
+                waiting < MOST_BYTES,
+                "the nodes send more messages than they read; one from {src} to {dest} is {}\nDoes a node pass on a message that it has seen before, or answer an answer?",
+                clipped(body.get())
+            );
+            return self.hand(node, id, &src, &body);
+        }
+        let request = serde_json::from_str(body.get()).unwrap_or_default();
+        let answer = Message {
+            src: None,
+            body: to_raw_value(&self.services.answer(&dest, &src, &request))?,
+            dest: src,
+        };
+        match self.clients.find(&answer.dest) {
+            // A node has forwarded the request of a client.
+            Some(client) => {
+                let answered =
+                    self.clients
+                        .hear(self.now, (&dest, client), (&answer, answer.body.get()))?;
+                let operation = answered.map(|it| self.clients.history[it].name.clone());
+                self.keep(&dest, &answer, Some(Duration::ZERO), operation)
+            }
+            None => self.post(&dest, answer, None),
+        }
+    }
+
+    /// Passes a message to a node. In virtual time, nothing else happens until the node is idle again.
+    fn hand(&mut self, node: usize, id: u64, src: &str, body: &RawValue) -> anyhow::Result<()> {
+        let dest = &self.settings.nodes[node];
+        let now = match self.clock {
+            Some(_) => String::new(),
+            None => format!(r#""now":{},"#, json!(self.now.as_secs_f64())),
+        };
+        let line = format!(r#"{{"id":{id},"src":"{src}","dest":"{dest}",{now}"body":{body}}}"#);
+        self.nodes[node].program.tell(line);
+        self.nodes[node].is_idle = self.clock.is_some();
+        let is_init = self.clients.history[node].end == self.clients.history[node].start;
+        while !self.nodes[node].is_idle {
+            let is_starting = is_init && !self.clients.history[node].is_ok();
+            let within = if is_starting {
+                self.settings.init_timeout
+            } else {
+                IDLE_WITHIN
+            };
+            match self.heard.recv_timeout(within) {
+                Ok(heard) => self.take(heard)?,
+                Err(_) if is_starting => return Err(self.silence(node)),
+                Err(_) if !self.has_lockstep => return Err(anyhow!(NO_LOCKSTEP)),
+                Err(_) => {
+                    let body = serde_json::from_str(body.get()).unwrap_or_default();
+                    return Err(not_idle(
+                        dest,
+                        Some(text(&body, "type")),
+                        &self.nodes[node].program,
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The error for a node that does not answer requests like this one.
+    fn silence(&mut self, operation: usize) -> anyhow::Error {
+        let operation = &self.clients.history[operation];
+        let (name, kind) = (&self.settings.nodes[operation.node], operation.kind());
+        let program = (
+            id_of(operation.node),
+            &mut self.nodes[operation.node].program,
+        );
+        if kind == "init" {
+            return silent_at_init(name, self.settings.init_timeout, program, &self.heard);
+        }
+        let what = format!(
+            "any {kind:?} within {}",
+            Span(self.clients.workload.timeout())
+        );
+        let advice = format!(
+            "Expected \"{kind}_ok\" in reply to {}",
+            clipped(&operation.request.to_string())
+        );
+        silent(name, (kind, &what), &advice, program, &self.heard)
+    }
+}
+
+impl Letter {
+    fn bytes(&self) -> usize {
+        size_of::<Self>() + self.src.len() + self.dest.len() + self.body.get().len()
+    }
+}
+
+/// What the node at a place is called where nodes have numbers, which begin at 1.
+const fn id_of(place: usize) -> NodeId {
+    NodeId::node(place as u16 + 1)
+}
+
+/// The least time that a message takes in virtual time. Without it, no two operations would overlap.
+const HOP: Duration = Duration::from_micros(200);
+/// Later than any test ends.
+const LATEST: Duration = Duration::from_secs(1 << 30);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// The limit for the messages that are on their way or wait for a node.
+const MOST_BYTES: usize = 1 << 30;

@@ -1,0 +1,98 @@
+//! Runs a program under all conditions of a test, side by side.
+
+use super::ran::Ran;
+use super::{Reach, Trial};
+use anyhow::{anyhow, bail};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::thread;
+use std::time::Duration;
+use tidemark_harness::backend::{Progress, Run, jobs};
+use tidemark_maelstrom::test::with_logs;
+use tidemark_plan::plan::Cell;
+use tidemark_proto::event::Milestone;
+use tidemark_real::programs::{self, Time};
+use tidemark_results::record::Folder;
+use tidemark_support::exit::{Class, Classed as _};
+
+impl Trial {
+    /// Returns a run for each cell. The first error ends all of them.
+    pub(super) fn run_all(
+        &self,
+        cells: &[Cell],
+        (time, seed): (Time, u64),
+        reach: &Reach,
+        progress: &Progress,
+    ) -> anyhow::Result<Vec<Ran>> {
+        // In real time, nodes mostly wait.
+        let jobs = match time {
+            Time::Virtual => jobs("sim", reach.jobs),
+            Time::Real => reach.jobs.map_or(cells.len(), usize::from),
+        };
+        let (own, next, (done, results)) = (
+            Arc::new(Progress::default()),
+            AtomicUsize::new(0),
+            channel(),
+        );
+        let (mut runs, mut first_error) = (Vec::new(), None);
+        thread::scope(|scope| {
+            for done in vec![done; jobs.min(cells.len())] {
+                let (own, next) = (&own, &next);
+                scope.spawn(move || {
+                    while let place = next.fetch_add(1, Ordering::Relaxed)
+                        && let Some(cell) = cells.get(place).filter(|_| !own.is_stopped())
+                    {
+                        let ran = self.run_one(cell, (time, seed), reach, own);
+                        done.send((place, ran)).expect("the results are awaited");
+                    }
+                });
+            }
+            loop {
+                match results.recv_timeout(LOOK_EVERY) {
+                    Ok((place, Ok(ran))) => runs.push((place, ran)),
+                    Ok((_, Err(error))) => _ = first_error.get_or_insert(error),
+                    Err(RecvTimeoutError::Timeout) => {}
+                    Err(RecvTimeoutError::Disconnected) => break,
+                }
+                if progress.is_stopped() || first_error.is_some() {
+                    own.stop();
+                }
+            }
+        });
+        if progress.is_stopped() {
+            return Err(anyhow!("interrupted")).class(Class::Interrupted);
+        }
+        runs.sort_by_key(|(place, _)| *place);
+        first_error.map_or_else(|| Ok(runs.into_iter().map(|(_, ran)| ran).collect()), Err)
+    }
+
+    fn run_one(
+        &self,
+        cell: &Cell,
+        (time, seed): (Time, u64),
+        reach: &Reach,
+        progress: &Arc<Progress>,
+    ) -> anyhow::Result<Ran> {
+        let (plan, name) = (cell.seeded(seed), format!("test-{}", cell.slug));
+        let (folder, record) = Folder::create(
+            &self.out,
+            &name,
+            super::backend_of(time),
+            &plan,
+            Vec::new(),
+            self.replay(seed, reach),
+        )?;
+        let run = Run {
+            plan: plan.scaled(),
+            progress: Arc::clone(progress),
+        };
+        let ended = programs::test(&run, &folder, (&self.command, time), reach.init_timeout);
+        if ended.map_err(|error| with_logs(error, folder.path()))? != Milestone::Ended {
+            bail!("the run did not complete");
+        }
+        Ran::new(folder, record)
+    }
+}
+
+const LOOK_EVERY: Duration = Duration::from_millis(50);

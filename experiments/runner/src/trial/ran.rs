@@ -1,0 +1,162 @@
+//! A run of a test with all that promises are judged by, and the evidence that it gives.
+
+use super::promise::Shown;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_checker::recording::{Call, Recorded, Recording};
+use tidemark_harness::run_dir::RunRecord;
+use tidemark_history::history::Events;
+use tidemark_maelstrom::evidence::Evidence;
+use tidemark_metrics::figures::Figures;
+use tidemark_proto::event::{Event, FaultSpan, MachineChange};
+use tidemark_proto::id::{NodeId, OperationId};
+use tidemark_results::record::Folder;
+use tidemark_stats::words::seconds;
+
+pub(super) struct Ran {
+    pub(super) folder: Folder,
+    pub(super) record: RunRecord,
+    pub(super) figures: Figures,
+    pub(super) recording: Recording,
+    /// The node that each operation was sent to, by its name.
+    asked: BTreeMap<String, NodeId>,
+    /// For each key, the write that each node returned at the end: [`OperationId::NONE`] if it gave no answer.
+    pub(super) held: BTreeMap<String, BTreeMap<NodeId, Option<OperationId>>>,
+    pub(super) crashes: Vec<Crash>,
+    /// The faults of the network.
+    faults: Vec<FaultSpan>,
+}
+
+pub(super) struct Crash {
+    node: NodeId,
+    pub(super) at: Duration,
+    /// When it was started again, and whether its folder was empty.
+    back: Option<(Duration, bool)>,
+}
+
+impl Ran {
+    pub(super) fn new(folder: Folder, record: RunRecord) -> anyhow::Result<Self> {
+        let mut ran = Self {
+            figures: folder.analyse(&record)?.0,
+            recording: folder.recording(&record)?,
+            asked: BTreeMap::new(),
+            held: BTreeMap::new(),
+            crashes: Vec::new(),
+            faults: Vec::new(),
+            folder,
+            record,
+        };
+        for event in Events::new(ran.folder.history(&ran.record)?)? {
+            match event? {
+                Event::Returned(it) => _ = ran.asked.insert(it.id.to_string(), it.asked),
+                Event::Stored(it) => {
+                    let nodes = ran
+                        .held
+                        .entry(String::from_utf8_lossy(&it.key).into())
+                        .or_default();
+                    nodes.insert(it.node, it.versions.first().copied());
+                }
+                Event::Fault(span) if span.kind != "crash" => ran.faults.push(*span),
+                Event::Machine { at, node, change } if change.is_death() => {
+                    ran.crashes.push(Crash {
+                        node,
+                        at,
+                        back: None,
+                    })
+                }
+                Event::Machine { at, node, change } => {
+                    if let Some(crash) = ran.crashes.iter_mut().rfind(|it| it.node == node) {
+                        crash.back = Some((at, change == MachineChange::RestartedEmpty));
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(ran)
+    }
+
+    pub(super) fn named(&self, name: &str) -> Option<&Recorded> {
+        self.recording
+            .operations
+            .iter()
+            .find(|it| it.name.as_deref() == Some(name))
+    }
+
+    pub(super) fn asked(&self, operation: &Recorded) -> Option<NodeId> {
+        self.asked.get(operation.name.as_deref()?).copied()
+    }
+
+    /// The write whose value an operation wrote or returned.
+    pub(super) fn write_behind<'a>(&'a self, operation: &'a Recorded) -> Option<&'a Recorded> {
+        let Call::Read(value) = &operation.call else {
+            return Some(operation);
+        };
+        let mut all = self.recording.operations.iter();
+        all.find(|it| {
+            it.key == operation.key
+                && matches!(&it.call, Call::Write(written) if Some(written) == value.as_ref())
+        })
+    }
+
+    /// Looks up what the nodes saw of these operations, and the faults meanwhile.
+    pub(super) fn evidence(&self, shown: Shown) -> anyhow::Result<Evidence> {
+        let mut evidence =
+            Evidence::gather(self.folder.path(), shown.sentence, &shown.operations, None)?;
+        let (from, until) = (
+            evidence.span.0,
+            if shown.is_of_end {
+                Duration::MAX
+            } else {
+                evidence.span.1
+            },
+        );
+        let at = |time: Duration| seconds(time.as_secs_f64());
+        for fault in self
+            .faults
+            .iter()
+            .filter(|it| it.from <= until && from < it.until)
+        {
+            evidence.faults.push(format!(
+                "From {} to {}: {}.",
+                at(fault.from),
+                at(fault.until),
+                fault.name
+            ));
+        }
+        // What a crash has erased can show much later.
+        let before = self
+            .crashes
+            .iter()
+            .rfind(|it| it.at <= until)
+            .map(|last| last.at.min(from));
+        for Crash {
+            node,
+            at: down,
+            back,
+        } in self
+            .crashes
+            .iter()
+            .filter(|it| before.is_some_and(|from| (from..=until).contains(&it.at)))
+        {
+            let folder = back.map(|(_, is_empty)| {
+                if is_empty {
+                    " and came back with an empty folder"
+                } else {
+                    " and came back with its folder"
+                }
+            });
+            evidence.faults.push(format!(
+                "{node} crashed at {}{}.",
+                at(*down),
+                folder.unwrap_or_default()
+            ));
+            evidence
+                .marks
+                .push((*down, node.to_string(), "crashes".to_owned()));
+            evidence
+                .marks
+                .extend(back.map(|(at, _)| (at, node.to_string(), "starts again".to_owned())));
+        }
+        Ok(evidence)
+    }
+}

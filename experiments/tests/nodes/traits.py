@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""A store whose first node holds everything in memory: traits.py TRAIT...
+
+Each trait is a habit or a mistake of real nodes. The trait "lockstep" lets it run in the
+simulator.
+"""
+
+import json
+import struct
+import sys
+import threading
+import time
+
+traits = set(sys.argv[1:])
+values, printing, served = {}, threading.Lock(), 0
+
+
+def send(src, dest, body):
+    indent = 2 if "pretty" in traits else None
+    line = json.dumps({"src": src, "dest": dest, "body": body}, indent=indent)
+    end = "\n\n" if "blank-lines" in traits else "\n"
+    with printing:
+        print(line, end=end, flush="no-flush" not in traits)
+
+
+def answer(request, **body):
+    is_init = request["body"]["type"] == "init"
+    field = "inReplyTo" if "no-in-reply-to" in traits and not is_init else "in_reply_to"
+    body[field] = request["body"]["msg_id"]
+    if "wrong-in-reply-to" in traits and not is_init:
+        body[field] += 1000
+    me = request["dest"]
+    dest = me if "wrong-recipient" in traits and not is_init else request["src"]
+    if "slow-answers" in traits:
+        threading.Timer(0.1, send, [me, dest, body]).start()
+    else:
+        send(me, dest, body)
+
+
+def start(request):
+    me, nodes = request["dest"], request["body"]["node_ids"]
+    if "slow-start" in traits:
+        time.sleep(1.5)
+    if "debug-print" in traits:
+        print("got init", flush=True)
+    if "init-error" in traits:
+        answer(request, type="error", code=13, text="config.json is missing")
+        return None
+    if "needs-peers" in traits:
+        assert len(nodes) > 1
+    if "service-at-init" in traits:
+        send(me, "seq-kv", {"type": "write", "key": "k", "value": 0, "msg_id": 1})
+        while json.loads(sys.stdin.readline())["src"] != "seq-kv":
+            pass
+    if "unknown-service" in traits:
+        send(me, "lin-tso", {"type": "ts", "msg_id": 1})
+    answer(request, type="init_ok")
+    if "no-type" in traits:
+        for node in nodes:
+            send(me, node, {"kind": "hello"})
+    return "n0" if "leader-n0" in traits else nodes[0]
+
+
+def serve(request):
+    global served
+    body, served = request["body"], served + 1
+    kind, key = body["type"], body.get("key")
+    if "dies" in traits:
+        raise KeyError("oops")
+    if "almost-dead" in traits and served > 300:
+        answer(request, type="error", code=11)
+    elif "other-workload" in traits and kind != "read":
+        answer(request, type="error", code=10, text=f"unknown request {kind}")
+    elif "other-workload" in traits:
+        answer(request, type="read_ok", messages=[])
+    elif "wrong-type" in traits:
+        answer(request, type=kind)
+    elif kind == "write":
+        values[key] = str(body["value"]) if "strings" in traits else body["value"]
+        if "refuses-but-writes" in traits and body["value"] % 3 == 0:
+            answer(request, type="error", code=11)
+        else:
+            answer(request, type="write_ok")
+    elif key not in values:
+        answer(request, type="error", code=20)
+    elif kind == "read":
+        answer(request, type="read_ok", value=values[key])
+    elif values[key] == body["from"] or "wrong-cas" in traits:
+        values[key] = body["to"]
+        answer(request, type="cas_ok")
+    else:
+        answer(request, type="error", code=22)
+
+
+for line in sys.stdin:
+    message = json.loads(line)
+    if "echoes" in traits:
+        print(line, end="", file=sys.stderr, flush=True)
+    if "strict-fields" in traits:
+        assert set(message) <= {"id", "src", "dest", "body"}
+    if "int32" in traits:
+        struct.pack("i", message["body"].get("msg_id", 0))
+    if message["body"].get("type") == "init":
+        leader = start(message)
+    elif "deaf" in traits or "type" not in message["body"]:
+        pass
+    elif message["dest"] != leader:
+        send(message["src"], leader, message["body"])
+    else:
+        serve(message)
+    if "lockstep" in traits:
+        send(message["dest"], "tidemark", {"type": "idle"})

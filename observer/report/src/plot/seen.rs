@@ -1,0 +1,27 @@
+//! How likely a read of a set or a counter has a write, by the age of that write.
+
+use super::axis::{linear, logarithmic};
+use super::sheet::{SERIES, Sheet};
+
+pub(super) fn draw(sheet: &mut Sheet, curve: &[(f64, f64)]) {
+    let ages = curve.iter().map(|(ms, _)| ms.max(YOUNGEST_MS));
+    let (youngest, oldest) = (
+        ages.clone().fold(f64::MAX, f64::min),
+        ages.fold(0.0, f64::max),
+    );
+    let x = logarithmic(
+        youngest / 1.3,
+        oldest * 1.3,
+        "time since the write was acknowledged, ms",
+    );
+    let y = linear(0.0, 100.0, 5.0, "% of reads that had the write");
+    let frame = sheet.frame("Freshness by age of the write", (56.0, 24.0), &x, &y);
+    let at = |(ms, share): &(f64, f64)| frame.at((ms.max(YOUNGEST_MS).log10(), share * 100.0));
+    let points: Vec<_> = curve.iter().map(at).collect();
+    sheet.line(&points, SERIES[0], 2.0);
+    for point in points {
+        sheet.dot(point, SERIES[0], 2.5);
+    }
+}
+
+const YOUNGEST_MS: f64 = 0.1;
