@@ -53,6 +53,17 @@ pub(crate) fn judge(
         _ if !history.iter().any(|it| it.stage == Stage::Load) => {
             Finding::Unknown("There was no load.".to_owned())
         }
+        Some(kind)
+            if let Some(first) = of_kind(kind)
+                .next()
+                .filter(|_| of_kind(kind).all(|it| it.error.is_none())) =>
+        {
+            Finding::Unknown(format!(
+                "No {kind:?} was answered, of {}. Expected \"{kind}_ok\" in reply to {}",
+                count(of_kind(kind).count() as u64),
+                first.request
+            ))
+        }
         Some(kind) => Finding::Unknown(format!(
             "No {kind:?} succeeded, of {}. {}",
             count(of_kind(kind).count() as u64),
@@ -79,7 +90,10 @@ fn stopped(history: &[Operation], partitions: &[Partition]) -> Option<Failure> {
         let later: Vec<_> = of_kind.filter(|(id, it)| *id > last && is_calm(it)).collect();
         let asked: BTreeSet<_> = later.iter().map(|(_, it)| it.node).collect();
         let length = later.last()?.1.end.at - later[0].1.start.at;
-        (later.len() >= ENOUGH && asked == nodes && length >= Duration::from_secs(1)).then(|| {
+        // Clients that wait for their timeouts send few requests.
+        let is_silent = length >= SILENT_FOR && later.iter().all(|(_, it)| it.error.is_none());
+        let is_refusing = later.len() >= ENOUGH && length >= Duration::from_secs(1);
+        (asked == nodes && (is_silent || is_refusing)).then(|| {
             let sentence = format!(
                 "No node served a {kind:?} after {}, although {} more were sent while the network was whole. {}",
                 seconds(served.start.at.as_secs_f64()),
@@ -116,5 +130,7 @@ fn commonest<'a>(operations: impl Iterator<Item = &'a Operation>) -> String {
 const HARDLY: f64 = 0.1;
 /// The time that nodes get after a partition, for example for an election.
 const RECOVERED_AFTER: Duration = Duration::from_secs(5);
+/// Nearly two timeouts.
+const SILENT_FOR: Duration = Duration::from_secs(9);
 /// How many requests in a row show that the nodes have stopped.
 const ENOUGH: usize = 20;

@@ -36,6 +36,8 @@ pub(crate) struct Clients<'a> {
     is_behind: bool,
     /// For each type of request, how many have timed out; `None` once one was answered.
     unanswered: BTreeMap<String, Option<u32>>,
+    /// For each type of request, the nodes that have lately said that they do not know it.
+    refusals: BTreeMap<String, Vec<usize>>,
     /// Whether reads before the final ones leave the nodes as they are.
     pub(crate) may_probe: bool,
     requests: Random,
@@ -124,7 +126,8 @@ impl<'a> Clients<'a> {
             open: 0,
             is_behind: false,
             unanswered: BTreeMap::new(),
-            may_probe: true,
+            refusals: BTreeMap::new(),
+            may_probe: settings.probes,
             requests: settings.random(Purpose::Requests),
             pace: settings.random(Purpose::Pace),
         };

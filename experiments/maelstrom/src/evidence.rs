@@ -256,8 +256,8 @@ fn way(
     (first, last): (&Call, &Call),
 ) -> anyhow::Result<(Vec<Message>, Option<String>)> {
     let (source, goal, digits) = (&first.request.dest, &last.request.dest, value.to_string());
-    let (mut messages, mut links, mut arrived, mut lost) =
-        (Vec::new(), BTreeSet::new(), None, None);
+    let (mut messages, mut links) = (Vec::new(), BTreeSet::new());
+    let [mut arrived, mut late, mut lost] = [None, None, None];
     for (line, entry) in Journal::read(folder)?
         .enumerate()
         .take(last.request.line)
@@ -275,10 +275,10 @@ fn way(
             continue;
         }
         if message.dest == *goal {
-            let known = if message.arrives.is_some() {
-                &mut arrived
-            } else {
-                &mut lost
+            let known = match message.arrives {
+                Some(at) if at <= last.request.sent => &mut arrived,
+                Some(_) => &mut late,
+                None => &mut lost,
             };
             known
                 .get_or_insert_with(|| format!("from {} at {}", message.from, clock(message.sent)));
@@ -299,6 +299,9 @@ fn way(
         _ if source == goal || Journal::is_cut_short(folder) => None,
         (Some(arrived), _) => Some(format!(
             "A message with {value} in it reached {goal}, {arrived}."
+        )),
+        (None, _) if let Some(late) = late => Some(format!(
+            "A message with {value} in it was still on its way to {goal}, {late}. A longer --recovery waits for it."
         )),
         (None, Some(lost)) => Some(format!(
             "Every message to {goal} with {value} in it was lost, the first {lost}."

@@ -43,7 +43,7 @@ impl Goal {
             measured: match range.map(|range| range.map(|value| unit.shown(value))) {
                 Some([low, high]) if low == high => low,
                 Some([low, high]) => format!("between {low} and {high}"),
-                None => "not measured".to_owned(),
+                None => "not measured: the workload has no such figure, or the test gave too little for it".to_owned(),
             },
         }
     }

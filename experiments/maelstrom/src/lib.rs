@@ -19,6 +19,7 @@ mod report;
 pub mod settings;
 mod staleness;
 pub mod starter;
+mod storm;
 mod tail;
 pub mod test;
 mod verdict;

@@ -107,7 +107,14 @@ impl Tested {
         let mut text = self.outcome();
         text += &failure
             .as_ref()
-            .map_or_else(|| self.headline() + "\n", ToString::to_string);
+            .map(ToString::to_string)
+            .or_else(|| {
+                self.verdict
+                    .doubt
+                    .as_ref()
+                    .map(|doubt| format!("{doubt}\n"))
+            })
+            .unwrap_or_else(|| format!("The answers are right: {}.\n", self.about));
         if let Some(figures) = figures {
             text += "\n";
             for [name, value, about] in rows(figures) {
@@ -144,13 +151,14 @@ impl Tested {
             section.verdict {
                 p.question { "To pass: " (self.about) "." }
                 p.first { (grade.word()) }
-                p { (self.headline()) }
+                @if let Some(doubt) = &self.verdict.doubt { p { (doubt) } }
+                @if figures.is_none() { p { "The test stopped at the first wrong answer." } }
                 @for judged in goals { p { (goal(judged)) } }
             }
             @if let Some(failure) = failure { h2 { "What went wrong" } (failure.markup()) }
             @if let Some(figures) = figures {
                 h2 { "Figures" }
-                div.words { (table(["", "", ""], rows(figures).into_iter().map(|[name, value, about]| [name, about, value]))) }
+                div.words { (table(["", "value", "meaning"], rows(figures))) }
                 (figure(&plots, "freshness", "The share of reads that had a write, by the age of that write"))
             }
             @for note in notes { p.note { (note) } }
@@ -163,20 +171,9 @@ impl Tested {
         };
         document_with(
             &format!("{} · {}", self.program, self.workload),
-            &html! {},
+            &html! { style { ".words :is(th, td):last-child { text-align: left }" } },
             &body,
         )
-    }
-
-    fn headline(&self) -> String {
-        match (&self.verdict.failure, &self.verdict.doubt) {
-            (Some(_), _) if self.verdict.figures.is_none() => {
-                "The test stopped at the first wrong answer.".to_owned()
-            }
-            (Some(_), _) => "The nodes did not do what the workload requires.".to_owned(),
-            (None, Some(doubt)) => doubt.clone(),
-            (None, None) => format!("The answers are right: {}.", self.about),
-        }
     }
 
     fn place(&self) -> &'static str {

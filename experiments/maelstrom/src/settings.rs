@@ -21,6 +21,8 @@ pub struct Settings {
     pub partitions: Option<Duration>,
     /// The time between the end of the load and the final reads.
     pub recovery: Duration,
+    /// Whether nodes are read during that time.
+    pub probes: bool,
     pub init_timeout: Duration,
     /// The share of requests that must be served.
     pub availability: Option<f64>,
@@ -90,6 +92,7 @@ impl Settings {
             latency_distribution: Distribution::Constant,
             partitions: None,
             recovery: Duration::from_secs(10),
+            probes: true,
             init_timeout: Duration::from_secs(10),
             availability: None,
             topology: Topology::Grid,

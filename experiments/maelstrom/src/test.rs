@@ -55,11 +55,17 @@ impl Test<'_> {
             "{}\n\n",
             facts(self.workload.name, &self.settings)
         ))?;
-        let mut all = Vec::new();
+        let (mut all, mut errors) = (Vec::new(), Vec::new());
         for (words, command) in self.commands.iter().zip(&commands) {
             let mut time = self.time;
             for seed in self.seeds.clone() {
-                let tested = self.once((words, command), seed, &mut time, progress)?;
+                let tested = match self.once((words, command), seed, &mut time, progress) {
+                    Err(error) if Class::of(&error) == Class::Process && !is_single => {
+                        errors.push(format!("{} · seed {seed}: {error:#}", words.join(" ")));
+                        break;
+                    }
+                    tested => tested?,
+                };
                 let grade = tested.verdict.grade;
                 say(&match grade {
                     _ if is_single => tested.text(),
@@ -74,12 +80,15 @@ impl Test<'_> {
         }
         if self.json {
             print(&(serde_json::to_string_pretty(&all)? + "\n"))?;
-        } else if all.len() > 1 {
+        } else if all.len() + errors.len() > 1 && !all.is_empty() {
             say(&format!(
                 "\n{}\nreports  {}\n",
                 comparison(&all),
                 self.parent().display()
             ))?;
+        }
+        if !errors.is_empty() {
+            return Err(anyhow!(errors.join("\n\n"))).class(Class::Process);
         }
         Ok(all
             .iter()
@@ -147,9 +156,7 @@ impl Test<'_> {
             replay: (self.replay)(&words[0], seed),
             folder,
         };
-        let may_be_late = tested.verdict.grade != Grade::Pass
-            && tested.verdict.figures.is_some()
-            && *time != Some(Time::Virtual);
+        let may_be_late = tested.verdict.may_be_slow && *time != Some(Time::Virtual);
         tested
             .verdict
             .notes

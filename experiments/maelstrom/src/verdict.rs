@@ -38,6 +38,9 @@ pub(crate) struct Verdict {
     /// `None` if the test stopped at a wrong answer.
     pub(crate) figures: Option<Figures>,
     pub(crate) notes: Vec<String>,
+    /// Whether nodes that are right but slow could have got it too.
+    #[serde(skip)]
+    pub(crate) may_be_slow: bool,
 }
 
 impl Grade {
@@ -70,6 +73,7 @@ impl Verdict {
             goals: Vec::new(),
             figures: None,
             notes: Vec::new(),
+            may_be_slow: false,
         };
         let finding = clients.failure.clone().map_or_else(
             || {
@@ -89,8 +93,14 @@ impl Verdict {
                 verdict.figures = Some(figures);
                 // A wrong answer says more than a missing one, and too few answers explain any other doubt.
                 match workload.judge(history) {
-                    wrong @ Finding::Wrong(_) => wrong,
-                    other => served.or(other),
+                    wrong @ Finding::Wrong(_) => {
+                        verdict.may_be_slow = workload.has_final_steps();
+                        wrong
+                    }
+                    other => {
+                        verdict.may_be_slow = served != Finding::Right || other != Finding::Right;
+                        served.or(other)
+                    }
                 }
             },
             Finding::Wrong,
@@ -178,14 +188,14 @@ fn notes(
     settings: &Settings,
     was_probed: bool,
 ) -> Vec<String> {
-    let mut notes = Vec::new();
+    let mut notes: Vec<_> = traffic.notes.values().cloned().collect();
     if let Some(Staleness { stride, .. }) = figures.staleness {
         if stride > 1 {
             notes.push(format!(
                 "The figures of staleness rest on one read in {stride}."
             ));
         }
-        if !was_probed {
+        if settings.probes && !was_probed {
             notes.push("The time to converge was not measured: more reads would change what seq-kv and lww-kv return.".to_owned());
         }
     }

@@ -1,9 +1,12 @@
 //! Runs a test: starts the nodes, and carries messages between them, the services and the clients, in real or in virtual time.
 
+mod printed;
+
 use crate::clients::{Alarm, Clients, Want};
 use crate::history::Operation;
 use crate::network::{Network, Partition};
 use crate::settings::Settings;
+use crate::storm::{ADVICE, Storm};
 use crate::workload::Entry;
 use anyhow::{anyhow, ensure};
 use serde_json::value::{RawValue, to_raw_value};
@@ -11,7 +14,7 @@ use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 use tidemark_harness::backend::Progress;
 use tidemark_harness::queue::Queue;
@@ -19,10 +22,12 @@ use tidemark_proto::clock::Clock;
 use tidemark_proto::id::NodeId;
 use tidemark_proto::span::Span;
 use tidemark_real::programs::journal::{self, Journal, ms};
-use tidemark_real::programs::message::{Message, SIMULATOR, clipped, misaddressed, text};
+use tidemark_real::programs::message::{Message, SIMULATOR, clipped, text};
 use tidemark_real::programs::mistakes::{hints_at_silence, silent, silent_at_init};
-use tidemark_real::programs::services::{SERVICES, Services};
-use tidemark_real::programs::{Command, Heard, IDLE_WITHIN, NO_LOCKSTEP, Program, Time, not_idle};
+use tidemark_real::programs::services::Services;
+use tidemark_real::programs::{
+    Command, Heard, IDLE_WITHIN, MOST_UNREAD, NO_LOCKSTEP, Program, Time, not_idle,
+};
 use tidemark_report::report::exchange::clock;
 use tidemark_stats::spread::Distribution;
 use tidemark_support::exit::{Class, Classed as _};
@@ -42,6 +47,7 @@ pub(crate) struct World<'a> {
     clients: Clients<'a>,
     journal: Journal,
     traffic: Traffic,
+    storm: Storm,
     /// Whether a node has said that it can run in the simulator.
     pub(crate) has_lockstep: bool,
     /// Whether no node has printed anything, and the user has not heard of that.
@@ -66,12 +72,16 @@ pub(crate) struct Traffic {
     bytes: usize,
     /// How much later than planned messages were delivered.
     pub(crate) lateness: Distribution,
+    /// The first of each kind of message that is allowed, but probably a mistake.
+    pub(crate) notes: BTreeMap<&'static str, String>,
 }
 
 struct Node {
     program: Program,
     /// Whether it has worked off all messages.
     is_idle: bool,
+    /// Whether it has sent a request to itself.
+    asks_itself: bool,
     /// When it wants to be woken.
     alarm: Option<Duration>,
 }
@@ -98,13 +108,14 @@ impl<'a> World<'a> {
         time: Time,
         folder: &Path,
     ) -> anyhow::Result<Self> {
-        let (hear, heard) = channel();
+        let (hear, heard) = sync_channel(MOST_UNREAD);
         let start = |(place, name): (usize, &String)| {
             let log = folder.join(format!("{name}.log"));
             let program = Program::start(command, (id_of(place), 1), log, hear.clone())?;
             anyhow::Ok(Node {
                 program,
                 is_idle: true,
+                asks_itself: false,
                 alarm: None,
             })
         };
@@ -127,6 +138,7 @@ impl<'a> World<'a> {
             clients: Clients::new(settings, (workload.build)(settings), Duration::ZERO, &more),
             journal: Journal::create(folder)?,
             traffic: Traffic::default(),
+            storm: Storm::default(),
             has_lockstep: false,
             needs_hint: true,
             is_over: false,
@@ -222,53 +234,6 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    /// Takes a line that a node has printed.
-    fn take(&mut self, heard: Heard) -> anyhow::Result<()> {
-        let place = usize::from(heard.node.number()) - 1;
-        let (name, node) = (&self.settings.nodes[place], &mut self.nodes[place]);
-        let line = heard.line.ok_or_else(|| node.program.ended(name))?;
-        let Some(message) = Message::read(name, &line)? else {
-            return Ok(());
-        };
-        let dest = message.dest.as_str();
-        if dest == SIMULATOR {
-            (node.is_idle, self.has_lockstep) = (true, true);
-            if let Some(wake) = message.fields()["wake"].as_f64() {
-                let wake = Duration::try_from_secs_f64(wake).unwrap_or_default();
-                let wake = wake.max(self.now + HOP).min(LATEST);
-                node.alarm = Some(wake);
-                self.queue.push(wake, Happening::Wake(place));
-            }
-            return Ok(());
-        }
-        if let Some(client) = self.clients.find(dest) {
-            self.has_lockstep |= client < self.nodes.len() && message.fields()["lockstep"] == true;
-            let answered = self
-                .clients
-                .hear(self.now, (name, client), (&message, &line))?;
-            let operation = answered.map(|it| self.clients.history[it].name.clone());
-            self.traffic.all += 1;
-            self.keep(name, &message, Some(Duration::ZERO), operation)?;
-            return self.satisfy();
-        }
-        if !self.places.contains_key(dest) && !SERVICES.contains(&dest) {
-            return Err(misaddressed(name, &line, dest, &self.settings.nodes));
-        }
-        let src = message.src.as_deref().unwrap_or(name);
-        ensure!(
-            self.places.contains_key(src) || self.clients.find(src).is_some(),
-            "{name} sent a message as {src:?}: {}\nExpected \"src\": \"{name}\", the \"node_id\" of \"init\".",
-            clipped(&line)
-        );
-        if dest == name {
-            self.clients
-                .suspect(self.now, name, (dest, &message.fields()), &line);
-        }
-        // A read from a weak service moves its reader on, and could hide that the final read is stale.
-        self.clients.may_probe &= !SERVICES[1..].contains(&dest);
-        self.post(name, message, None)
-    }
-
     /// Sends a message to a node or a service.
     fn post(
         &mut self,
@@ -347,15 +312,18 @@ impl<'a> World<'a> {
             let waiting = self.traffic.bytes + self.nodes[node].program.unread() * self.nodes.len();
             ensure!(
                 waiting < MOST_BYTES,
-                "the nodes send more messages than they read; one from {src} to {dest} is {}\nDoes a node pass on a message that it has seen before, or answer an answer?",
+                "the nodes send more messages than they read; one from {src} to {dest} is {}\n{ADVICE}",
                 clipped(body.get())
             );
             return self.hand(node, id, &src, &body);
         }
         let request = serde_json::from_str(body.get()).unwrap_or_default();
+        let Some(answer) = self.services.answer(&dest, &src, &request) else {
+            return Ok(());
+        };
         let answer = Message {
             src: None,
-            body: to_raw_value(&self.services.answer(&dest, &src, &request))?,
+            body: to_raw_value(&answer)?,
             dest: src,
         };
         match self.clients.find(&answer.dest) {
@@ -382,18 +350,20 @@ impl<'a> World<'a> {
         self.nodes[node].program.tell(line);
         self.nodes[node].is_idle = self.clock.is_some();
         let is_init = self.clients.history[node].end == self.clients.history[node].start;
+        let begun = Clock::start();
         while !self.nodes[node].is_idle {
             let is_starting = is_init && !self.clients.history[node].is_ok();
-            let within = if is_starting {
+            let within = if is_init {
                 self.settings.init_timeout
             } else {
                 IDLE_WITHIN
             };
-            match self.heard.recv_timeout(within) {
-                Ok(heard) => self.take(heard)?,
-                Err(_) if is_starting => return Err(self.silence(node)),
-                Err(_) if !self.has_lockstep => return Err(anyhow!(NO_LOCKSTEP)),
-                Err(_) => {
+            let left = within.checked_sub(begun.elapsed());
+            match left.and_then(|left| self.heard.recv_timeout(left).ok()) {
+                Some(heard) => self.take(heard)?,
+                None if is_starting => return Err(self.silence(node)),
+                None if !self.has_lockstep => return Err(anyhow!(NO_LOCKSTEP)),
+                None => {
                     let body = serde_json::from_str(body.get()).unwrap_or_default();
                     return Err(not_idle(
                         dest,
@@ -422,7 +392,7 @@ impl<'a> World<'a> {
             Span(self.clients.workload.timeout())
         );
         let advice = format!(
-            "Expected \"{kind}_ok\" in reply to {}",
+            "Expected \"{kind}_ok\" in reply to {}\nDoes the program handle this type, and flush its output?",
             clipped(&operation.request.to_string())
         );
         silent(name, (kind, &what), &advice, program, &self.heard)

@@ -16,6 +16,8 @@ values, printing, served = {}, threading.Lock(), 0
 
 
 def send(src, dest, body):
+    if "encoded-twice" in traits:
+        body = json.dumps(body)
     indent = 2 if "pretty" in traits else None
     line = json.dumps({"src": src, "dest": dest, "body": body}, indent=indent)
     end = "\n\n" if "blank-lines" in traits else "\n"
@@ -67,6 +69,8 @@ def serve(request):
     kind, key = body["type"], body.get("key")
     if "dies" in traits:
         raise KeyError("oops")
+    if "deadlock" in traits and served > 300:
+        return
     if "almost-dead" in traits and served > 300:
         answer(request, type="error", code=11)
     elif "other-workload" in traits and kind != "read":
@@ -81,8 +85,12 @@ def serve(request):
             answer(request, type="error", code=11)
         else:
             answer(request, type="write_ok")
+    elif key not in values and "undefined" in traits:
+        answer(request, type="read_ok")
     elif key not in values:
-        answer(request, type="error", code=20)
+        answer(request, type="error", code="20" if "string-code" in traits else 20)
+    elif kind == "read" and "wrong-field" in traits:
+        answer(request, type="read_ok", val=values[key])
     elif kind == "read":
         answer(request, type="read_ok", value=values[key])
     elif values[key] == body["from"] or "wrong-cas" in traits:
@@ -102,8 +110,21 @@ for line in sys.stdin:
         struct.pack("i", message["body"].get("msg_id", 0))
     if message["body"].get("type") == "init":
         leader = start(message)
-    elif "deaf" in traits or "type" not in message["body"]:
+    elif "deaf" in traits or "msg_id" not in message["body"]:
         pass
+    elif "spins" in traits:
+        while True:
+            send(message["dest"], leader, {"kind": "hello"})
+    elif "storm" in traits:
+        send(
+            message["dest"],
+            "n1" if message["dest"] == leader else leader,
+            message["body"],
+        )
+    elif "proxy" in traits:
+        send(message["src"], "lin-kv", message["body"])
+    elif message["dest"] != leader and "followers-refuse" in traits:
+        answer(message, type="error", code=10)
     elif message["dest"] != leader:
         send(message["src"], leader, message["body"])
     else:

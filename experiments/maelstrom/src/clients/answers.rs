@@ -3,7 +3,7 @@
 use super::{Clients, Want};
 use crate::history::{Failure, Stage};
 use crate::workload::Answer;
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
 use serde_json::Value;
 use std::time::Duration;
 use tidemark_proto::event::Outcome;
@@ -20,6 +20,12 @@ impl Clients<'_> {
     ) -> anyhow::Result<Option<usize>> {
         self.now = now;
         let body = message.fields();
+        ensure!(
+            body.is_object(),
+            "{node} sent {} a body that is no JSON object: {}\nExpected one like {{\"type\": …}}. Is it encoded twice?",
+            message.dest,
+            clipped(line)
+        );
         let id = body["in_reply_to"].as_u64();
         let asked = &mut self.clients[client];
         let Some(operation) = asked.open.filter(|_| id == Some(asked.sent)) else {
@@ -56,7 +62,7 @@ impl Clients<'_> {
                 ))));
             }
             (true, _) => entry.outcome = Outcome::Ok,
-            (false, _) if is_meant_for(&kind, &body) => {
+            (false, _) if is_meant_for(&kind, &body) && !body["code"].is_string() => {
                 let code = body["code"].as_u64();
                 if code.is_some_and(is_definite) {
                     entry.outcome = Outcome::Failed;
@@ -64,14 +70,25 @@ impl Clients<'_> {
                 entry.error = Some((code, clipped(text(&body, "text"))));
             }
             (false, _) => {
-                let expected = format!("Expected the type \"{kind}_ok\" or \"error\".");
+                let expected = match text(&body, "type") {
+                    "error" => "Expected a number as the \"code\".".to_owned(),
+                    _ => format!("Expected the type \"{kind}_ok\" or \"error\"."),
+                };
                 self.failure = Some(Failure::new(mistake(&expected), [operation]));
                 return Ok(Some(operation));
             }
         }
         if is_unsupported(&body) {
             let expected = || mistake(&format!("It has served no such request.{OTHER_WORKLOAD}"));
-            self.suspicions.raise(now, &kind, expected);
+            // Some nodes refuse like this unless they are the leader.
+            let refusals = self.refusals.entry(kind.clone()).or_default();
+            refusals.push(entry.node);
+            let nodes = self.settings.nodes.len().min(self.workers.len());
+            if refusals.len() > 10 * nodes || (0..nodes).all(|node| refusals.contains(&node)) {
+                let elected = self.load.0 + self.workload.patience() - self.workload.timeout();
+                self.suspicions.raise(now.max(elected), &kind, expected);
+                refusals.clear();
+            }
         } else if id != Some(1) || entry.stage == Stage::Setup {
             // A node that always says "in_reply_to": 1 answers the first request of each client.
             self.suspicions.clear(&kind);

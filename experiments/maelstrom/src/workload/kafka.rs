@@ -5,7 +5,7 @@
 //! Reference: Jepsen 0.3.7, `jepsen.tests.kafka`.
 
 use super::keys::Keys;
-use super::{Answer, Entry, Step, Workload, items, meant};
+use super::{Answer, Entry, Step, Workload, items, meant, unread};
 use crate::history::{Failure, Finding, Operation};
 use crate::settings::{Random, Settings};
 use rand::RngExt as _;
@@ -21,6 +21,7 @@ pub(super) const ENTRY: Entry = Entry {
 };
 
 struct Kafka {
+    nodes: Vec<String>,
     keys: Keys,
     /// How likely a step closes its client.
     reconnects: f64,
@@ -64,6 +65,7 @@ impl Kafka {
     fn new(settings: &Settings) -> Self {
         let per_second = settings.concurrency as f64 / CLIENT_LIFE_S;
         Self {
+            nodes: settings.nodes.clone(),
             keys: Keys::new(settings),
             reconnects: per_second / (per_second + settings.rate),
             consumers: vec![Consumer::default(); settings.concurrency],
@@ -322,7 +324,7 @@ impl Workload for Kafka {
         });
         match lost {
             Some(failure) => Finding::Wrong(failure),
-            None if unseen.is_empty() => Finding::Right,
+            None if unseen.is_empty() => unread(history, &self.nodes),
             None => Finding::Unknown(format!(
                 "The final polls failed or were too slow to reach {how_many}."
             )),

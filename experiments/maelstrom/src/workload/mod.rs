@@ -18,7 +18,6 @@ use crate::settings::{Random, Settings};
 use crate::staleness::Sightings;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub struct Entry {
@@ -176,22 +175,24 @@ fn meant(value: &Value, was_sent: impl Fn(u64) -> bool) -> String {
     )
 }
 
-/// Names a node that has answered none of its final reads.
+/// Names a node that has served no final read.
 fn unread(history: &[Operation], nodes: &[String]) -> Finding {
-    let mut finals = history.iter().filter(|it| it.stage == Stage::Final);
-    let read: BTreeSet<_> = finals
-        .clone()
-        .filter(|it| it.is_ok())
-        .map(|it| it.node)
-        .collect();
-    finals
-        .find(|it| !read.contains(&it.node))
-        .map_or(Finding::Right, |it| {
-            Finding::Unknown(format!(
-                "{} served no final read, so it is not known what it has.",
-                nodes[it.node]
-            ))
-        })
+    let finals = |node: usize| {
+        history
+            .iter()
+            .filter(move |it| it.stage == Stage::Final && it.node == node)
+    };
+    let Some(node) = (0..nodes.len()).find(|node| !finals(*node).any(Operation::is_ok)) else {
+        return Finding::Right;
+    };
+    let why = finals(node).next().map_or(
+        "has no client, because --concurrency is below the number of nodes",
+        |_| "served no final read",
+    );
+    Finding::Unknown(format!(
+        "{} {why}, so it is not known what it has.",
+        nodes[node]
+    ))
 }
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -244,7 +245,11 @@ mod script {
                 return (history, Finding::Wrong(failure));
             }
         }
-        let finding = workload.judge(&history);
+        // Most scripts read only the nodes that matter.
+        let finding = match workload.judge(&history) {
+            Finding::Unknown(doubt) if doubt.contains("has no client") => Finding::Right,
+            finding => finding,
+        };
         (history, finding)
     }
 

@@ -16,7 +16,7 @@ use tidemark_proto::event::Outcome;
 
 pub(super) const ENTRY: Entry = Entry {
     name: "txn-rw-register",
-    about: "transactions are read committed, or read uncommitted if --consistency-models says so",
+    about: "transactions keep their level of isolation",
     build: |settings| Box::new(Transactions::new(settings)),
 };
 
@@ -266,7 +266,13 @@ impl Workload for Transactions {
     }
 
     fn notes(&self) -> Vec<String> {
-        let level = self.isolation.is_none().then_some("Judged as read committed. Maelstrom's default, strict serializability, is not offered.");
+        let level = Some(match self.isolation {
+            Some(Isolation::ReadUncommitted) => "Judged as read uncommitted.",
+            Some(Isolation::ReadCommitted) => "Judged as read committed.",
+            None => {
+                "Judged as read committed. Maelstrom's default, strict serializability, is not offered."
+            }
+        });
         let alone = (self.is_replicated == Some(false)).then_some(
             "No transaction read a write that was sent to another node. This level allows that.",
         );

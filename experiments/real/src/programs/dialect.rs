@@ -55,7 +55,7 @@ impl Dialect {
         let value = body.get("value").filter(|value| !value.is_null());
         let refuse = |code, text: &str| Reply::Refused(Refusal::new(code, text.to_owned()));
         match text(body, "type") {
-            "read_ok" if body.get("value").is_none() => refuse(
+            "read_ok" if lacks_value(body) => refuse(
                 Code::Unavailable,
                 "the node answered \"read_ok\" without \"value\"",
             ),
@@ -99,6 +99,14 @@ impl Dialect {
         let place = usize::try_from(value.as_u64()?).ok()?;
         self.values.texts.get(place.checked_sub(1)?)
     }
+}
+
+/// Whether the answer to a read has other results in place of "value". With none at all, it says that the key has no value: that is
+/// what JavaScript makes of `undefined`.
+pub(super) fn lacks_value(body: &Value) -> bool {
+    let mut fields = body.as_object().into_iter().flat_map(|body| body.keys());
+    body.get("value").is_none()
+        && fields.any(|name| !["type", "msg_id", "in_reply_to", "key"].contains(&name.as_str()))
 }
 
 impl Numbers {

@@ -8,7 +8,7 @@ use crate::real::program::{Command, Program};
 use anyhow::anyhow;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::mpsc::channel;
+use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 use tidemark_harness::backend::Progress;
 use tidemark_proto::clock::Clock;
@@ -33,7 +33,7 @@ pub fn introduce(
     progress: &Progress,
 ) -> anyhow::Result<Introduction> {
     let (data, command) = (Scratch::new()?, Command::find(command)?);
-    let (hear, heard) = channel();
+    let (hear, heard) = sync_channel(super::MOST_UNREAD);
     let tell = |program: &Program, src: &str, dest: &str, body: &Value| {
         program.tell(json!({ "src": src, "dest": dest, "now": 0.0, "body": body }).to_string());
     };
@@ -88,12 +88,9 @@ pub fn introduce(
             }
             (_, Some(peer)) => tell(peer, message.src.as_ref().unwrap_or(&name), dest, &body),
             _ if SERVICES.contains(&dest) => {
-                tell(
-                    &programs[&name],
-                    dest,
-                    &name,
-                    &services.answer(dest, &name, &body),
-                );
+                if let Some(answer) = services.answer(dest, &name, &body) {
+                    tell(&programs[&name], dest, &name, &answer);
+                }
             }
             _ if dest.parse::<NodeId>().is_ok() => {}
             _ => {

@@ -54,7 +54,7 @@ fn advice(line: &str, error: &serde_json::Error) -> String {
         Category::Data => {
             let error = error.to_string();
             let what = error.split(" at line ").next().unwrap_or_default();
-            format!(r#"A message is like {{"src": "n1", "dest": "c1", "body": {{…}}}}, but: {what}."#)
+            format!(r#"A message is like {{"src": "n1", "dest": "c1", "body": {{…}}}}, with names in lower case, but: {what}."#)
         }
         Category::Syntax | Category::Io if begins_with_json => {
             "It goes on after its JSON. End each message with a line break; if several threads print, let them share a lock.".to_owned()
@@ -73,7 +73,7 @@ pub fn misaddressed(node: &str, line: &str, dest: &str, nodes: &[String]) -> any
         [first, _, _, _, _, .., last] => format!("{first} to {last}"),
         few => few.join(", "),
     };
-    let is_service = dest.ends_with("-kv") || dest.ends_with("-tso");
+    let is_service = dest.ends_with("kv") || dest.ends_with("tso");
     let choices = match is_service {
         true => format!(
             "That service is not offered. The services are {}.",

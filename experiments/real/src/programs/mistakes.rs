@@ -131,11 +131,23 @@ pub fn silent(
     {
         if heard.node == id && heard.line.is_some_and(|line| line.contains(&answer)) {
             return anyhow!(
-                "{name} has not answered {what}; its answer came only when its input was closed\n{FLUSH} {advice}"
+                "{name} has not answered {what}; its answer came only when its input was closed\n{FLUSH} Read one line at a time.{}",
+                if kind == "init" {
+                    format!(" {advice}")
+                } else {
+                    String::new()
+                }
             );
         }
     }
-    anyhow!("{name} has not answered {what}; {last}\n{FLUSH} {advice}")
+    let first = match kind {
+        _ if last.contains(&answer) => {
+            "Its answer is in its standard error, but must go to standard output. ".to_owned()
+        }
+        "init" => format!("{FLUSH} "),
+        _ => String::new(),
+    };
+    anyhow!("{name} has not answered {what}; {last}\n{first}{advice}")
 }
 
 const FLUSH: &str = "End each message with a line break, and flush standard output after it (in Python: print(…, flush=True)).";

@@ -18,6 +18,7 @@ mod printed;
 mod scrutiny;
 pub mod services;
 
+pub use crate::real::process::MOST_UNREAD;
 pub use crate::real::program::{Command, Heard, Program};
 pub use introduction::introduce;
 pub use node::{IDLE_WITHIN, NO_LOCKSTEP, not_idle};
@@ -34,7 +35,7 @@ use scrutiny::Scrutiny;
 use serde_json::{Value, json};
 use services::Services;
 use std::collections::BTreeMap;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use tidemark_harness::backend::{Breakable as _, Progress, Run, Steering};
 use tidemark_harness::client::{Clients, Want};
@@ -146,7 +147,7 @@ struct World<'a> {
     command: Command,
     data: &'a Scratch,
     nodes: BTreeMap<NodeId, Node>,
-    hear: Sender<Heard>,
+    hear: SyncSender<Heard>,
     heard: Receiver<Heard>,
     clients: Clients,
     clients_alarm: Option<Duration>,
@@ -198,7 +199,7 @@ impl<'a> World<'a> {
         note: &'a mut dyn FnMut(Event),
     ) -> anyhow::Result<Self> {
         let plan = &run.plan;
-        let (hear, heard) = channel();
+        let (hear, heard) = sync_channel(MOST_UNREAD);
         let mut world = Self {
             progress: &run.progress,
             note,

@@ -114,8 +114,10 @@ impl World<'_> {
         } else {
             IDLE_WITHIN
         };
+        let begun = Clock::start();
         while !self.nodes[&id].is_idle {
-            let Ok(heard) = self.heard.recv_timeout(within) else {
+            let left = within.checked_sub(begun.elapsed());
+            let Some(heard) = left.and_then(|left| self.heard.recv_timeout(left).ok()) else {
                 let program = self.nodes[&id].program.as_ref().context("it runs")?;
                 let has_lockstep = self.has_lockstep;
                 return Err(not_idle(

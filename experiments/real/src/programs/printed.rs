@@ -45,10 +45,27 @@ impl World<'_> {
             RUNNER if !node.is_ready => return Err(refused_init(&name, &line)),
             RUNNER => self.found(id, &body),
             service if SERVICES.contains(&service) => {
+                let src = message.src.unwrap_or(name);
+                let Some(body) = self.services.answer(service, &src, &body) else {
+                    return Ok(());
+                };
+                let client = src
+                    .parse::<NodeId>()
+                    .ok()
+                    .filter(|src| src.role() == Role::Client);
+                // The node has forwarded a request.
+                match client {
+                    _ if src == RUNNER => {
+                        self.found(id, &body);
+                        return Ok(());
+                    }
+                    Some(client) => return self.reply((id, client), &body, &body.to_string()),
+                    None => {}
+                }
                 let delivery = Delivery {
                     from: service.to_owned(),
                     to: id,
-                    body: self.services.answer(service, &name, &body),
+                    body,
                 };
                 match self.clock {
                     Some(_) => self.hand(delivery)?,

@@ -1,6 +1,7 @@
 //! What `tidemark test` adds to a run: it keeps every message, and stops at a mistake that a run would only count as a failure.
 
 use super::World;
+use super::dialect::lacks_value;
 use super::journal::{Entry, Journal, ms};
 use super::message::{clipped, text};
 use super::mistakes::{Suspicions, is_meant_for, is_unsupported, stray};
@@ -76,21 +77,24 @@ impl World<'_> {
         };
         let value = body.get("value");
         match text(body, "type") {
-            _ if is_unsupported(body) => suspicions.raise(self.now, kind, || mistake(OTHER_WORKLOAD)),
+            // Some nodes refuse like this until they have a leader.
+            _ if is_unsupported(body) => suspicions.raise(self.now.max(self.plan.warmup.0), kind, || mistake(OTHER_WORKLOAD)),
             _ if !is_meant_for(kind, body) => {
                 let expected = format!("Expected the type \"{kind}_ok\" or \"error\".");
                 return Err(anyhow!(mistake(&expected))).class(Class::Missed);
             }
-            "read_ok" if value.is_none() => suspicions.raise(self.now, kind, || {
+            "read_ok" if lacks_value(body) => suspicions.raise(self.now, VALUE, || {
                 mistake("Expected the field \"value\"; for a key without one, the error 20. To test another workload, name it with -w.")
             }),
             "read_ok" if let Some(why) = value.and_then(|value| self.dialect.invented(value)) => {
                 return Err(anyhow!(mistake(&why))).class(Class::Missed);
             }
-            _ => suspicions.clear(kind),
+            _ => value.map(|_| VALUE).into_iter().chain([kind]).for_each(|it| suspicions.clear(it)),
         }
         Ok(())
     }
 }
 
+/// What is suspected until a read has returned a value.
+const VALUE: &str = "value";
 const OTHER_WORKLOAD: &str = "Without -w, clients send \"read\" and \"write\". Name the program's workload, like -w broadcast.";

@@ -38,8 +38,11 @@ impl Services {
         }
     }
 
-    /// Answers a request of `client` to one of [`SERVICES`].
-    pub fn answer(&mut self, service: &str, client: &str, request: &Value) -> Value {
+    /// Answers a request of `client` to one of [`SERVICES`]. An error gets no answer.
+    pub fn answer(&mut self, service: &str, client: &str, request: &Value) -> Option<Value> {
+        if text(request, "type") == "error" {
+            return None;
+        }
         let mut key = request["key"].clone();
         key.sort_all_objects();
         let key = key.to_string();
@@ -53,7 +56,7 @@ impl Services {
             }
         };
         answer["in_reply_to"] = request["msg_id"].clone();
-        answer
+        Some(answer)
     }
 
     /// A request sees any state since the last that its client saw. If it would change that state, it takes place in the latest.
@@ -139,11 +142,12 @@ mod tests {
     fn reads(service: &str, seed: u64) -> Vec<Option<u64>> {
         let mut services = Services::new(seed);
         for value in 1..=5 {
-            let answer = services.answer(service, "n1", &write(value));
+            let answer = services.answer(service, "n1", &write(value)).unwrap();
             assert_eq!(answer, json!({ "type": "write_ok", "in_reply_to": 7 }));
         }
         let read = json!({ "type": "read", "key": "x" });
-        let reads = (0..200).map(|_| services.answer(service, "n2", &read)["value"].as_u64());
+        let reads =
+            (0..200).map(|_| services.answer(service, "n2", &read).unwrap()["value"].as_u64());
         reads.collect()
     }
 
@@ -184,12 +188,12 @@ mod tests {
         for seed in 0..50 {
             let mut services = Services::new(seed);
             for value in 0..2 * STATES_KEPT {
-                services.answer("seq-kv", "n1", &write(value));
+                services.answer("seq-kv", "n1", &write(value)).unwrap();
             }
-            assert_eq!(services.answer("seq-kv", "n2", &cas)["code"], 22);
-            services.answer("seq-kv", "n3", &other);
+            assert_eq!(services.answer("seq-kv", "n2", &cas).unwrap()["code"], 22);
+            services.answer("seq-kv", "n3", &other).unwrap();
             assert_eq!(
-                services.answer("seq-kv", "n3", &read)["value"],
+                services.answer("seq-kv", "n3", &read).unwrap()["value"],
                 2 * STATES_KEPT - 1
             );
         }

@@ -13,13 +13,13 @@ use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 use std::ffi::OsString;
-use std::io::{BufRead as _, BufReader, PipeReader, Write as _};
+use std::io::{BufRead as _, BufReader, PipeReader, Read as _, Write as _};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel, sync_channel};
 use std::time::{Duration, Instant};
 use tidemark_node::conditions::Conditions;
 use tidemark_node::server::Protocol;
@@ -122,11 +122,19 @@ impl Process {
             .stdout
             .take()
             .context("a child has no standard output")?;
-        let (say, said) = channel();
+        let (say, said) = sync_channel(MOST_UNREAD);
         std::thread::spawn(move || {
-            for line in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
+            let (mut stdout, mut line) = (BufReader::new(stdout), Vec::new());
+            while let Ok(1..) = (&mut stdout)
+                .take(LONGEST_LINE)
+                .read_until(b'\n', &mut line)
+            {
+                let line = std::mem::take(&mut line);
                 let line = String::from_utf8_lossy(&line);
-                if say.send(line.trim_end_matches('\r').to_owned()).is_err() {
+                if say
+                    .send(line.trim_end_matches(['\r', '\n']).to_owned())
+                    .is_err()
+                {
                     return;
                 }
             }
@@ -340,3 +348,8 @@ pub(super) fn wait(time: Duration) {
 
 const HEARD_WITHIN: Duration = Duration::from_secs(20);
 const THIS: &str = "/proc/self/exe";
+/// How many lines of a process may wait before it has to.
+#[doc(hidden)]
+pub const MOST_UNREAD: usize = 1_024;
+/// A longer line, in bytes, comes in pieces.
+const LONGEST_LINE: u64 = 64 << 20;

@@ -14,7 +14,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel};
 use std::time::Duration;
 use std::{fs, io, thread};
 use tidemark_proto::id::NodeId;
@@ -122,7 +122,7 @@ impl Program {
         command: &Command,
         whose: (NodeId, u32),
         log: PathBuf,
-        heard: Sender<Heard>,
+        heard: SyncSender<Heard>,
     ) -> anyhow::Result<Self> {
         let file = fs::File::options().append(true).create(true).open(&log);
         let mut file = file.with_context(|| log.display().to_string())?;
@@ -144,7 +144,7 @@ impl Program {
         command: &Command,
         whose: (NodeId, u32),
         log: PathBuf,
-        heard: Sender<Heard>,
+        heard: SyncSender<Heard>,
     ) -> anyhow::Result<Self> {
         let process = Process::start_in(surroundings, &whose.0.to_string())?;
         Self::order(process, command, whose, log, heard)
@@ -155,7 +155,7 @@ impl Program {
         command: &Command,
         (node, life): (NodeId, u32),
         log: PathBuf,
-        heard: Sender<Heard>,
+        heard: SyncSender<Heard>,
     ) -> anyhow::Result<Self> {
         process.address()?;
         process.order(&Start::Program {
@@ -227,10 +227,12 @@ impl Program {
             _ => String::new(),
         };
         self.await_log();
-        anyhow!(
-            "the program of {name} has ended{how}; {}",
-            self.last_words()
-        )
+        let last = self.last_words();
+        let hint = match last.contains("env: ") && last.contains("\\r") {
+            true => "\nIts first line ends with CRLF; save it with the line endings of Unix.",
+            false => "",
+        };
+        anyhow!("the program of {name} has ended{how}; {last}{hint}")
     }
 
     fn await_log(&self) {
@@ -277,4 +279,4 @@ pub(super) fn last_words(log: &Path) -> String {
 }
 
 const LONGEST_FIRST_LINE: u64 = 1_024;
-const LINES_TOLD: usize = 12;
+const LINES_TOLD: usize = 20;

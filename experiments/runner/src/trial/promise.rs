@@ -115,7 +115,15 @@ impl Promise {
                 Finding::Kept | Finding::Unknown(_) => return Ok(finding),
             },
         };
-        Ok(Finding::Unknown(Shown::new(doubt, [])))
+        let is_meant =
+            |it: &&Recorded| whole.writes_available.count > 0 || matches!(it.call, Call::Write(_));
+        let example = ran
+            .recording
+            .operations
+            .iter()
+            .filter(is_meant)
+            .rfind(|it| it.outcome != Outcome::Ok);
+        Ok(Finding::Unknown(Shown::new(doubt, example)))
     }
 }
 

@@ -64,6 +64,9 @@ pub(super) struct Exercise {
     /// The time between the end of the load and the final reads.
     #[arg(long, default_value = "10", value_name = "SECONDS", value_parser = seconds)]
     recovery: Duration,
+    /// Send no reads during that time, as Maelstrom does; they measure when the nodes converge.
+    #[arg(long)]
+    no_probes: bool,
     /// What you require of a figure, like `--goal 'msgs-per-op < 30'`; may be repeated.
     #[arg(long = "goal", value_name = "GOAL")]
     pub(super) goals: Vec<Goal>,
@@ -118,6 +121,7 @@ impl Exercise {
             latency_distribution: self.latency_dist,
             partitions: self.nemesis.first().map(|()| self.nemesis_interval),
             recovery: self.recovery,
+            probes: !self.no_probes,
             init_timeout,
             availability: self.availability,
             topology: self.topology,

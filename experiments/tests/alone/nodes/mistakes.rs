@@ -71,6 +71,36 @@ fn each_mistake_is_quoted_with_what_was_expected() {
         5,
         &["unknown request write", "like -w broadcast"],
     );
+    place.says(
+        "test traits.py lockstep wrong-field",
+        5,
+        &["\"val\"", "Expected the field \"value\""],
+    );
+    for (traits, code, part) in [
+        ("encoded-twice", 5, "encoded twice"),
+        (
+            "lockstep string-code",
+            9,
+            "Expected a number as the \"code\"",
+        ),
+        ("lockstep storm", 5, "500 times within a second"),
+        ("lockstep spins", 5, "endless loop"),
+    ] {
+        place.says(
+            &format!("test -w lin-kv --node-count 2 traits.py {traits}"),
+            code,
+            &[part],
+        );
+    }
+    let two = "test -w echo --time-limit 1 --bin traits.py --bin exercises.py echo";
+    place.says(
+        two,
+        5,
+        &[
+            "traits.py echo · seed 1: ",
+            "exercises.py echo · seed 1 · simulated: pass",
+        ],
+    );
     for options in ["", "-w lin-kv --node-count 1"] {
         place.says(
             &format!("test {options} traits.py no-flush --init-timeout 1"),
@@ -111,6 +141,18 @@ fn habits_that_maelstrom_allows_pass() {
         &[],
     );
     assert_eq!(said.matches(" pass").count(), 9, "{said}");
+    for habit in ["proxy", "followers-refuse"] {
+        for options in [
+            "--no-crashes",
+            "-w lin-kv --node-count 3 --concurrency 2n --rate 10",
+        ] {
+            place.says(
+                &format!("test {options} traits.py lockstep {habit}"),
+                0,
+                &[],
+            );
+        }
+    }
 }
 
 /// If this fails, a test begins although it cannot do what was asked.

@@ -17,10 +17,10 @@ fn a_failure_that_a_crash_caused_says_so() {
         "n1 crashed at 6\u{a0}s and came back with an empty folder",
         "--no-crashes",
         "write key=",
-        "error code=20",
+        "→ read_ok\n",
     ];
     let said = place.says(
-        "test traits.py lockstep --promise linearizable --promise durable",
+        "test traits.py lockstep undefined --promise linearizable --promise durable",
         9,
         &parts,
     );
@@ -75,6 +75,16 @@ fn a_node_that_stops_serving_does_not_pass() {
     );
     let workload = "test -w lin-kv traits.py lockstep almost-dead --rate 50 --time-limit 10";
     place.says(workload, 9, &["No node served a", "commonest error was 11"]);
+    place.says(
+        "test -w lin-kv traits.py lockstep deadlock --node-count 1 --rate 50 --latency 500",
+        9,
+        &["No node served a", "timeouts"],
+    );
+    place.says(
+        "test -w g-set exercises.py g-set --concurrency 1 --time-limit 5",
+        10,
+        &["n1 has no client"],
+    );
     place.says(&format!("{workload} --availability 0.3"), 0, &[]);
     place.says(
         &format!("{workload} --availability total"),

@@ -12,6 +12,7 @@ pub(super) use clients::ClientPrograms;
 pub use measured::Measured;
 
 use super::namespaces::Namespace;
+use super::process::MOST_UNREAD;
 use super::process::Surroundings;
 use super::program::{Command, Heard, Program, last_words};
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use std::{env, fs};
@@ -106,7 +107,7 @@ impl ClientProgram {
             namespace,
             variables: vec![("PYTHONPATH", path)],
         };
-        let ((hear, heard), log) = (channel(), folder.join(format!("{id}.log")));
+        let ((hear, heard), log) = (sync_channel(MOST_UNREAD), folder.join(format!("{id}.log")));
         let program = Program::start_in(
             &surroundings,
             &Command::find(command)?,
