@@ -114,6 +114,7 @@ fn convergence_is_not_judged_without_a_stable_leader() {
         "sim/answers/leaders-never-last",
         "sim/answers/leases-never-last",
         "sim/answers/votes-come-too-late",
+        "sim/answers/votes-flood-the-nodes",
     ] {
         let run = Run::of(plan, &[]);
         assert_eq!(run.code, Some(10), "{}", run.text);
