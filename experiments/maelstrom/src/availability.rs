@@ -76,23 +76,22 @@ pub(crate) fn judge(
     }
 }
 
-/// Finds nodes that served requests of some type, and then none for good, although the network was whole.
+/// Finds nodes that served requests of some type, and then none for good, although the last partition was over.
 fn stopped(history: &[Operation], partitions: &[Partition]) -> Option<Failure> {
     let nodes: BTreeSet<_> = counted(history).map(|(_, it)| it.node).collect();
     let kinds: BTreeSet<_> = counted(history).map(|(_, it)| it.kind()).collect();
+    let calm = partitions.last().map_or(Duration::ZERO, |last| {
+        last.until.saturating_add(RECOVERED_AFTER)
+    });
     kinds.into_iter().find_map(|kind| {
         let of_kind = counted(history).filter(|(_, it)| it.kind() == kind);
         let (last, served) = of_kind.clone().rfind(|(_, it)| it.is_served())?;
-        let is_calm = |it: &Operation| {
-            let since = it.start.at.saturating_sub(RECOVERED_AFTER);
-            !partitions.iter().any(|cut| cut.overlaps(since, it.end.at))
-        };
-        let later: Vec<_> = of_kind.filter(|(id, it)| *id > last && is_calm(it)).collect();
+        let later: Vec<_> = of_kind.filter(|(id, it)| *id > last && it.start.at >= calm).collect();
         let asked: BTreeSet<_> = later.iter().map(|(_, it)| it.node).collect();
         let length = later.last()?.1.end.at - later[0].1.start.at;
         // Clients that wait for their timeouts send few requests.
         let is_silent = length >= SILENT_FOR && later.iter().all(|(_, it)| it.error.is_none());
-        let is_refusing = later.len() >= ENOUGH && length >= Duration::from_secs(1);
+        let is_refusing = later.len() >= ENOUGH && length >= REFUSING_FOR;
         (asked == nodes && (is_silent || is_refusing)).then(|| {
             let sentence = format!(
                 "No node served a {kind:?} after {}, although {} more were sent while the network was whole. {}",
@@ -130,6 +129,7 @@ fn commonest<'a>(operations: impl Iterator<Item = &'a Operation>) -> String {
 const HARDLY: f64 = 0.1;
 /// The time that nodes get after a partition, for example for an election.
 const RECOVERED_AFTER: Duration = Duration::from_secs(5);
+const REFUSING_FOR: Duration = Duration::from_secs(3);
 /// Nearly two timeouts.
 const SILENT_FOR: Duration = Duration::from_secs(9);
 /// How many requests in a row show that the nodes have stopped.

@@ -82,7 +82,7 @@ enum Phase {
     /// The last requests of the load are open.
     Drain,
     Recovery,
-    /// It began at this time.
+    /// It began, or last got further, at this time.
     Final(Duration),
 }
 
@@ -287,8 +287,11 @@ impl<'a> Clients<'a> {
             Phase::Load if self.is_behind => return self.issue(self.now),
             Phase::Init | Phase::Setup | Phase::Load | Phase::Drain => return self.advance(),
             Phase::Recovery => ((self.now - self.load.1) / 10).max(PROBE_PAUSE),
-            // Whoever has got something goes on at once.
-            Phase::Final(_) if stage != Stage::Final => Duration::ZERO,
+            // Whoever has got something goes on at once, and all get more time.
+            Phase::Final(_) if stage != Stage::Final => {
+                self.phase = Phase::Final(self.now);
+                Duration::ZERO
+            }
             Phase::Final(_) => FINAL_PAUSE,
         };
         self.wants

@@ -309,7 +309,11 @@ impl<'a> World<'a> {
             body,
         } = letter;
         if let Some(&node) = self.places.get(dest.as_str()) {
-            let waiting = self.traffic.bytes + self.nodes[node].program.unread() * self.nodes.len();
+            let unread = |node: &Node| node.program.unread();
+            let waiting = match unread(&self.nodes[node]) {
+                0 => self.traffic.bytes,
+                _ => self.traffic.bytes + self.nodes.iter().map(unread).sum::<usize>(),
+            };
             ensure!(
                 waiting < MOST_BYTES,
                 "the nodes send more messages than they read; one from {src} to {dest} is {}\n{ADVICE}",

@@ -342,15 +342,28 @@ impl Workload for Kafka {
         if consumer.final_steps == 1 {
             return Some(Step::Reconnect);
         }
-        let mut is_behind = false;
-        for (key, end) in self
+        let logs = self
             .logs
             .iter()
-            .filter_map(|(key, log)| Some((key, log.end()?)))
-        {
-            is_behind |= *consumer.next.entry(key.clone()).or_default() <= end;
-        }
-        is_behind.then(|| Step::Send(json!({ "offsets": consumer.next, "type": "poll" })))
+            .filter_map(|(key, log)| Some((key, log.end()?)));
+        let next = logs.map(|(key, end)| {
+            (
+                key,
+                consumer.next.get(key).copied().unwrap_or_default(),
+                end,
+            )
+        });
+        let behind: Vec<_> = next.filter(|(_, next, end)| next <= end).collect();
+        // It takes turns, so that keys which have lost messages hold up no others.
+        let turn = behind
+            .iter()
+            .cycle()
+            .skip(consumer.final_steps as usize * KEYS_PER_POLL % behind.len().max(1));
+        let offsets = turn
+            .take(KEYS_PER_POLL.min(behind.len()))
+            .map(|(key, next, _)| ((*key).clone(), json!(next)));
+        (!behind.is_empty())
+            .then(|| Step::Send(json!({ "offsets": Map::from_iter(offsets), "type": "poll" })))
     }
 
     fn keeps_client(&self, operation: &Operation) -> bool {
@@ -375,6 +388,8 @@ fn fields(object: &Value) -> Option<impl Iterator<Item = (&String, &Value)>> {
     (object.is_null() || object.is_object()).then(|| object.as_object().into_iter().flatten())
 }
 
+/// At the end. A node that reads each message from a service needs too long for all keys at once.
+const KEYS_PER_POLL: usize = 10;
 /// How long a client lasts on average.
 const CLIENT_LIFE_S: f64 = 30.0;
 

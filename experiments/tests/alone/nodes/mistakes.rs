@@ -84,7 +84,6 @@ fn each_mistake_is_quoted_with_what_was_expected() {
             "Expected a number as the \"code\"",
         ),
         ("lockstep storm", 5, "500 times within a second"),
-        ("lockstep spins", 5, "endless loop"),
     ] {
         place.says(
             &format!("test -w lin-kv --node-count 2 traits.py {traits}"),
@@ -92,12 +91,17 @@ fn each_mistake_is_quoted_with_what_was_expected() {
             &[part],
         );
     }
-    let two = "test -w echo --time-limit 1 --bin traits.py --bin exercises.py echo";
+    place.says(
+        "test traits.py lockstep spins --jobs 1",
+        5,
+        &["endless loop"],
+    );
+    let two = "test -w echo --time-limit 1 --bin false --bin exercises.py echo";
     place.says(
         two,
         5,
         &[
-            "traits.py echo · seed 1: ",
+            "false echo · seed 1: ",
             "exercises.py echo · seed 1 · simulated: pass",
         ],
     );
