@@ -213,6 +213,7 @@ fn the_starter_of_each_workload_passes_in_each_language() {
                 let built = Command::new("go")
                     .args(build.split(' '))
                     .current_dir(place.path())
+                    .env("GOCACHE", concat!(env!("CARGO_TARGET_TMPDIR"), "/go"))
                     .status();
                 assert!(built.unwrap().success(), "{workload}");
             }
