@@ -34,17 +34,7 @@ pub(super) fn loses_leaders(trial: &Trial<'_>) -> bool {
     let delays = delays.map(|delay| delay.quantile(0.99).saturating_mul(2));
     let broadcast = delays.fold(round_trip(plan, 0.99), Duration::saturating_add);
     let is_slow = (plan.log()).is_some_and(|log| {
-        // Candidates ask again with each heartbeat. If a node cannot work off the votes of all its logs in that time, its queue only grows.
-        let splits = log.split_keys.or(log.split_rate).is_some();
-        let logs = if splits {
-            log.max_partitions
-        } else {
-            log.partitions
-        };
-        let votes = 2 * logs * (log.n as u32 - 1);
-        let service = plan.sim.service.as_ref().map(|it| it.quantile(0.75));
         log.heartbeat.0.saturating_add(broadcast) >= log.election.0.mul_f64(0.9)
-            || service.unwrap_or_default().saturating_mul(votes) >= log.heartbeat.0
     });
     trial.events.iter().any(|event| match event {
         Event::Upkeep(it) if it.chore == Chore::Elected => {
@@ -57,7 +47,28 @@ pub(super) fn loses_leaders(trial: &Trial<'_>) -> bool {
             ..
         } => is_slow && *at > quiet(plan),
         _ => false,
-    })
+    }) || is_flooded(trial)
+}
+
+/// Whether a node gets more votes than it can work off. Candidates ask again with each heartbeat, so its queue then only grows.
+fn is_flooded(trial: &Trial<'_>) -> bool {
+    let plan = trial.plan;
+    let mut votes = BTreeMap::<_, u32>::new();
+    for event in &trial.events {
+        if let Event::Sent {
+            at,
+            to,
+            method: Method::Vote | Method::VoteReply,
+            ..
+        } = event
+            && *at > quiet(plan)
+        {
+            *votes.entry(to).or_default() += 1;
+        }
+    }
+    let service = plan.sim.service.as_ref().map(|it| it.quantile(0.75));
+    let most = votes.into_values().max().zip(service);
+    most.is_some_and(|(votes, service)| service.saturating_mul(votes) > plan.settle.0 / 2)
 }
 
 /// Turns a drawn plan into one with a log strategy. `beat` is the round-trip time.
