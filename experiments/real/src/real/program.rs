@@ -69,6 +69,10 @@ impl Command {
             known => known.and_then(|known| known.interpreter),
         };
         let program = match interpreter {
+            // Python finds its virtual environment only through the link.
+            None if is_file && file.with_file_name("../pyvenv.cfg").exists() => {
+                Some(std::path::absolute(file)?)
+            }
             None if is_file => Some(file.canonicalize()?),
             _ => installed(&[interpreter.unwrap_or(name)], Vec::new()),
         };

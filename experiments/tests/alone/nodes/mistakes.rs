@@ -159,6 +159,22 @@ fn habits_that_maelstrom_allows_pass() {
     }
 }
 
+/// If this fails, a node or a client program does not find the libraries that were installed for it.
+#[test]
+fn the_python_of_a_virtual_environment_runs_in_it() {
+    let Some(place) = Place::new() else { return };
+    let mut python = std::process::Command::new("python3");
+    python
+        .args(["-m", "venv", "--without-pip", "own"])
+        .current_dir(place.path());
+    assert!(python.status().unwrap().success());
+    place.says(
+        "test own/bin/python -- -c 'import sys; sys.exit(sys.prefix + \"!\")'",
+        5,
+        &["/own!"],
+    );
+}
+
 /// If this fails, a test begins although it cannot do what was asked.
 #[test]
 fn what_is_not_offered_is_refused_at_once() {
