@@ -150,7 +150,7 @@ mod tests {
             ("fresh at 50ms >= 0.7", None),
             ("fresh at 50ms >= 99.9%", Some(false)),
             ("fresh at 1ms >= 10%", None),
-            ("fresh at 1min >= 100%", Some(true)),
+            ("fresh at 1m >= 100%", Some(true)),
         ] {
             assert_eq!(
                 goal.parse::<Goal>().unwrap().judge(&figures).met,

@@ -244,6 +244,8 @@ fn explain(key: u64, all: Vec<Recorded>, history: &[Operation]) -> Failure {
     let shown = left.iter().filter(matters).map(|it| it.line as usize);
     // A write that was refused explains the last result if it took effect anyway.
     let last = all.iter().find(|it| it.end == until).and_then(expected);
+    let was_written = all.iter().any(|it| it.start < until && written(it) == last);
+    let since = if was_written { from } else { 0 };
     let refused = history.iter().rposition(|it| {
         let value = it
             .request
@@ -253,7 +255,7 @@ fn explain(key: u64, all: Vec<Recorded>, history: &[Operation]) -> Failure {
             .map(Value::Integer);
         it.outcome == Outcome::Failed
             && it.request["key"] == key
-            && (from..until).contains(&it.end.order)
+            && (since..until).contains(&it.end.order)
             && value.is_some()
             && value.as_ref() == last
     });
@@ -374,7 +376,7 @@ mod tests {
                 &judge(vec![write(8, 4, json!(11)), returns(10, 4)]),
                 "c0.8 would"
             ),
-            [3, 4, 5]
+            [4, 5]
         );
     }
 }
