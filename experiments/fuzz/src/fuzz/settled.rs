@@ -264,6 +264,20 @@ pub(super) fn reads(trial: &Trial<'_>, replicas: &Replicas<'_>) -> Record {
                     last.under_way -= 1;
                 }
             }
+            // A digest has no versions in it. If a replica is then asked for them, only that answer counts.
+            Event::Sent {
+                operation,
+                to,
+                method: Method::Fetch,
+                ..
+            } => {
+                if let Some(last) = of(operation).and_then(|key| last.get_mut(key))
+                    && last.read.id == *operation
+                    && last.read.coordinator != Some(*to)
+                {
+                    last.answered.remove(to);
+                }
+            }
             Event::Received {
                 at,
                 operation,
