@@ -79,8 +79,9 @@ pub(crate) fn message(
                         operation: hint.operation,
                     };
                     context.send(from, Message::HandoffReply(reply));
+                    // A refused hint comes again and again, and must not keep a hand-over from ending.
+                    handover.missed(context, &hint.key);
                 }
-                handover.missed(context, &hint.key);
             }
         }
         Message::Fetch(fetch) => {

@@ -179,7 +179,7 @@ impl Handover {
         }
     }
 
-    /// Offers a key again after a hint for it arrived, because the hint's sender did not send it to the new holders.
+    /// Offers a key again after a hint for it was stored, because the hint's sender did not send it to the new holders.
     pub(crate) fn missed(&mut self, context: &mut Context<'_>, key: &bytes::Bytes) {
         if let Some(moving) = &mut self.moving {
             moving.again(context, key);
