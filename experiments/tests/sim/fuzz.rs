@@ -1,8 +1,10 @@
 //! `tidemark fuzz`: sound stores keep their promises, and wrong ones are found with small plans that show it.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tempfile::TempDir;
 use tidemark::backend::Progress;
 use tidemark::fuzz::{Corpus, Found, Plant, Request, broken, hunt};
@@ -70,6 +72,24 @@ fn a_wrong_store_is_found_with_a_small_plan_that_only_it_fails() {
         let parts = plan.fault.len() + plan.network.len() + plan.repair.len();
         assert!(parts <= 3, "{parts} parts are left:\n{text}");
     }
+}
+
+/// If this fails, a search that is killed while it shrinks a plan loses its finding.
+#[test]
+fn a_failing_plan_is_saved_before_it_is_shrunk() {
+    static RANDOM: OnceLock<PathBuf> = OnceLock::new();
+    static WAS_SAVED: AtomicBool = AtomicBool::new(false);
+    let folder = folder();
+    RANDOM.get_or_init(|| folder.path().join("fuzz/random"));
+    // Every run of the plan fails, and those that shrink it see the folder.
+    let never_ends: Plant = |plan: &mut Plan| {
+        let is_saved = RANDOM.get().is_some_and(|it| it.join("1.toml").exists());
+        WAS_SAVED.fetch_or(is_saved, Ordering::Relaxed);
+        plan.sim.happenings = 1;
+    };
+    let (_, found) = search(&request(folder.path(), 1, never_ends));
+    assert_eq!(found.len(), 1);
+    assert!(WAS_SAVED.load(Ordering::Relaxed));
 }
 
 /// If this fails, a search tries seeds again, or forgets what earlier ones have reached.

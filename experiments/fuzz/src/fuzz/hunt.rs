@@ -154,6 +154,7 @@ pub fn search(
         turns: VecDeque::new(),
         tried: Vec::new(),
         found: Vec::new(),
+        failing: 0,
         is_over: false,
         failed: None,
     };
@@ -194,6 +195,8 @@ struct State {
     /// The results that wait for their turn; `None` for a seed without a valid plan.
     tried: Vec<(u64, Option<(Candidate, Findings)>)>,
     found: Vec<Found>,
+    /// How many plans broke a promise, with those that are still being shrunk.
+    failing: u64,
     /// Whether no further seed begins.
     is_over: bool,
     /// The first error, which ends the search.
@@ -300,12 +303,17 @@ impl Hunt<'_> {
         let Some(first) = broken.first_key_value().map(|(promise, _)| *promise) else {
             return Ok(Some((candidate, findings, None)));
         };
+        let keep = |plan: &Candidate, example: &str| {
+            let head = format!("Breaks a promise: {first}\n{example}");
+            let head = escaped(&head).replace('\n', "\n# ");
+            let text = format!("# {head}\n\n{}", plan.text());
+            self.folder.write_found(seed, &text).class(Class::File)
+        };
+        // Shrinking can take minutes, and the search may be killed in that time.
+        keep(&candidate, &broken[first])?;
+        self.state().failing += 1;
         let (smallest, example) = self.smallest(&candidate, first);
-        let example = example.unwrap_or_else(|| broken[first].clone());
-        let head = format!("Breaks a promise: {first}\n{example}");
-        let head = escaped(&head).replace('\n', "\n# ");
-        let text = format!("# {head}\n\n{}", smallest.text());
-        let path = self.folder.write_found(seed, &text).class(Class::File)?;
+        let path = keep(&smallest, example.as_ref().unwrap_or(&broken[first]))?;
         let found = Found { seed, broken, path };
         Ok(Some((candidate, findings, Some(found))))
     }
@@ -352,7 +360,7 @@ impl Hunt<'_> {
     fn show(&self, shown: &ProgressBar) -> String {
         let state = self.state();
         let tried = state.begun - state.running.len() as u64;
-        let found = counted(state.found.len() as u64, "findings");
+        let found = counted(state.failing, "findings");
         // A run that does not end is soon the one with the lowest seed.
         let lowest = state.running.first().copied().unwrap_or(state.next);
         let text = format!("{}, {found}, at seed {lowest}", counted(tried, "seeds"));
