@@ -18,7 +18,8 @@ use tidemark_node::replication::log::Reads;
 use tidemark_node::storage::place;
 use tidemark_plan::plan::machine::Harm;
 use tidemark_plan::plan::{Fault, Plan};
-use tidemark_proto::event::{Event, Kind, Outcome};
+use tidemark_proto::event::{Event, Kind, Outcome, Verdict as Fate};
+use tidemark_proto::id::NodeId;
 use tidemark_proto::message::Method;
 use tidemark_proto::upkeep::{Chore, Upkeep};
 
@@ -50,25 +51,35 @@ pub(super) fn loses_leaders(trial: &Trial<'_>) -> bool {
     }) || is_flooded(trial)
 }
 
-/// Whether a node gets more votes than it can work off. Candidates ask again with each heartbeat, so its queue then only grows.
+/// Whether, after the load, more votes pile up at a node than it works off in an election timeout. Every answer then comes too late.
+/// Candidates ask again with each heartbeat, and each new term takes a sync, so the queue only grows.
 fn is_flooded(trial: &Trial<'_>) -> bool {
     let plan = trial.plan;
-    let mut votes = BTreeMap::<_, u32>::new();
+    let mut waiting = BTreeMap::<NodeId, i64>::new();
     for event in &trial.events {
-        if let Event::Sent {
-            at,
-            to,
-            method: Method::Vote | Method::VoteReply,
-            ..
-        } = event
-            && *at > quiet(plan)
+        let (at, to, method, change) = match event {
+            Event::Sent { at, to, method, .. } => (at, to, method.name(), 1),
+            Event::Received { at, to, method, .. } => (at, to, method.name(), -1),
+            Event::Fate(it) if it.verdict == Fate::Lost => (&it.at, &it.to, &*it.method, -1),
+            _ => continue,
+        };
+        if *at > plan.duration.0
+            && [Method::Vote.name(), Method::VoteReply.name()].contains(&method)
         {
-            *votes.entry(to).or_default() += 1;
+            *waiting.entry(*to).or_default() += change;
         }
     }
-    let service = plan.sim.service.as_ref().map(|it| it.quantile(0.75));
-    let most = votes.into_values().max().zip(service);
-    most.is_some_and(|(votes, service)| service.saturating_mul(votes) > plan.settle.0 / 2)
+    // Votes for a node that is down do not wait.
+    waiting.retain(|node, _| {
+        (trial.events.iter().rev()).any(
+            |it| matches!(it, Event::Received { at, to, .. } if to == node && *at > quiet(plan)),
+        )
+    });
+    let most = waiting.into_values().max().unwrap_or(0);
+    let most = u32::try_from(most).unwrap_or(0);
+    let limits = plan.sim.service.as_ref().zip(plan.log());
+    limits
+        .is_some_and(|(service, log)| service.quantile(0.75).saturating_mul(most) > log.election.0)
 }
 
 /// Turns a drawn plan into one with a log strategy. `beat` is the round-trip time.

@@ -115,6 +115,7 @@ fn convergence_is_not_judged_without_a_stable_leader() {
         "sim/answers/leases-never-last",
         "sim/answers/votes-come-too-late",
         "sim/answers/votes-flood-the-nodes",
+        "sim/answers/votes-wait-for-the-disk",
     ] {
         let run = Run::of(plan, &[]);
         assert_eq!(run.code, Some(10), "{}", run.text);
