@@ -63,8 +63,11 @@ impl<'a> Across<'a> {
         let pooled = self.pooled;
         let mut cells = self.cells.iter();
         if Finding::of(pooled) != Finding::Different {
-            return cells.any(|cell| Finding::of(cell) == Finding::Different);
+            return cells
+                .any(|cell| Finding::of(cell) == Finding::Different && !is_near(cell, 1.0));
         }
+        let ratio = shown_ratio(pooled).and_then(|ratio| ratio.value);
+        let mut cells = cells.filter(|cell| !ratio.is_some_and(|ratio| is_near(cell, ratio)));
         // Cells that are all equivalent differ by too little to matter.
         !pooled.is_equivalent()
             && cells.any(|cell| {
@@ -140,11 +143,19 @@ fn shown(found: &Difference) -> (&Estimate, f64) {
     shown_ratio(found).map_or((&found.difference, 0.0), |ratio| (ratio, 1.0))
 }
 
+/// Whether a cell's ratio is so close to another that tables hardly tell them apart. Its interval may be narrower still.
+fn is_near(cell: &Difference, other: f64) -> bool {
+    let ratio = shown_ratio(cell).and_then(|ratio| ratio.value);
+    ratio.is_some_and(|ratio| (ratio - other).abs() < VISIBLE * other)
+}
+
 fn excludes(estimate: &Estimate, value: f64) -> bool {
     let slack = ROUNDING * value.abs();
     let ends = estimate.low.zip(estimate.high);
     ends.is_some_and(|(low, high)| low > value + slack || high < value - slack)
 }
 
+/// The smallest relative difference between two ratios that counts as a disagreement.
+const VISIBLE: f64 = 0.005;
 /// Relative tolerance for floating-point errors in sums.
 const ROUNDING: f64 = 1e-9;

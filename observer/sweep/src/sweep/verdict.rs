@@ -233,6 +233,15 @@ mod tests {
         }
     }
 
+    /// If this fails, "cells disagree" stands above cells whose ratios read the same.
+    #[test]
+    fn cells_whose_ratios_read_the_same_agree() {
+        for stale in [[0.1, 0.2, 0.2, 0.4004], [0.1, 0.2, 0.1001, 0.1999]] {
+            let said = &verdict(&made::stale(stale))[0];
+            assert!(!said.contains("disagree"), "{said}");
+        }
+    }
+
     /// If this fails, a run of one cell is compared with cells that did not run.
     #[test]
     fn cells_that_are_not_there_are_not_compared() {
