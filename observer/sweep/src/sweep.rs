@@ -264,7 +264,8 @@ impl SweepFigures {
         estimates.any(|estimate| estimate.value.is_some())
     }
 
-    /// Whether goodput differs so much between cells that the sweep must be about load.
+    /// Whether goodput differs so much between cells that the sweep must be about load. One with a prediction is about that, whatever
+    /// its rates.
     #[must_use]
     pub fn is_about_load(&self) -> bool {
         let cells = 0..self.facts.cells.len();
@@ -272,7 +273,7 @@ impl SweepFigures {
         let ends = goodput.fold((f64::INFINITY, 0.0_f64), |(least, most), value| {
             (least.min(value), most.max(value))
         });
-        ends.0 * LOADS_APART < ends.1
+        self.overlays.is_empty() && ends.0 * LOADS_APART < ends.1
     }
 
     /// Whether tables for people show this figure.

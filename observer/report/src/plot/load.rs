@@ -2,6 +2,7 @@
 //! left to right, the third in columns.
 
 use super::axis::linear;
+use super::font;
 use super::sheet::{Anchor, Axis, INK, MUTED, SERIES, SIZE, Sheet, Type};
 use plotters::style::RGBColor;
 use tidemark_metrics::estimate::Estimate;
@@ -34,6 +35,19 @@ pub(super) fn applies(figures: &SweepFigures) -> bool {
         && (2..=3).contains(&axes.len())
         && series <= SERIES.len()
         && columns <= COLUMNS
+        && has_room_for_names(figures)
+}
+
+/// Whether the names of the second axis's cases fit side by side.
+fn has_room_for_names(figures: &SweepFigures) -> bool {
+    let room = column_width(cases(figures, 2)) / cases(figures, 1) as f64;
+    let mut names = figures.facts.axes[1].cases.iter();
+    names.all(|name| font::width(name, Type::label(MUTED)) <= room)
+}
+
+fn column_width(columns: usize) -> f64 {
+    let all = f64::from(SIZE.0) - LEFT - MARGIN;
+    (all - GUTTER * (columns - 1) as f64) / columns as f64
 }
 
 pub(super) fn size() -> (u32, u32) {
@@ -48,8 +62,7 @@ pub(super) fn draw(sheet: &mut Sheet, figures: &SweepFigures) {
     sheet.title(&facts.plan);
     legend(sheet, figures);
     let (columns, steps) = (cases(figures, 2), cases(figures, 1));
-    let all = f64::from(SIZE.0) - LEFT - MARGIN;
-    let width = (all - GUTTER * (columns - 1) as f64) / columns as f64;
+    let width = column_width(columns);
     let x = Axis {
         from: -0.5,
         until: steps as f64 - 0.5,
@@ -250,6 +263,16 @@ mod tests {
         // The legend has two more dots.
         assert_eq!(circles, Some(2 + 3 * 4));
         assert!(!applies(&figures([300.0, 301.0, 302.0, 303.0])));
+    }
+
+    /// If this fails, a report opens with names that overlap, or with goodput although it is about a prediction.
+    #[test]
+    fn it_is_left_out_if_names_do_not_fit_or_the_sweep_has_a_prediction() {
+        let mut long = figures([100.0, 200.0, 300.0, 400.0]);
+        let mut predicted = long.clone();
+        long.facts.axes[1].cases[0] = "a long name ".repeat(10);
+        predicted.overlays = tidemark_sweep::overlay::made::overlays();
+        assert!(!applies(&long) && !applies(&predicted));
     }
 
     #[test]
