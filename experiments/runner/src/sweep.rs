@@ -119,22 +119,20 @@ pub(crate) fn carry_out_some(
         }
     };
     let over = AtomicBool::new(false);
+    let real_began = OnceLock::new();
     thread::scope(|scope| {
         let watch = scope.spawn(|| {
             let mut next_line = LINE_EVERY;
             while !over.load(Ordering::Relaxed) {
-                shown.set_message(format!("{} operations", progress.read().1));
+                let done = shown.position() as usize;
+                let spent =
+                    (shown.elapsed()).saturating_sub(*real_began.get().unwrap_or(&Duration::ZERO));
+                let left = time_left(done, (simulated.len(), real.len()), spent);
+                shown.set_message(format!("{left} · {} operations", progress.read().1));
                 // Without a terminal, such as in CI, lines take the bar's place.
                 if shown.is_hidden() && shown.elapsed() >= next_line {
                     next_line += LINE_EVERY;
-                    let (done, runs) = (shown.position(), shown.length().unwrap_or_default());
-                    let each = shown.elapsed().as_secs_f64() / done.max(1) as f64;
-                    let left = Duration::from_secs_f64(each * (runs - done) as f64);
-                    let left = match done {
-                        0 => String::new(),
-                        _ => format!(", about {} left", HumanDuration(left)),
-                    };
-                    eprintln!("{}: {done} of {runs} runs{left}", shown.prefix());
+                    eprintln!("{}: {done} of {} runs{left}", shown.prefix(), numbers.len());
                 }
                 thread::park_timeout(SHOWN_EVERY);
             }
@@ -145,6 +143,7 @@ pub(crate) fn carry_out_some(
                 scope.spawn(|| work(&simulated, &next));
             }
         });
+        real_began.get_or_init(|| shown.elapsed());
         // Starting a cluster takes far more CPU than running it, so none starts while another is being measured.
         for group in real.chunks(jobs.real) {
             let next = AtomicUsize::new(0);
@@ -208,9 +207,7 @@ fn run(
 
 fn shown(sweep: &Sweep, runs: usize) -> ProgressBar {
     let bar = ProgressBar::new(runs as u64);
-    if let Ok(style) =
-        ProgressStyle::with_template("{prefix} {bar:40} {pos} of {len} runs · {eta} left · {msg}")
-    {
+    if let Ok(style) = ProgressStyle::with_template("{prefix} {bar:40} {pos} of {len} runs{msg}") {
         bar.set_style(style);
     }
     bar.set_prefix(format!("{} · {}", sweep.name, sweep.backend));
@@ -221,6 +218,43 @@ fn shown(sweep: &Sweep, runs: usize) -> ProgressBar {
     bar
 }
 
+/// How long the runs of the current kind will go on, if one of them is done. `spent` is the time since the first of them began.
+///
+/// Simulated runs say nothing about the length of real ones.
+fn time_left(done: usize, (simulated, real): (usize, usize), spent: Duration) -> String {
+    let (done, runs, goal) = match done.checked_sub(simulated) {
+        Some(done) => (done, real, "left"),
+        None if real == 0 => (done, simulated, "left"),
+        None => (done, simulated, "until the real runs begin"),
+    };
+    if done == 0 {
+        return String::new();
+    }
+    let left = spent.mul_f64((runs - done) as f64 / done as f64);
+    format!(", about {} {goal}", HumanDuration(left))
+}
+
 const REAL: &str = "real";
 const SHOWN_EVERY: Duration = Duration::from_millis(250);
 const LINE_EVERY: Duration = Duration::from_secs(30);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a sweep promises to end in seconds while its real runs take an hour.
+    #[test]
+    fn the_time_left_of_real_runs_comes_from_real_runs() {
+        let minute = Duration::from_mins(1);
+        for (done, runs, said) in [
+            (0, (20, 0), ""),
+            (5, (20, 0), ", about 3 minutes left"),
+            (5, (20, 6), ", about 3 minutes until the real runs begin"),
+            (20, (20, 6), ""),
+            (21, (20, 6), ", about 5 minutes left"),
+            (1, (0, 6), ", about 5 minutes left"),
+        ] {
+            assert_eq!(time_left(done, runs, minute), said, "{done} of {runs:?}");
+        }
+    }
+}
