@@ -35,6 +35,13 @@ pub(super) fn prediction(figures: &SweepFigures) -> Markup {
     }
 }
 
+/// The name and description of the first plot of predicted and measured curves.
+pub(super) fn opening(figures: &SweepFigures) -> Option<(String, String)> {
+    let groups = groups(&figures.overlays).into_iter();
+    let ((group, _), plot) = groups.zip(render_predicted(figures)).next()?;
+    Some((plot.name, words(figures, group)))
+}
+
 /// Empty unless the back-end varies.
 pub(super) fn curves(figures: &SweepFigures) -> Markup {
     html! {
@@ -219,6 +226,14 @@ mod tests {
     }
 
     #[test]
+    fn the_report_opens_with_the_prediction() {
+        let text =
+            crate::report::sweep_markdown(&predicted(), &tidemark_metrics::sample::manifest());
+        let first = text.lines().find(|line| line.starts_with("![")).unwrap();
+        assert!(first.contains("lines are predicted"), "{first}");
+    }
+
+    #[test]
     fn without_a_prediction_there_are_curves_alone() {
         let mut figures = predicted();
         for cell in &mut figures.overlays {
@@ -226,6 +241,7 @@ mod tests {
         }
         assert_eq!(text(&figures) + &markdown(&figures), "");
         assert_eq!(prediction(&figures).into_string(), "");
+        assert_eq!(opening(&figures), None);
         let page = curves(&figures).into_string();
         assert_eq!(page.matches("<svg").count(), 3);
     }

@@ -22,7 +22,7 @@ pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
         return choices_page(&choices, manifest);
     }
     let plots = plot::render_sweep(figures);
-    let opening = opening(&plots);
+    let opening = opening(figures, &plots);
     let third = figures.third_axis().filter(|_| !figures.facts.by_backend);
     let third = third.map_or("", |axis| axis.name.as_str());
     let title = format!("Effect of {third}");
@@ -31,7 +31,8 @@ pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
     // With an overview, other plots show the same cells in less room.
     let is_new = |name: &str| {
         let has_overview = plots.iter().any(|plot| plot.name == OVERVIEW.0);
-        opening.is_some_and(|(first, _)| first != name) && !(has_overview && name == CELLS.0)
+        opening.as_ref().is_some_and(|(first, _)| first != name)
+            && !(has_overview && name == CELLS.0)
     };
     let chapters = [
         ("Goals", goals(&figures.oracles)),
@@ -76,7 +77,7 @@ pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
         ("Plan", section::plan(manifest)),
     ];
     let body = html! {
-        @if let Some((name, words)) = opening { (figure(&plots, name, words)) }
+        @if let Some((name, words)) = &opening { (figure(&plots, name, words)) }
         (contents(chapters, None))
     };
     page(figures, manifest, &body)
@@ -110,7 +111,7 @@ fn choices_page(choices: &Choices<'_>, manifest: &Manifest) -> String {
     ];
     let body = html! {
         (choices::goals(choices))
-        @if let Some((name, words)) = opening(&plots) { div.tall { (figure(&plots, name, words)) } }
+        @if let Some((name, words)) = opening(figures, &plots) { div.tall { (figure(&plots, &name, &words)) } }
         (contents(chapters, Some("Results")))
     };
     page(figures, manifest, &body)
@@ -131,9 +132,14 @@ fn page(figures: &SweepFigures, manifest: &Manifest, rest: &Markup) -> String {
 }
 
 /// The name and description of the plot that follows the headline.
-fn opening(plots: &[Plot]) -> Option<(&'static str, &'static str)> {
+fn opening(figures: &SweepFigures, plots: &[Plot]) -> Option<(String, String)> {
     let mut known = PLOTS.into_iter();
-    known.find(|(name, _)| plots.iter().any(|plot| plot.name == *name))
+    let first = known.find(|(name, _)| plots.iter().any(|plot| plot.name == *name));
+    overlay::opening(figures).or(first.map(owned))
+}
+
+fn owned((name, words): (&str, &str)) -> (String, String) {
+    (name.to_owned(), words.to_owned())
 }
 
 /// The parts of the verdict that the headline leaves out.
@@ -190,8 +196,11 @@ pub fn sweep_markdown(figures: &SweepFigures, manifest: &Manifest) -> String {
     }
     let plots = plot::render_sweep(figures);
     let third = plots.iter().find(|plot| plot.name == THIRD_AXIS.0);
-    for (name, words) in opening(&plots).into_iter().chain(third.map(|_| THIRD_AXIS)) {
-        text += &format!("\n![{words}](plots/{name}.svg)\n");
+    for (name, words) in opening(figures, &plots)
+        .into_iter()
+        .chain(third.map(|_| owned(THIRD_AXIS)))
+    {
+        text += &format!("\n![{}](plots/{name}.svg)\n", markdown(&words));
     }
     let (summaries, cases) = match Choices::of(figures) {
         Some(choices) => {
@@ -334,7 +343,7 @@ const DIFFERENCES: &str = "The first case on each axis is the baseline. Runs are
 Differences of shares are in percentage points; × is the ratio of two figures. Equivalent: two one-sided tests at 5% show that the \
 shares differ by less than 3 points, and by less than a fifth of their distance from 0% or 100%. A pooled row takes the rows below it \
 together, and is equivalent only if all of them are.";
-/// The names and descriptions of plots. The first that a sweep has follows its headline.
+/// The names and descriptions of plots. The first that a sweep has follows its headline, unless it has a prediction.
 const PLOTS: [(&str, &str); 5] = [
     (
         "choices",
