@@ -12,16 +12,16 @@ use tidemark_sweep::overlay::errors::{error, points};
 use tidemark_sweep::overlay::{Broken, Overlay, OverlayRow, groups};
 use tidemark_sweep::sweep::SweepFigures;
 
-/// Empty without a prediction.
+/// Empty without a prediction. The first group's plot is the [`opening`], and is not repeated.
 pub(super) fn prediction(figures: &SweepFigures) -> Markup {
     let overlays = &figures.overlays;
     let plots = render_predicted(figures);
     let broken = broken(overlays);
     html! {
         @if is_predicted(figures) {
-            @for ((group, cells), plot) in groups(overlays).iter().zip(&plots) {
+            @for (place, ((group, cells), plot)) in groups(overlays).iter().zip(&plots).enumerate() {
                 h3 { (name(figures, group)) }
-                (figure(&plots, &plot.name, &words(figures, group)))
+                @if place > 0 { (figure(&plots, &plot.name, &words(figures, group))) }
                 (rows(cells))
             }
             p.note { (MEANINGS) }
@@ -59,14 +59,14 @@ pub(super) fn markdown(figures: &SweepFigures) -> String {
     }
     let mut text = String::new();
     let groups = groups(&figures.overlays);
-    for ((group, cells), plot) in groups.iter().zip(render_predicted(figures)) {
+    for (place, ((group, cells), plot)) in groups.iter().zip(render_predicted(figures)).enumerate()
+    {
         let (name, words) = (name(figures, group), words(figures, group));
         let [name, words] = [name, &words].map(tidemark_stats::literal::markdown);
-        let _ = write!(
-            text,
-            "\n## {name}, predicted and measured\n\n![{words}](plots/{}.svg)\n\n",
-            plot.name
-        );
+        let _ = write!(text, "\n## {name}, predicted and measured\n\n");
+        if place > 0 {
+            let _ = write!(text, "![{words}](plots/{}.svg)\n\n", plot.name);
+        }
         text += &rows(cells).literal_markdown();
     }
     text + &format!("\n{MEANINGS}\n")
@@ -202,10 +202,10 @@ mod tests {
     }
 
     #[test]
-    fn every_cell_has_a_row_and_every_group_a_plot() {
+    fn every_cell_has_a_row_and_every_further_group_a_plot() {
         let figures = predicted();
         let page = prediction(&figures).into_string() + &curves(&figures).into_string();
-        assert_eq!(page.matches("<svg").count(), 2 + 3);
+        assert_eq!(page.matches("<svg").count(), 1 + 3);
         assert!(
             !page.contains("<b>") && !page.contains("<cut>"),
             "names break out of the page"
@@ -231,6 +231,7 @@ mod tests {
             crate::report::sweep_markdown(&predicted(), &tidemark_metrics::sample::manifest());
         let first = text.lines().find(|line| line.starts_with("![")).unwrap();
         assert!(first.contains("lines are predicted"), "{first}");
+        assert_eq!(text.matches(first).count(), 1);
     }
 
     #[test]
