@@ -17,7 +17,7 @@
 //! issued the write first. A read that found nothing may have met any delete
 //! that could have taken effect. Such a delete excuses its ancestors. If it had no context, it deletes whatever its coordinator finds,
 //! so it excuses everything that began before it returned or, if it timed out, before a node stored it. A delete itself is missed only if
-//! one of its ancestors is returned.
+//! one of its ancestors is returned. In the single-value view, a delete that timed out is an excuse only once.
 //!
 //! A version whose write is unknown may have superseded anything, so a read that returned one is not judged, nor is a node that
 //! holds one. A write whose context came from an unknown operation may have superseded anything as well.
@@ -46,6 +46,7 @@ pub use known::Known;
 pub use lookahead::Lookahead;
 pub(crate) use order::{Moment, precedes};
 pub use verdict::{Judgement, Lost, Staleness, Verdict};
+pub use writes::Excuse;
 
 use answers::{Answer, Answers};
 use bytes::Bytes;
@@ -77,6 +78,7 @@ pub struct Judge {
     missed: Vec<(OperationId, Duration)>,
     lacked: Vec<OperationId>,
     is_unmatched: bool,
+    excuse: Excuse,
     forgotten: u64,
     is_by_hand: bool,
     /// Whether a gap may hold a delete, which may also affect keys not seen yet.
@@ -109,6 +111,7 @@ impl Judge {
             missed: Vec::new(),
             lacked: Vec::new(),
             is_unmatched: false,
+            excuse: Excuse::Needless,
             forgotten: 0,
             is_by_hand: false,
             has_gap: false,
@@ -171,6 +174,15 @@ impl Judge {
     #[must_use]
     pub fn missed(&self) -> &[(OperationId, Duration)] {
         &self.missed
+    }
+
+    /// What deletes that timed out meant for the last answered read of the load.
+    #[doc(hidden)]
+    pub fn last_excuse(&self) -> Excuse {
+        match self.view {
+            View::Siblings => Excuse::Needless,
+            View::OneValue => self.excuse,
+        }
     }
 
     /// The writes that the last read neither returned nor superseded, complete or not, oldest first. `None` if it returned an unknown one.
@@ -384,8 +396,11 @@ impl Judge {
         let told = versions.told();
         let writes = &mut self.keys[place as usize].1;
         let verdict = (operation.purpose.is_measured()).then(|| {
+            let (excuse, ended) = writes.spend(operation, &told);
+            let (missed, lacked) = (&mut self.missed, &mut self.lacked);
             let (judgement, guarantees) =
-                writes.judge(operation, &told, &mut self.missed, &mut self.lacked);
+                writes.judge(operation, &told, (excuse, &ended), missed, lacked);
+            self.excuse = excuse;
             self.guarantees = guarantees;
             match judgement {
                 None => {

@@ -373,6 +373,10 @@ impl Observation {
                     stale.at_least,
                 ),
                 (
+                    "empty reads that count as fresh, because a delete that timed out may have happened",
+                    stale.excused,
+                ),
+                (
                     "contexts and responses skipped because their operations are too old to track",
                     self.judge.forgotten(),
                 ),

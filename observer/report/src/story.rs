@@ -18,7 +18,7 @@ use std::time::Duration;
 use tidemark_history::history::{Key, Word};
 use tidemark_metrics::cause::{Blame, Cause, Cure, Evidence};
 use tidemark_metrics::chains::{Chains, Finding};
-use tidemark_metrics::judge::{Judge, Lookahead, Staleness, Verdict, View};
+use tidemark_metrics::judge::{Excuse, Judge, Lookahead, Staleness, Verdict, View};
 use tidemark_proto::event::{Event, Kind, Operation, Outcome, Stored};
 use tidemark_proto::id::{NodeId, OperationId};
 use tidemark_proto::message::Method;
@@ -133,6 +133,8 @@ struct Subject {
     missed: Option<OperationId>,
     /// A returned write that was not acknowledged, and the first read that returned it. Only where this makes the read stale.
     witnessed: Option<(OperationId, OperationId)>,
+    /// What deletes that timed out mean for a read that found nothing.
+    excuse: Excuse,
     /// Why each replica that answered did not have that write.
     blames: Vec<(NodeId, Blame)>,
     /// The cause under which the report counts the read.
@@ -232,6 +234,7 @@ impl Inquiry {
         let subject = Subject {
             witnessed: witnessed
                 .filter(|_| missed.is_some() && self.judge.view() == View::OneValue),
+            excuse: self.judge.last_excuse(),
             blames: blames.collect(),
             chain: self.chain(operation, missed.map(|(write, _)| write)),
             label: self.evidence.label(operation, self.judge.missed()).0,
@@ -329,6 +332,14 @@ fn heading(subject: &Subject) -> String {
     };
     text.push_str(&verdict);
     text.push('\n');
+    text.push_str(match subject.excuse {
+        Excuse::Needless | Excuse::Forgotten => "",
+        Excuse::Granted => "That holds only if a delete that timed out has happened.\n",
+        Excuse::UsedUp => {
+            "The deletes that timed out are too few for the reads that found nothing. If one of them explains this read, an earlier \
+             read was stale instead.\n"
+        }
+    });
     if let Some(((write, read), missed)) = subject.witnessed.zip(subject.missed) {
         let why = format!("{read} had returned it before {missed} began");
         writeln!(

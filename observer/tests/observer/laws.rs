@@ -377,6 +377,43 @@ impl Definition<'_> {
     fn single_value(&self, read: &Operation) -> Option<Staleness> {
         self.staleness(read, self.newer(read, self.complete(read)))
     }
+
+    /// Whether a delete that timed out may explain a read. Such reads can only be judged together.
+    fn is_open_to_doubt(&self, read: &Operation) -> bool {
+        let mut deletes = self.deletes(read).into_iter();
+        read.versions.is_empty() && deletes.any(|delete| delete.outcome == Outcome::Unknown)
+    }
+
+    /// The fewest empty reads that are stale, over all moments at which the deletes that timed out may have happened.
+    fn fewest_stale_and_empty(&self) -> usize {
+        let all = || self.operations.iter();
+        let empty = || all().filter(|read| read.kind == Kind::Get && read.versions.is_empty());
+        let is_unknown =
+            |delete: &Operation| (delete.kind, delete.outcome) == (Kind::Delete, Outcome::Unknown);
+        let Some(place) = all().position(is_unknown) else {
+            return empty()
+                .filter(|read| self.single_value(read).is_some())
+                .count();
+        };
+        // It is of most use at the end of an empty read.
+        let delete = &self.operations[place];
+        let ends = empty().map(|read| (read.returned, read.id));
+        let ends = ends.filter(|(end, _)| *end >= delete.invoked);
+        let never = (Duration::from_secs(10), delete.id);
+        let counts = ends.chain([never]).map(|(end, id)| {
+            let mut operations = self.operations.to_vec();
+            operations[place] = Operation {
+                id,
+                invoked: end,
+                returned: end,
+                outcome: Outcome::Ok,
+                ..delete.clone()
+            };
+            let operations = &operations;
+            Definition { operations }.fewest_stale_and_empty()
+        });
+        counts.min().expect("it may never happen")
+    }
 }
 
 fn guarantee(missing: Option<Staleness>) -> Guarantee {
@@ -397,7 +434,9 @@ proptest! {
         for (read, verdict) in judged(&operations) {
             match verdict {
                 Verdict::Judged(judgement) => {
-                    prop_assert_eq!(judgement.single_value, definition.single_value(&read), "{:?}", read);
+                    if !definition.is_open_to_doubt(&read) {
+                        prop_assert_eq!(judgement.single_value, definition.single_value(&read), "{:?}", read);
+                    }
                     prop_assert_eq!(judgement.multi_value, definition.multi_value(&read), "{:?}", read);
                     let newest = definition.complete(&read).iter().map(|write| write.returned).max();
                     prop_assert_eq!(Some(read.invoked - judgement.age), newest);
@@ -434,7 +473,9 @@ proptest! {
                 Verdict::Judged(judgement) => judgement.staleness,
                 Verdict::NothingWritten | Verdict::Unmatched => None,
             };
-            prop_assert_eq!(staleness, definition.single_value(&read), "{:?}", read);
+            if !definition.is_open_to_doubt(&read) {
+                prop_assert_eq!(staleness, definition.single_value(&read), "{:?}", read);
+            }
             let own = definition.own_before(&read);
             let missed = definition.staleness(&read, definition.newer(&read, own.clone()));
             prop_assert_eq!(found.read_your_writes, (!own.is_empty()).then(|| guarantee(missed)), "{:?}", read);
@@ -444,6 +485,36 @@ proptest! {
             let goes_back = found.monotonic_reads.map(|found| found != Guarantee::Kept);
             prop_assert_eq!(goes_back, (!before.is_empty()).then_some(!newer.is_empty()), "{:?}", read);
         }
+    }
+
+    /// If this fails, a delete that timed out hides stale reads, or a store is blamed for one that came late.
+    #[test]
+    fn a_delete_without_an_answer_happens_at_most_once(mut drafts in vec(draft(), 1..20), is_sequential: bool) {
+        let mut unanswered = 0;
+        for (place, draft) in (0..).zip(&mut drafts) {
+            draft.returned.clear();
+            match draft.kind {
+                3 => draft.kind = 4,
+                4 => draft.outcome = 1,
+                _ => {}
+            }
+            // The search takes exponential time in their number.
+            unanswered += u32::from(draft.kind == 4 && (1..=3).contains(&draft.outcome));
+            if draft.kind == 4 && unanswered > 3 {
+                draft.outcome = 9;
+            }
+            // Nothing happens in the same instant.
+            let (begun, length) = if is_sequential { (0, 0) } else { (draft.begun, draft.length) };
+            (draft.begun, draft.length) = (64 * begun + 2 * place, 64 * length + 1);
+        }
+        let operations = history(drafts, true);
+        let mut possible = operations.clone();
+        possible.retain(|operation| operation.outcome != Outcome::Failed);
+        let fewest = Definition { operations: &possible }.fewest_stale_and_empty();
+        let verdicts = judged_by(&mut Judge::new(View::OneValue), &operations).into_iter();
+        let found = verdicts.filter(|(_, verdict)| matches!(verdict, Verdict::Judged(it) if it.staleness.is_some())).count();
+        prop_assert!(found <= fewest, "{found} of at least {fewest}");
+        prop_assert!(!is_sequential || found > 0 || fewest == 0, "none of at least {fewest}");
     }
 
     /// If this fails, a store is blamed for events that the observer missed.
@@ -489,11 +560,11 @@ proptest! {
     /// If this fails, a store that keeps one value is blamed for what every register does.
     #[test]
     fn a_linearizable_register_breaks_nothing(
-        drafts in vec(draft(), 1..24), moments in vec(any::<Index>(), 24),
+        drafts in vec(draft(), 1..24), moments in vec(any::<Index>(), 24), with_deletes: bool,
     ) {
         // A write without an answer may take effect long after its client has given up.
         let delay = |operation: &Operation| if operation.outcome == Outcome::Ok { 0 } else { 20 };
-        let mut operations = history(drafts, false);
+        let mut operations = history(drafts, with_deletes);
         // Each operation takes effect at a random moment between its start and its end.
         let moment = |operation: &Operation| {
             let length = (operation.returned - operation.invoked).as_millis() as usize + delay(operation);
@@ -510,7 +581,8 @@ proptest! {
             }
             match operation.kind {
                 Kind::Get => operation.versions = value.into_iter().collect(),
-                Kind::Put | Kind::Delete => value = Some(operation.id),
+                Kind::Put => value = Some(operation.id),
+                Kind::Delete => value = None,
             }
         }
         let mut judge = Judge::new(View::OneValue);

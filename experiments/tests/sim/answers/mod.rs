@@ -32,6 +32,24 @@ fn a_read_of_an_overwritten_write_is_stale_even_if_that_write_timed_out() {
     }
 }
 
+/// If this fails, one delete that timed out excuses every empty read of its key for ever.
+#[test]
+fn a_delete_that_timed_out_is_an_excuse_only_once() {
+    for versioning in ["versioning.kind=last-write", "versioning.kind=vote"] {
+        let goal = ["--goal", "stale <= 0%", "--set", versioning];
+        let run = Run::of("sim/answers/timed-out-delete", &goal);
+        assert_eq!(run.code, Some(9), "{}", run.text);
+        let figures = run.figures();
+        let stale = &figures["whole"]["stale"];
+        assert_eq!([&stale["count"], &stale["of"]], [100, 200], "{versioning}");
+        let excluded = figures["excluded"].as_array().unwrap().iter();
+        let mut excused = excluded.filter(|it| it["what"].as_str().unwrap().contains("a delete"));
+        assert_eq!(excused.next().unwrap()["count"], 100);
+        let why = run.then("why");
+        assert!(why.contains("an earlier read was stale instead"), "{why}");
+    }
+}
+
 /// If this fails, timestamps are taken for the counters of a vector clock.
 #[test]
 fn only_vector_clocks_have_a_distance() {

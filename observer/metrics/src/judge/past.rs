@@ -3,6 +3,7 @@
 use super::order::{Moment, precedes};
 use std::cmp::Ordering;
 use std::time::Duration;
+use tidemark_stats::packed::Packed;
 use tidemark_stats::ranges::Ranges;
 
 /// The forgotten writes of a key. They began before all remembered writes but the kept ones.
@@ -18,8 +19,8 @@ pub(super) struct Past {
     pub(super) lasting: Missed,
     /// The last finish of an acknowledged one.
     pub(super) last: Option<Moment>,
-    /// Whether one of them was not acknowledged.
-    pub(super) has_unfinished: bool,
+    /// The last beginning of one that was not acknowledged.
+    pub(super) unfinished: Option<Packed>,
     /// Whether writes of several sessions finished at that time.
     is_tied: bool,
     /// When a read first returned one that is not idle.

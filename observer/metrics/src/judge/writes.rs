@@ -2,9 +2,12 @@
 
 mod deletes;
 mod doubt;
+mod excuses;
 mod forgetting;
 mod lost;
 mod single_value;
+
+pub use excuses::Excuse;
 
 use super::guarantees::{Guarantees, Reading};
 use super::missing::{both, staleness};
@@ -13,6 +16,7 @@ use super::past::{Gap, Missed, Past};
 use super::session::Session;
 use super::{Judgement, Known, Staleness, View};
 use deletes::Delete;
+use excuses::Excuses;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -47,6 +51,8 @@ pub(super) struct Writes {
     deletes: VecDeque<Delete>,
     /// The last finish of such a delete that has returned.
     last_delete: Option<Moment>,
+    /// `None` until a delete begins.
+    excuses: Option<Box<Excuses>>,
     has_delete_with_context: bool,
     /// Everything that deletes may have deleted.
     deleted: Ranges,
@@ -268,6 +274,7 @@ impl Writes {
         &self,
         read: &Operation,
         told: &Told<'_>,
+        (excuse, deletes_ended): (Excuse, &[Moment]),
         missing: &mut Vec<(OperationId, Duration)>,
         lacked: &mut Vec<OperationId>,
     ) -> (Option<Judgement>, Guarantees) {
@@ -291,14 +298,21 @@ impl Writes {
         };
         let returned = told.versions;
         let before = |other: &Moment| precedes(*other, read);
-        let newer: SmallVec<[&Write; 4]> = self.newer(read, &answer).collect();
+        let ended = match excuse {
+            Excuse::UsedUp => deletes_ended,
+            Excuse::Needless | Excuse::Granted | Excuse::Forgotten => &answer,
+        };
+        let newer: SmallVec<[&Write; 4]> = self.newer(read, ended).collect();
         let missed = self.missed(&uncovered, returned);
         let missed = missed.filter(|write| precedes(write.finish(), read));
         let missed: SmallVec<[&Write; 4]> = missed.collect();
         // If everything in the answer is older than the last forgotten write, the read may have missed forgotten ones, too.
         let is_older =
-            |last: Moment| !answer.is_empty() && answer.iter().all(|(at, _)| *at <= last.0);
-        let is_old = self.past.last.is_some_and(is_older);
+            |last: Duration| !answer.is_empty() && answer.iter().all(|(at, _)| *at <= last);
+        let last = self.past.last.map(|(at, _)| at);
+        let is_old = last
+            .max(self.past.unfinished.map(Packed::time))
+            .is_some_and(is_older);
         let past = |is_missed: bool, past: Missed| {
             let first = past.first.filter(|_| is_missed && is_settled);
             first.map(|first| Staleness {
@@ -348,6 +362,7 @@ impl Writes {
                 || self.past.is_asked_for
                 || uncovered.past == Gap::Part
                 || is_old
+                || excuse == Excuse::Forgotten
                 || !is_settled,
         };
         (Some(judgement), guarantees)

@@ -6,7 +6,7 @@
 //! Reference: W. Golab, X. Li, M. Shah, PODC 2011; P. Bailis et al., VLDB 2012, for k- and t-staleness.
 
 use super::{Metric, Phased, Run, Seen};
-use crate::judge::Verdict;
+use crate::judge::{Excuse, Verdict};
 use crate::tally::{Tally, shares};
 use std::time::Duration;
 use tidemark_stats::rate::{Rate, Spread};
@@ -18,6 +18,7 @@ pub(crate) struct Staleness {
     nothing_written: u64,
     unmatched: u64,
     at_least: u64,
+    excused: u64,
 }
 
 #[derive(Clone, Default)]
@@ -50,6 +51,8 @@ pub(crate) struct StaleShares {
     pub(crate) unmatched: u64,
     /// Reads that depend on something beyond the judge's horizon.
     pub(crate) at_least: u64,
+    /// Reads that are fresh only if a delete that timed out has happened.
+    pub(crate) excused: u64,
 }
 
 impl Metric for Staleness {
@@ -66,6 +69,7 @@ impl Metric for Staleness {
             Some(Verdict::Judged(judgement)) => {
                 let reads = self.phases.at(place.phase);
                 self.at_least += u64::from(judgement.is_at_least);
+                self.excused += u64::from(seen.judge.last_excuse() == Excuse::Granted);
                 reads.concurrent += u64::from(judgement.concurrent);
                 reads
                     .single_value
@@ -116,6 +120,7 @@ impl Metric for Staleness {
             nothing_written: self.nothing_written,
             unmatched: self.unmatched,
             at_least: self.at_least,
+            excused: self.excused,
         }
     }
 }

@@ -279,7 +279,7 @@ fn a_blind_delete_that_timed_out_may_delete_later_writes_until_it_is_stored() {
          stored 50 n1 x c1.1 Delete 7 c1.1
          c3.2 get x 60..61                      : age 30, single fresh, multi fresh
          c2.2 put x 70..80
-         c3.3 get x 90..91                      : age 10, single fresh, multi t 10 k 1",
+         c3.3 get x 90..91                      : age 10, single t 10 k 1, multi t 10 k 1",
     );
 }
 
@@ -388,4 +388,26 @@ fn a_forgotten_value_is_older_than_the_writes_that_followed_it() {
         (found.staleness.map(|it| it.k), found.is_at_least),
         (Some(2), true)
     );
+}
+
+/// c1.3 is forgotten and c1.2 is not, so it is unknown that the last read goes back behind a value that was seen.
+#[test]
+fn a_verdict_is_a_bound_if_a_later_write_that_timed_out_is_forgotten() {
+    let mut judge = Judge::with_horizon(View::OneValue, 3);
+    let script = Script::parse(
+        "c1.1 put x 0..1?
+         c1.2 put x 10..11?
+         c2.1 get x 12..13 -> c1.2
+         c1.3 put x 20..21?
+         c2.2 get x 22..23 -> c1.3
+         c1.4 put x 30..31
+         c1.5 put x 40..41
+         c2.3 get x 50..51 -> c1.2",
+    );
+    let verdicts = script.events.iter().filter_map(|it| judge.observe(it));
+    let Some(Verdict::Judged(found)) = verdicts.last() else {
+        panic!("the read was not judged");
+    };
+    assert_eq!(judge.forgotten(), 0);
+    assert_eq!((found.gone, found.is_at_least), (Some(false), true));
 }

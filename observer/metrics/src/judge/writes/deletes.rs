@@ -17,6 +17,7 @@ pub(super) struct Delete {
 impl Writes {
     pub(super) fn begin_delete(&mut self, delete: Delete) {
         self.open_deletes += 1;
+        self.excuses.get_or_insert_default();
         self.open_blind_deletes += u32::from(delete.is_blind);
         self.has_delete_with_context |= !delete.is_blind;
         self.deleted.extend(&delete.deletes);
@@ -29,6 +30,9 @@ impl Writes {
         let place = place.expect("an open delete is among the deletes");
         self.open_deletes -= 1;
         self.open_blind_deletes -= u32::from(self.deletes[place].is_blind);
+        let finish = self.get(index).map(Write::finish);
+        let excuses = self.excuses.get_or_insert_default();
+        excuses.end(finish, outcome, self.open_deletes);
         if outcome == Outcome::Failed {
             self.deletes.remove(place);
             self.deleted = self.past.deleted.clone();
@@ -37,7 +41,7 @@ impl Writes {
             }
             return;
         }
-        self.last_delete = self.last_delete.max(self.get(index).map(Write::finish));
+        self.last_delete = self.last_delete.max(finish);
         if self.deletes[place].is_blind {
             self.deletes[place].deletes = Ranges::below(before);
             self.deleted.extend(&self.deletes[place].deletes);
@@ -68,6 +72,7 @@ impl Writes {
         self.deleted.extend(&all);
         self.past.deleted.extend(&all);
         self.last_delete = Some((Duration::MAX, OperationId::NONE));
+        self.excuses.get_or_insert_default().acknowledged = self.last_delete;
     }
 
     /// Whether a read returned something that was deleted before; `None` if nothing was deleted.

@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 use std::collections::VecDeque;
 use tidemark_proto::event::Kind;
 use tidemark_proto::id::OperationId;
+use tidemark_stats::packed::Packed;
 
 impl Writes {
     /// Moves the oldest write to the kept ones. Forgets it, and one that was kept before, if superseded. Returns the forgotten writes.
@@ -48,7 +49,9 @@ impl Writes {
         let past = &mut self.past;
         match write.state {
             State::Complete(finish) => past.complete((finish, write.id)),
-            State::Open | State::Failed | State::Unknown => past.has_unfinished = true,
+            State::Open | State::Failed | State::Unknown => {
+                past.unfinished = past.unfinished.max(Some(Packed::of(write.begun)));
+            }
         }
         let lasting = match write.state {
             State::Complete(finish) if write.kind == Kind::Put => Some(finish),

@@ -49,7 +49,7 @@ impl Writes {
             return open.or(self.last_delete).into_iter().collect();
         }
         // A forgotten write finished no later than the last of them, unless it never finished.
-        let last = self.past.last.filter(|_| !self.past.has_unfinished);
+        let last = self.past.last.filter(|_| self.past.unfinished.is_none());
         let forgotten =
             (told.has_forgotten).then(|| last.map_or(never, |(at, _)| (at, OperationId::NONE)));
         let finishes = told.versions.iter().filter_map(|index| self.get(*index));
