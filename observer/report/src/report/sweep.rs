@@ -61,6 +61,9 @@ pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
                 p.note { (RESULTS) (clock_distance(figures)) }
             },
         ),
+        ("Prediction", overlay::prediction(figures)),
+        ("Freshness by age of the write", overlay::curves(figures)),
+        ("Cost of freshness", prices(figures)),
         (
             "Differences",
             html! {
@@ -70,15 +73,12 @@ pub fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
                 }
             },
         ),
-        ("Prediction", overlay::prediction(figures)),
-        ("Freshness by age of the write", overlay::curves(figures)),
-        ("Cost of freshness", prices(figures)),
         ("Reproduce this sweep", section::again(manifest)),
         ("Plan", section::plan(manifest)),
     ];
     let body = html! {
         @if let Some((name, words)) = &opening { (figure(&plots, name, words)) }
-        (contents(chapters, None))
+        (contents(chapters, Some("Differences")))
     };
     page(figures, manifest, &body)
 }
@@ -270,12 +270,13 @@ fn differences(figures: &SweepFigures) -> Table {
 }
 
 fn difference(figures: &SweepFigures, found: &Difference) -> String {
-    let remark = match found.among {
-        _ if found.is_equivalent() => ", equivalent",
-        None if Across::new(figures, found).disagrees() => ", cells disagree",
-        Some(_) | None => "",
-    };
-    said(found) + remark
+    let across = found.among.is_none().then(|| Across::new(figures, found));
+    match across.filter(Across::disagrees) {
+        _ if found.is_equivalent() => said(found) + ", equivalent",
+        Some(across) if across.is_outside() => "cells disagree".to_owned(),
+        Some(_) => said(found) + ", cells disagree",
+        None => said(found),
+    }
 }
 
 /// Empty unless settings differ in stale reads and the cost of each is known.
@@ -290,15 +291,18 @@ fn prices(figures: &SweepFigures) -> Markup {
         estimate.value.map_or_else(none, text) + &ends.unwrap_or_default()
     };
     let rows = figures.prices.iter().map(|price| {
-        let is_staler = figures.differences.iter().any(|found| {
+        let stale = figures.differences.iter().find(|found| {
             (&found.axis, &found.case, &found.among) == (&price.axis, &price.case, &None)
                 && found.difference.metric == "stale"
-                && found.difference.value > Some(0.0)
         });
+        let remark = match stale.is_some_and(|it| Across::new(figures, it).disagrees()) {
+            true => " (cells disagree)",
+            false => "",
+        };
         [
-            match is_staler {
-                true => format!("{} against {}", price.against, price.case),
-                false => format!("{} against {}", price.case, price.against),
+            match stale.is_some_and(|it| it.difference.value > Some(0.0)) {
+                true => format!("{} against {}{remark}", price.against, price.case),
+                false => format!("{} against {}{remark}", price.case, price.against),
             },
             interval(&price.messages),
             interval(&price.bytes),
@@ -342,7 +346,7 @@ writes of its key. It is the mean over all reads, fresh ones included.";
 const DIFFERENCES: &str = "The first case on each axis is the baseline. Runs are paired by seed, which cancels out seed effects. \
 Differences of shares are in percentage points; × is the ratio of two figures. Equivalent: two one-sided tests at 5% show that the \
 shares differ by less than 3 points, and by less than a fifth of their distance from 0% or 100%. A pooled row takes the rows below it \
-together, and is equivalent only if all of them are.";
+together, and is equivalent only if all of them are. If they disagree, a pooled quantile that lies outside all of them is not shown.";
 /// The names and descriptions of plots. The first that a sweep has follows its headline, unless it has a prediction.
 const PLOTS: [(&str, &str); 5] = [
     (

@@ -3,7 +3,7 @@
 //! A figure is *different* if the 95% interval that the table shows excludes "no change". A share is *equivalent* if both
 //! one-sided tests say so. Otherwise *no difference was detected*, or there were too few runs for an interval.
 
-use super::words::{SEVERAL, said, shown_ratio};
+use super::words::{SEVERAL, difference, said, shown_ratio};
 use super::{Difference, SweepFigures};
 use tidemark_metrics::estimate::Estimate;
 
@@ -66,8 +66,13 @@ impl<'a> Across<'a> {
             return cells
                 .any(|cell| Finding::of(cell) == Finding::Different && !is_near(cell, 1.0));
         }
-        let ratio = shown_ratio(pooled).and_then(|ratio| ratio.value);
-        let mut cells = cells.filter(|cell| !ratio.is_some_and(|ratio| is_near(cell, ratio)));
+        let common = shown_ratio(pooled).and_then(|ratio| ratio.value);
+        let agrees = |cell: &Difference, common: f64| match shown_ratio(cell) {
+            Some(_) => is_near(cell, common),
+            // A ratio without an interval can only be compared roughly.
+            None => ratio(cell).is_some_and(|own| (own / common).max(common / own) < SEVERAL),
+        };
+        let mut cells = cells.filter(|cell| !common.is_some_and(|common| agrees(cell, common)));
         // Cells that are all equivalent differ by too little to matter.
         !pooled.is_equivalent()
             && cells.any(|cell| {
@@ -88,17 +93,27 @@ impl<'a> Across<'a> {
         }
     }
 
-    /// The cells with the lowest and the highest difference: "from 2 × [1.8, 2.2] (a) to 12 × [11, 13] (b)".
+    /// Whether the pooled difference lies outside those of all cells. A quantile of all cells together can, and then describes none.
+    #[doc(hidden)]
+    pub fn is_outside(&self) -> bool {
+        let size = self.size();
+        let pooled = size(self.pooled);
+        let slack = VISIBLE * pooled.abs();
+        let all = |is_beyond: &dyn Fn(f64) -> bool| self.cells.iter().all(|it| is_beyond(size(it)));
+        self.cells.len() > 1
+            && (all(&|cell| cell < pooled - slack) || all(&|cell| cell > pooled + slack))
+    }
+
+    /// The cells with the lowest and the highest difference, in one unit: "from 2 × [1.8, 2.2] (a) to 12 × [11, 13] (b)".
     pub(super) fn range(&self) -> String {
-        let has_ratios = self.cells.iter().all(|cell| shown_ratio(cell).is_some());
-        let size = |cell: &Difference| match has_ratios {
-            true => shown(cell).0.value.unwrap_or_default(),
-            false => cell.difference.value.unwrap_or_default(),
-        };
+        let size = self.size();
         let order = |one: &&Difference, other: &&Difference| size(one).total_cmp(&size(other));
         let named = |cell: &Difference| {
             let among = cell.among.as_deref().unwrap_or_default();
-            format!("{} ({among})", said(cell))
+            match self.has_ratios() {
+                true => format!("{} ({among})", said(cell)),
+                false => format!("{} ({among})", difference(&cell.difference)),
+            }
         };
         let cells = || self.cells.iter().copied();
         match cells().min_by(order).zip(cells().max_by(order)) {
@@ -108,11 +123,16 @@ impl<'a> Across<'a> {
         }
     }
 
-    /// The range of the cells, to follow a pooled figure, if they are far apart. Otherwise empty.
+    /// The range of the cells, to follow a pooled figure, if they are far apart or it does not stand for them. Otherwise empty.
     pub(super) fn spread(&self) -> String {
-        let ratios = || self.cells.iter().filter_map(|it| it.ratio.as_ref()?.value);
-        let lowest = ratios().fold(f64::INFINITY, f64::min);
-        match ratios().any(|ratio| ratio >= SEVERAL * lowest) {
+        let size = self.size();
+        let sizes = || self.cells.iter().map(|cell| size(cell).abs());
+        let lowest = sizes().fold(f64::INFINITY, f64::min);
+        let is_wide = sizes().any(|size| size > 0.0 && size >= SEVERAL * lowest);
+        let change = |found: &Difference| found.difference.value.unwrap_or_default();
+        let mut others = self.cells.iter().filter(|cell| !is_near(cell, 1.0));
+        let has_opposite = others.any(|cell| change(cell) * change(self.pooled) < 0.0);
+        match is_wide || has_opposite || self.is_outside() {
             true => format!(" (by cell {})", self.range()),
             false => String::new(),
         }
@@ -120,18 +140,41 @@ impl<'a> Across<'a> {
 
     /// The size of a difference that was not detected, to follow the figure's name, if it may be large. Otherwise empty.
     pub(super) fn doubt(&self) -> String {
-        let mut all = self.cells.iter().chain([&self.pooled]);
-        match all.any(|found| found.ratio.is_some() && is_large(found)) {
+        match self
+            .cells
+            .iter()
+            .chain([&self.pooled])
+            .any(|found| is_large(found))
+        {
             true => format!(" ({})", self.range()),
             false => String::new(),
         }
     }
+
+    fn has_ratios(&self) -> bool {
+        self.cells.iter().all(|cell| shown_ratio(cell).is_some())
+    }
+
+    /// What cells are ordered by: their ratios if all have one, or else their differences.
+    fn size(&self) -> fn(&Difference) -> f64 {
+        match self.has_ratios() {
+            true => |found| ratio(found).unwrap_or(1.0),
+            false => |found| found.difference.value.unwrap_or_default(),
+        }
+    }
 }
 
-/// How many times the larger of two figures exceeds the smaller; infinite if one of them is 0.
+fn ratio(found: &Difference) -> Option<f64> {
+    found.ratio.as_ref()?.value
+}
+
+/// How many times the larger of two figures exceeds the smaller; infinite if only one of them is 0.
 pub(super) fn factor(found: &Difference) -> f64 {
-    let ratio = found.ratio.as_ref().and_then(|ratio| ratio.value);
-    ratio.map_or(f64::INFINITY, |ratio| ratio.max(1.0 / ratio))
+    match ratio(found) {
+        Some(ratio) => ratio.max(1.0 / ratio),
+        None if found.difference.value.is_some_and(|value| value != 0.0) => f64::INFINITY,
+        None => 1.0,
+    }
 }
 
 pub(super) fn is_large(found: &Difference) -> bool {

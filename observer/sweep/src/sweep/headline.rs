@@ -1,7 +1,7 @@
 //! The one or two sentences that open the report of a sweep. They quote single cells, so that they cannot contradict a table.
 
 use super::choice::Choices;
-use super::finding::{Finding, factor};
+use super::finding::{Finding, factor, is_large};
 use super::verdict::{about, each};
 use super::words::{self, few, said, value};
 use super::{Axis, Difference, SweepFigures, parity, verdict};
@@ -59,13 +59,21 @@ fn cells(figures: &SweepFigures) -> Vec<String> {
         return first.into_iter().chain([caveat]).collect();
     }
     let names: Vec<_> = leading.iter().map(words::label).collect();
+    let apart = leading.iter().find_map(|figure| {
+        let mut all = figures.differences.iter();
+        let is_apart = all.any(|it| it.difference.metric == figure.name && is_large(it));
+        range(figures, figure).filter(|_| is_apart)
+    });
     leading.retain(|figure| figures.detected(figure.name).next().is_some());
     if leading.is_empty() && !names.is_empty() {
         let runs = each(figures.runs.iter().max().copied().unwrap_or_default());
         let names = names.join(", ");
-        return vec![format!(
+        let none = format!(
             "With {runs}, no case differed from the first of its axis by more than chance explains, in any of: {names}."
-        )];
+        );
+        let apart = apart
+            .map(|(name, range)| format!("Yet {name} ranged {range}, so more seeds may tell."));
+        return [none].into_iter().chain(apart).collect();
     }
     let ranges = |figures| {
         let ranges = leading.iter().filter_map(|figure| range(figures, figure));
@@ -115,19 +123,21 @@ fn range(figures: &SweepFigures, figure: &Figure<'_>) -> Option<(String, String)
     (value(low.1) != value(high.1)).then(|| (words::label(figure), range))
 }
 
-/// For each case of an axis, the cell in which it changes a figure most.
+/// For each case of an axis, the cell in which it changes a figure most, or else its effect on all cells together.
 fn effects(figures: &SweepFigures, axis: &Axis, figure: &Figure<'_>) -> String {
     let effects = axis.cases.iter().skip(1).map(|case| {
         let detected = figures.detected(figure.name);
         let own = detected.filter(|found| found.axis == axis.name && found.case == *case);
-        match largest(own.filter(|found| found.among.is_some())) {
-            Some(found) => format!("{} for “{case}”{}", said(found), among(found)),
-            None => format!("none for “{case}”"),
+        let (cells, pooled): (Vec<_>, Vec<_>) = own.partition(|found| found.among.is_some());
+        match (largest(cells.into_iter()), pooled.first()) {
+            (Some(found), _) => format!("{} for “{case}”{}", said(found), among(found)),
+            (None, Some(found)) => format!("{} for “{case}” (all cells together)", said(found)),
+            (None, None) => format!("none for “{case}”"),
         }
     });
     let effects = effects.collect::<Vec<_>>().join(", and ");
     let name = words::label(figure);
-    format!("The largest effect on {name} detected in a cell was {effects}.")
+    format!("The largest effect on {name} that chance does not explain was {effects}.")
 }
 
 fn backends(figures: &SweepFigures) -> Vec<String> {
@@ -239,7 +249,7 @@ mod tests {
         assert_eq!(
             said(&SweepFigures::new(facts, &stale.map(made::steady).to_vec())),
             "With “all”, stale reads ranged from 1% (spread · no fault) to 4% (clustered · <crashes>).\n\
-             The largest effect on stale reads detected in a cell was 3 × with every seed for “no hints” (spread · <crashes>)."
+             The largest effect on stale reads that chance does not explain was 3 × with every seed for “no hints” (spread · <crashes>)."
         );
     }
 }

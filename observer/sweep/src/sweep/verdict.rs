@@ -242,6 +242,33 @@ mod tests {
         }
     }
 
+    /// If this fails, a range names other cells than the lowest and the highest, or sets a ratio against points.
+    #[test]
+    fn a_range_has_one_unit() {
+        let said = verdict(&made::stale([0.1, 0.0, 0.2, 0.3]))[0].replace(SPACE, " ");
+        let range = "from +10.0 points with every seed (no fault) to +30.0 points with every seed (<crashes>).";
+        assert!(said.ends_with(range), "{said}");
+    }
+
+    /// If this fails, a pooled figure stands alone above a cell that went the other way.
+    #[test]
+    fn a_cell_that_went_the_other_way_is_named() {
+        let run = |(seed, stale)| (seed, Sample::made(&[("stale", stale)], &[]));
+        let runs = |stale: [f64; 3]| (1..).zip(stale).map(run).collect();
+        let samples = [
+            [0.01; 3],
+            [0.5; 3],
+            [0.007, 0.011, 0.015],
+            [0.44, 0.45, 0.46],
+        ]
+        .map(runs);
+        let said = &verdict(&SweepFigures::new(made::facts(), &samples.to_vec()))[0];
+        assert!(
+            said.contains("fewer") && said.contains("by cell from 0.9"),
+            "{said}"
+        );
+    }
+
     /// If this fails, a run of one cell is compared with cells that did not run.
     #[test]
     fn cells_that_are_not_there_are_not_compared() {
@@ -282,6 +309,11 @@ mod tests {
             (
                 [&[0.1, 0.1, 0.1], &[0.1, 0.2, 0.3]],
                 "no difference detected with 3 runs each: stale reads (2 × [0.56, 7.14]).",
+            ),
+            // By hand: −0.2 ± 4.3027 · 0.1 / √3. A fall to 0 has no ratio.
+            (
+                [&[0.1, 0.2, 0.3], &[0.0; 3]],
+                "no difference detected with 3 runs each: stale reads (−20.0 points [−44.8, +4.84]).",
             ),
             // The shares are 0.9 points apart, which is far more than a fifth of them.
             (

@@ -306,11 +306,13 @@ fn per_cent(share: f64) -> String {
     }
 }
 
+/// Formats a number with its sign. One that would round to 0 keeps its first digit, unless it is a rounding error.
 fn signed(value: f64, said: impl Fn(f64) -> String) -> String {
-    match value {
-        value if value < 0.0 => format!("−{}", said(-value)),
-        value if value > 0.0 => format!("+{}", said(value)),
-        value => said(value),
+    let (sign, size) = (if value < 0.0 { "−" } else { "+" }, value.abs());
+    match said(size) {
+        text if text != "0" => format!("{sign}{text}"),
+        text if size < ROUNDING => text,
+        _ => format!("{sign}{size:.*}", -size.log10().floor() as usize),
     }
 }
 
