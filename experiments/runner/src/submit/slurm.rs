@@ -157,26 +157,42 @@ fn is_id(word: &str) -> bool {
     number.parse::<u32>().is_ok()
 }
 
-/// Writes an option so that sbatch reads its value as one word. A value that is quoted already, or followed by more options, stays as it is.
-fn directive(option: &str) -> String {
-    let Some(end) = option.find(['=', ' ']) else {
-        return option.to_owned();
+/// Writes options so that sbatch reads the value of each as one word. Outside quotes, a word like `-t` or `--time` begins an option.
+fn directive(text: &str) -> String {
+    let is_name = |word: &str| {
+        let name = word.trim_start_matches('-');
+        name != word && name.starts_with(char::is_alphabetic)
     };
-    let (name, value) = option.split_at(end + 1);
-    let is_option = |word: &str| {
-        word.starts_with('-')
-            && word
-                .trim_start_matches('-')
-                .starts_with(char::is_alphabetic)
+    let is_open = |option: &str| {
+        let value = parts(option).1;
+        value.starts_with(['"', '\'']) && shlex::split(value).is_none()
     };
-    let is_ready = match shlex::split(value).as_deref() {
-        Some([word]) => value.contains(['"', '\'']) || word == value.trim() && !word.contains('#'),
-        Some([first, second, ..]) => is_option(second) || name.ends_with(' ') && is_option(first),
-        Some([]) | None => value.trim().is_empty(),
-    };
-    match is_ready {
-        true => option.to_owned(),
-        false => format!("{name}{}", quoted(value)),
+    let mut options: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match options.last_mut() {
+            Some(last) if !is_name(word) || is_open(last) => *last += &format!(" {word}"),
+            Some(_) | None => options.push(word.to_owned()),
+        }
+    }
+    let options = options.iter().map(|option| match parts(option) {
+        (_, value) if is_one_word(value) => option.clone(),
+        (name, value) => format!("{name}{}", quoted(value)),
+    });
+    options.collect::<Vec<_>>().join(" ")
+}
+
+/// An option's name with its separator, and its value.
+fn parts(option: &str) -> (&str, &str) {
+    let end = option.find(['=', ' ']);
+    option.split_at(end.map_or(option.len(), |end| end + 1))
+}
+
+/// Whether a value needs no quotes, or has them already. Apostrophes within it are text.
+fn is_one_word(value: &str) -> bool {
+    match shlex::split(value).as_deref() {
+        Some([_]) if value.contains('"') || value.trim().starts_with('\'') => true,
+        Some([word]) => word == value.trim() && !word.contains('#'),
+        Some(_) | None => value.trim().is_empty(),
     }
 }
 
@@ -196,6 +212,9 @@ mod tests {
             ("--comment=two words", r#"--comment="two words""#),
             ("-J two words", r#"-J "two words""#),
             ("--comment=it's", r#"--comment="it's""#),
+            ("-J Bob's and Al's", r#"-J "Bob's and Al's""#),
+            ("-J two words -t 10", r#"-J "two words" -t 10"#),
+            ("-p short --comment=it's", r#"-p short --comment="it's""#),
             ("--comment=run#2", r#"--comment="run#2""#),
             (r#"--comment=a "b" \c"#, r#"--comment="a \"b\" \\c""#),
         ] {
@@ -208,6 +227,8 @@ mod tests {
             "-p short -t 10",
             "--exclusive -t 10",
             "--comment='two words'",
+            "--comment='use -O3 here' --time=10",
+            "--nice -5",
         ] {
             assert_eq!(directive(option), option);
         }
