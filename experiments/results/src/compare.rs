@@ -38,6 +38,8 @@ struct Stored {
     folder: PathBuf,
     name: String,
     backend: String,
+    /// The commit of the program that made it.
+    commit: String,
     /// The plan's keys with their values, without the seeds.
     plan: BTreeMap<String, String>,
     about: Vec<String>,
@@ -110,6 +112,7 @@ impl Stored {
                 name: record.sweep.plan,
                 backend: record.sweep.backend,
                 plan: keys(&record.manifest.plan_toml)?,
+                commit: record.manifest.commit,
                 folder,
             });
         }
@@ -128,6 +131,7 @@ impl Stored {
             name: record.name,
             backend: record.backend,
             plan: keys(&record.manifest.plan_toml)?,
+            commit: record.manifest.commit,
             folder,
         })
     }
@@ -207,6 +211,10 @@ fn differing(all: &[Stored]) -> BTreeMap<String, Vec<Option<String>>> {
 
 /// A label for each result, as short as possible: the settings that differ, its name, its seeds, or else its folder.
 fn labels(all: &[Stored], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<String> {
+    // A key that only some plans have may be new in the program, and then says nothing about what was changed.
+    let is_one_program = all.iter().all(|stored| stored.commit == all[0].commit);
+    let mut plans = plans.clone();
+    plans.retain(|_, values| is_one_program || values.iter().all(Option::is_some));
     let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
     let name = |key: &String| {
         let alike = plans.keys().filter(|other| last(other) == last(key));

@@ -44,6 +44,9 @@ fn a_run_is_observed_again_with_the_same_figures() {
                 .contains(operation)
         );
         place.said(&format!("run {run} --backend sim --out again"));
+        // Keys that the program has gained since must not name the two sides.
+        let compared = place.said(&format!("compare {run} again/latest"));
+        assert!(!compared.contains(" = none"), "{compared}");
     }
 }
 
