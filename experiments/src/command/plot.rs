@@ -4,7 +4,7 @@ use anyhow::{Context as _, anyhow};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_plan::plan::Figure;
-use tidemark_report::plot::{Plot, render_sweep};
+use tidemark_report::plot::{MOST_CELLS, Plot, render_sweep};
 use tidemark_results::record::{Folder, SweepFolder};
 use tidemark_support::exit::{Class, Classed as _};
 use tidemark_support::terminal::print;
@@ -47,10 +47,15 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 record.sweep.plan.clone_from(title);
             }
             let samples = folder.stored(&record).class(Class::File)?;
-            let plots = render_sweep(&SweepFigures::new(record.sweep, &samples));
-            let mut plots = plots.into_iter();
+            let figures = SweepFigures::new(record.sweep, &samples);
+            let mut plots = render_sweep(&figures).into_iter();
             let plot = plots.find(|plot| ["choices", "cells"].contains(&plot.name.as_str()));
-            plot.ok_or_else(|| anyhow!("nothing to draw: no cell has a value, or there are more cells than a page has room for"))
+            plot.ok_or_else(|| match figures.facts.cells.len() {
+                cells if cells > MOST_CELLS => {
+                    anyhow!("the sweep has {cells} cells, but a plot has room for {MOST_CELLS}")
+                }
+                _ => anyhow!("nothing to draw: no cell has a value for these figures"),
+            })
         }
         None if title.is_some() => {
             let result = result.display();

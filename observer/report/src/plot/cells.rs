@@ -10,7 +10,7 @@ use tidemark_sweep::sweep::SweepFigures;
 use tidemark_sweep::sweep::words::runs;
 
 pub(super) fn applies(figures: &SweepFigures) -> bool {
-    let rows = 1..=MOST_ROWS;
+    let rows = 1..=MOST_CELLS;
     rows.contains(&figures.facts.cells.len()) && !panels(figures).is_empty()
 }
 
@@ -321,7 +321,8 @@ const BETWEEN: f64 = 66.0;
 const ORDERS: f64 = 8.0;
 /// If the labels of a logarithmic axis have more letters, they overlap, so only powers of ten get one.
 const MOST_LETTERS: usize = 22;
-const MOST_ROWS: usize = 64;
+#[doc(hidden)]
+pub const MOST_CELLS: usize = 64;
 const MARGIN: f64 = 16.0;
 const GUTTER: f64 = 16.0;
 const GAP: f64 = 40.0;

@@ -20,6 +20,8 @@ mod sheet;
 mod siblings;
 mod staleness;
 
+pub use cells::MOST_CELLS;
+
 use overlay::family::Group;
 use sheet::{NARROW, SIZE, Sheet};
 use tidemark_metrics::figures::Figures;
