@@ -368,6 +368,7 @@ mod tests {
             folder: PathBuf::from(format!("results/{}", seeds[0])),
             name: "mine".to_owned(),
             backend: "sim".to_owned(),
+            commit: "abc".to_owned(),
             plan: keys(plan).unwrap(),
             about: Vec::new(),
             cells: vec![(String::new(), runs.collect())],
@@ -395,5 +396,8 @@ mod tests {
             keys,
             ["client.rate", "fault[0].at", "fault[1].at", "handover.rate"]
         );
+        let mut by_program = other;
+        by_program[1].commit = "def".to_owned();
+        assert_eq!(called(&by_program), ["seed 1", "seed 2"]);
     }
 }
