@@ -211,7 +211,7 @@ fn differing(all: &[Stored]) -> BTreeMap<String, Vec<Option<String>>> {
 
 /// A label for each result, as short as possible: the settings that differ, its name, its seeds, or else its folder.
 fn labels(all: &[Stored], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<String> {
-    // A key that only some plans have may be new in the program, and then says nothing about what was changed.
+    // Versions of the program know different keys, so across versions only the keys that all plans have tell them apart.
     let is_one_program = all.iter().all(|stored| stored.commit == all[0].commit);
     let mut plans = plans.clone();
     plans.retain(|_, values| is_one_program || values.iter().all(Option::is_some));

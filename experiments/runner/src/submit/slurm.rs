@@ -190,8 +190,8 @@ fn parts(option: &str) -> (&str, &str) {
 /// Whether a value needs no quotes, or has them already. Apostrophes within it are text.
 fn is_one_word(value: &str) -> bool {
     match shlex::split(value).as_deref() {
-        Some([_]) if value.contains('"') || value.trim().starts_with('\'') => true,
-        Some([word]) => word == value.trim() && !word.contains('#'),
+        Some([_]) if value.trim().starts_with(['"', '\'']) => true,
+        Some([word]) => !value.contains('#') && (word == value.trim() || value.contains('"')),
         Some(_) | None => value.trim().is_empty(),
     }
 }
@@ -216,6 +216,7 @@ mod tests {
             ("-J two words -t 10", r#"-J "two words" -t 10"#),
             ("-p short --comment=it's", r#"-p short --comment="it's""#),
             ("--comment=run#2", r#"--comment="run#2""#),
+            (r#"--comment=run #2 "x""#, r#"--comment="run #2 \"x\"""#),
             (r#"--comment=a "b" \c"#, r#"--comment="a \"b\" \\c""#),
         ] {
             assert_eq!(directive(option), line);
