@@ -1,17 +1,24 @@
 //! A folder in which the program runs, and the files and names of earlier releases.
 
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Output, Stdio};
 use tempfile::TempDir;
 
 /// A temporary folder in which commands run.
-pub struct TestFolder(TempDir);
+pub struct TestFolder(TempDir, Option<&'static str>);
 
 impl TestFolder {
     pub fn empty() -> Self {
-        Self(TempDir::new().unwrap())
+        Self(TempDir::new().unwrap(), None)
+    }
+
+    /// Runs commands with this program instead of `tidemark`.
+    pub fn using(self, program: &'static str) -> Self {
+        Self(self.0, Some(program))
     }
 
     /// Unpacks a fixture, like `56c0e26/sim`.
@@ -37,7 +44,7 @@ impl TestFolder {
 
     /// The command with these words, which are separated by blanks.
     pub fn command(&self, words: &str) -> Command {
-        let mut command = crate::tidemark();
+        let mut command = self.1.map_or_else(crate::tidemark, Command::new);
         command.current_dir(self.path(""));
         command.args(words.split_whitespace());
         command
@@ -55,6 +62,104 @@ impl TestFolder {
         let table = csv::Reader::from_path(self.path(file)).unwrap();
         table.into_deserialize().map(Result::unwrap).collect()
     }
+}
+
+/// A node that runs on a fixture's data folder.
+pub struct Node<'a> {
+    process: Child,
+    address: String,
+    place: &'a TestFolder,
+}
+
+impl<'a> Node<'a> {
+    /// Starts the only node of a store, with the command that wrote its folder.
+    pub fn alone(place: &'a TestFolder, store: &str) -> Self {
+        Self::start(
+            place,
+            &format!("--id n1 --plan {store}.toml --data {store}-data"),
+        )
+    }
+
+    pub fn start(place: &'a TestFolder, words: &str) -> Self {
+        let mut command = place.command(&format!("node {words}"));
+        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        let line = lines.next().unwrap().unwrap();
+        let (_, address) = line.split_once(" listens on ").unwrap();
+        Self {
+            process,
+            address: address.to_owned(),
+            place,
+        }
+    }
+
+    fn call(&self, verb: &str, words: &str) -> Output {
+        let words = format!("{verb} --json --address {} {words}", self.address);
+        self.place.command(&words).output().unwrap()
+    }
+
+    pub fn ask(&self, verb: &str, words: &str) -> Value {
+        let output = self.call(verb, words);
+        assert!(
+            matches!(output.status.code(), Some(0 | 8)),
+            "{verb} {words}: {output:?}"
+        );
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    /// Puts a value with the context of the answer in a file.
+    pub fn put_after(&self, words: &str, answer: &str) {
+        let words = format!("put {words} --context - --address {}", self.address);
+        let answer = File::open(self.place.path(answer)).unwrap();
+        let output = self.place.command(&words).stdin(answer).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+
+    /// Whether the node refuses to read a key, in the fixture's session if there is one.
+    pub fn is_behind(&self, key: &str) -> bool {
+        let has_session = self.place.path("session.token").exists();
+        let session = if has_session {
+            "--session session.token"
+        } else {
+            ""
+        };
+        let output = self.call("get", &format!("{key} --timeout 200ms {session}"));
+        output.status.code() == Some(6)
+    }
+
+    /// The values of a key, sorted.
+    pub fn values(&self, key: &str) -> Vec<String> {
+        let answer = self.ask("get", key);
+        let versions = answer["versions"].as_array().unwrap().iter();
+        let mut values: Vec<_> = versions
+            .map(|it| it["text"].as_str().unwrap().to_owned())
+            .collect();
+        values.sort();
+        values
+    }
+}
+
+impl Drop for Node<'_> {
+    fn drop(&mut self) {
+        // An error means that it is gone already.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// Checks a fixture of the protocol `journal`, which refuses requests if its records, clocks or tokens read back differently.
+pub fn check_journal(place: &TestFolder) {
+    let empty = Node::start(place, "--id n1 --plan journal.toml --data empty");
+    let refused = empty.call("get", "mine --session session.token");
+    assert!(
+        format!("{refused:?}").contains("a record is missing"),
+        "{refused:?}"
+    );
+    let node = Node::alone(place, "journal");
+    assert_eq!(node.values("mine --session session.token"), ["kept"]);
+    assert_eq!(node.ask("get", "gone")["found"], false);
+    node.put_after("mine changed", "mine.txt");
+    assert_eq!(node.values("mine"), ["changed"]);
 }
 
 pub fn fixture(name: &str) -> PathBuf {
@@ -87,4 +192,4 @@ pub fn hold_since(first: &str, list: &str, names: &Names) {
 }
 
 /// The releases that have lists and data folders, oldest first. Of 4c88252, there are only results and Rust paths.
-pub const RELEASES: [&str; 2] = ["56c0e26", "c332a785"];
+pub const RELEASES: [&str; 3] = ["56c0e26", "c332a785", "86f5875d"];

@@ -20,6 +20,10 @@ mod of_c332a785 {
     include!("generated/c332a785.rs");
 }
 
+mod of_86f5875d {
+    include!("generated/86f5875d.rs");
+}
+
 mod signatures {
     include!("generated/signatures.rs");
 }

@@ -1,7 +1,7 @@
 //! What earlier releases wrote still opens, and what they offered is still there.
 //!
 //! The archives in `fixtures/` were written by the release that their folder is named after. Never change them.
-//! Pictures in PNG are left out.
+//! Pictures in PNG are left out, and since 86f5875d all plots and reports. `papers/tests/released/` runs the strategies in Rust.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

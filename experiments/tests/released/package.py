@@ -13,7 +13,7 @@ from unittest.mock import MagicMock
 
 def describe_function(name, function):
     parameters = inspect.signature(function).parameters.values()
-    parameters = [it for it in parameters if it.name != "self"]
+    parameters = [it for it in parameters if it.name != "self" and it.name[0] != "_"]
     required = []
     for place, it in enumerate(parameters):
         if it.kind in (it.VAR_POSITIONAL, it.VAR_KEYWORD):
@@ -36,7 +36,7 @@ def describe_class(name, kind):
     attributes = set()
     for base in kind.__mro__:
         if base.__module__.startswith("tidemark"):
-            attributes.update(vars(base))
+            attributes.update(vars(base), inspect.get_annotations(base))
     if dataclasses.is_dataclass(kind):
         attributes.update(field.name for field in dataclasses.fields(kind))
         yield from describe_function(name, kind.__init__)
@@ -61,7 +61,7 @@ def describe(name, thing):
 
 # Nothing is called, so polars need not be installed.
 sys.modules["polars"] = MagicMock()
-for module in map(import_module, ["tidemark", "tidemark.client"]):
+for module in map(import_module, ["tidemark", "tidemark.client", "tidemark.protocol"]):
     for public in module.__all__:
         for line in describe(f"{module.__name__}.{public}", getattr(module, public)):
             print(line)

@@ -9,6 +9,8 @@ use std::fs;
 #[test]
 fn a_run_is_observed_again_with_the_same_figures() {
     for (fixture, plan, operations, stale) in [
+        ("86f5875d/sim", "sim/small", 96, (2, 57)),
+        ("86f5875d/real", "real/small", 96, (4, 37)),
         ("c332a785/sim", "sim/small", 218, (3, 134)),
         ("c332a785/real", "real/small", 218, (2, 134)),
         ("56c0e26/sim", "sim/small", 96, (2, 57)),
@@ -52,10 +54,61 @@ fn a_run_is_observed_again_with_the_same_figures() {
     }
 }
 
+/// If this fails, the keys of an old history are read with an escape that their release did not write.
+#[test]
+fn a_cluster_by_hand_keeps_its_keys_and_its_stale_read() {
+    let place = TestFolder::with("86f5875d/by-hand");
+    let figures: Value = serde_json::from_str(&place.said("observe --json")).unwrap();
+    assert_eq!(figures["run"]["operations"], 13);
+    let stale = &figures["whole"]["stale"];
+    assert_eq!([&stale["count"], &stale["of"]], [1, 7]);
+    for (read, key, verdict) in [
+        ("n2.1", "=1+1", "fresh"),
+        ("n2.2", "'quoted", "fresh"),
+        ("n2.3", "'=1+1", "fresh"),
+        ("n3.1", "=1+1", "stale"),
+    ] {
+        let story = place.said(&format!("why results/latest {read}"));
+        assert!(story.contains(&format!("get of {key} at")), "{story}");
+        assert!(story.contains(&format!("It is {verdict}")), "{story}");
+    }
+}
+
+/// If this fails, the results of a strategy from outside open only in the program that has it.
+#[test]
+fn a_run_of_an_outside_protocol_is_observed_without_it() {
+    let place = TestFolder::with("86f5875d/strategies");
+    let figures: Value = serde_json::from_str(&place.said("observe stored/latest --json")).unwrap();
+    assert_eq!(figures["run"]["operations"], 57);
+    assert_eq!(figures["whole"]["stale"]["of"], 37);
+}
+
+/// If this fails, a script that reads `verdict.json` misses a field, or finds another word in it.
+#[test]
+fn a_verdict_keeps_its_fields_and_values() {
+    for (fixture, out) in [("86f5875d/verdict", "results"), ("86f5875d/sim", "sim")] {
+        let place = TestFolder::with(fixture);
+        let read = |out: &str, name: &str| {
+            let file = fs::read(place.path(out).join("latest").join(name)).unwrap();
+            serde_json::from_slice::<Value>(&file).unwrap()
+        };
+        let replay = shlex::split(read(out, "manifest.json")["replay"].as_str().unwrap()).unwrap();
+        let again = place
+            .command("")
+            .args(&replay[1..])
+            .arg("--out=again")
+            .output();
+        let [old, new] = [out, "again"].map(|out| read(out, "verdict.json"));
+        assert_eq!(old["exit_code"], again.unwrap().status.code().unwrap());
+        assert!(is_kept(&old, &new), "{old:#}\n{new:#}");
+    }
+}
+
 /// If this fails, a sweep without histories has lost figures that cannot be computed again.
 #[test]
 fn a_sweep_is_observed_plotted_and_compared_with_the_figures_that_it_has() {
     for (fixture, plan) in [
+        ("86f5875d/sweep", "sweep/varied"),
         ("c332a785/sweep", "sweep/varied"),
         ("56c0e26/sweep", "sweep/small"),
         ("4c88252/sweep", "sweep/strict"),
@@ -162,7 +215,11 @@ fn shards_merge_into_the_figures_of_the_whole_sweep() {
 /// If this fails, a search forgets what it had tried before an upgrade.
 #[test]
 fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
-    for (fixture, plans) in [("56c0e26/fuzz", 6), ("c332a785/fuzz", 4)] {
+    for (fixture, plans) in [
+        ("56c0e26/fuzz", 6),
+        ("c332a785/fuzz", 4),
+        ("86f5875d/fuzz", 4),
+    ] {
         let place = TestFolder::with(fixture);
         let file = fs::read(place.path("fuzz/fuzz/random/corpus.json")).unwrap();
         let stored: Value = serde_json::from_slice(&file).unwrap();
@@ -181,6 +238,19 @@ fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
         place.only("fuzz-shards/fuzz/random")
     ));
     assert!(merged.contains("tried 4 plans"), "{merged}");
+}
+
+/// Whether `new` has all that `old` has. Sentences may be reworded.
+fn is_kept(old: &Value, new: &Value) -> bool {
+    match old {
+        Value::Object(fields) => fields.iter().all(|(name, it)| is_kept(it, &new[name])),
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .all(|(index, it)| is_kept(it, &new[index])),
+        Value::String(text) if text.contains(char::is_whitespace) => new.is_string(),
+        _ => old == new,
+    }
 }
 
 /// The values in a table of figures, by these columns and the metric. Figures without a value are left out.

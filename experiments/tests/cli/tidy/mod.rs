@@ -260,7 +260,7 @@ fn read_sources() -> Vec<Source> {
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
     for path in entries(folder) {
         if path.is_dir()
-            && !["generated", "target"]
+            && !["fixtures", "generated", "target"]
                 .iter()
                 .any(|name| path.ends_with(name))
         {
