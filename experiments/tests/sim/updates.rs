@@ -157,3 +157,35 @@ fn a_script_compares_takes_expires_and_increments() {
     assert_eq!(outcomes, steps.map(|step| step.3));
     assert!(operations.iter().all(Operation::is_served));
 }
+
+/// If this fails, a node that is no replica forwards updates to a replica that is down.
+#[test]
+fn updates_succeed_while_one_replica_is_down() {
+    let crash = "fault=[{ at = '0s', crash = 'n5', restart_after = '11s' }]";
+    let (operations, figures) = run(&[
+        "workload.by=counter",
+        "workload.keys=20",
+        "client.count=4",
+        "replication.timeout=500ms",
+        crash,
+    ]);
+    assert_eq!(operations.iter().find(|it| it.outcome != Outcome::Ok), None);
+    assert_eq!(count(&figures, "lost_increments"), 0);
+    assert_eq!(count(&figures, "doubled_increments"), 0);
+}
+
+/// Every increment is acknowledged here, so no unknown outcome can hide a doubled one. If this fails, two copies of a request went to
+/// different coordinators.
+#[test]
+fn a_duplicated_increment_counts_once_whichever_replica_answers_first() {
+    let network = "network=[{ links = 'clients', duplicate = 0.5 }, { links = 'peers', methods = ['Fetch'], latency = { exponential = '60ms' } }]";
+    let (operations, figures) = run(&[
+        "workload.by=counter",
+        "replication.r=1",
+        "replication.timeout=600ms",
+        "fault=[]",
+        network,
+    ]);
+    assert_eq!(operations.iter().find(|it| it.outcome != Outcome::Ok), None);
+    assert_eq!(count(&figures, "doubled_increments"), 0);
+}

@@ -5,6 +5,7 @@
 
 mod after_read;
 mod counters;
+mod failover;
 mod latencies;
 mod levels;
 mod options;
@@ -35,6 +36,7 @@ use crate::session::{TokenCodec, TokenScope};
 use crate::view::PeerStatus;
 use after_read::AfterRead;
 use counters::VersionCounters;
+use failover::{CoordinatorSearch, Failover};
 use latencies::LatencyWindow;
 pub use options::QuorumOptions;
 use quorums::ReadQuorum;
@@ -57,6 +59,7 @@ pub struct Coordinator {
     selection: Option<Box<dyn Selection>>,
     sessions: Option<SessionPolicy>,
     outages: Outages,
+    failover: Failover,
     relays: Option<RelaySelector>,
     flights: PendingRequests<PendingRequest>,
     counters: VersionCounters,
@@ -71,6 +74,7 @@ pub struct Coordinator {
 enum PendingRequest {
     Read(PendingRead),
     Write(PendingWrite),
+    Search(Box<CoordinatorSearch>),
     /// Handed to another coordinator.
     Forwarded(CallId),
 }
@@ -94,6 +98,7 @@ impl Coordinator {
                 most: options.session_keys(),
             }),
             outages: Outages::default(),
+            failover: Failover::default(),
             relays: options
                 .quorums
                 .relay_writes
@@ -156,12 +161,16 @@ impl Coordinator {
     fn on_response(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
         let operation = message.operation();
         self.outages.end(from);
+        self.failover.silent.remove(&from);
         match message {
             Message::FetchReply(reply) if !context.accepts(&reply.versions, operation) => {}
             Message::FetchReply(reply) => {
-                let Some(PendingRequest::Read(read)) = self.flights.find(reply.request, operation)
-                else {
-                    return;
+                let read = match self.flights.find(reply.request, operation) {
+                    Some(PendingRequest::Read(read)) => read,
+                    Some(PendingRequest::Search(_)) => {
+                        return self.end_search(context, reply.request, from);
+                    }
+                    Some(_) | None => return,
                 };
                 if self.options.speculates()
                     && let Some(latency) = read.latency(from, context.now.elapsed)
@@ -283,7 +292,10 @@ impl Replication for Coordinator {
             Ok(node) if node == context.id => {
                 self.begin(context, Requester::Client(call_id), request, route);
             }
-            Ok(node) => self.forward(context, call_id, request, node),
+            Ok(node) => match self.candidates(context, &request, &route) {
+                Some(candidates) => self.search(context, call_id, request, candidates),
+                None => self.forward(context, call_id, request, node),
+            },
             Err(refusal) => context.reply(call_id, Reply::Refused(refusal)),
         }
     }
@@ -343,11 +355,15 @@ impl Replication for Coordinator {
                         self.advance(context, number, step);
                     }
                     Some(PendingRequest::Write(write)) => write.conclude(context),
+                    Some(PendingRequest::Search(_)) => self.ask_next_candidate(context, number),
                     Some(PendingRequest::Forwarded(_)) | None => {}
                 },
                 ExpiredTimer::Deadline(PendingRequest::Read(read)) => read.overdue(context),
                 ExpiredTimer::Deadline(PendingRequest::Write(write)) => {
                     self.give_up(context, write)
+                }
+                ExpiredTimer::Deadline(PendingRequest::Search(search)) => {
+                    context.reply(search.call_id, unanswered())
                 }
                 ExpiredTimer::Deadline(PendingRequest::Forwarded(call_id)) => {
                     context.reply(call_id, unanswered())
@@ -382,7 +398,9 @@ impl Replication for Coordinator {
     fn oldest_write(&self) -> Option<u64> {
         let members_version = |flight: &PendingRequest| match flight {
             PendingRequest::Write(write) => Some(write.members_version()),
-            PendingRequest::Read(_) | PendingRequest::Forwarded(_) => None,
+            PendingRequest::Read(_) | PendingRequest::Search(_) | PendingRequest::Forwarded(_) => {
+                None
+            }
         };
         self.flights.iter().filter_map(members_version).min()
     }

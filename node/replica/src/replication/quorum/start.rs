@@ -8,6 +8,7 @@ use super::route::Route;
 use super::write::UnstampedWrite;
 use crate::context::Context;
 use crate::level::Level;
+use crate::partitioner::PreferenceList;
 use crate::replication::requester::Requester;
 use crate::replication::{admission, answer};
 use crate::request::{
@@ -80,6 +81,25 @@ impl Coordinator {
             }
         };
         coordinator.ok_or(Refusal::new(StatusCode::FailedPrecondition, otherwise))
+    }
+
+    /// The nodes that may coordinate an update, most preferred first. `None` for other requests, and if there is no choice.
+    pub(super) fn candidates(
+        &self,
+        context: &Context<'_>,
+        request: &Request,
+        route: &Route,
+    ) -> Option<PreferenceList> {
+        let is_update = matches!(request.call, RequestKind::Update { .. });
+        if !is_update || self.options.quorums.coordinator == CoordinatorPolicy::First {
+            return None;
+        }
+        let (view, level) = (&*context.view, request.options.level.or(self.options.w));
+        let is_near =
+            |node| !level.is_some_and(Level::is_local) || view.sites.are_together(node, context.id);
+        let nodes = route.targets.iter().map(|it| it.node);
+        let nodes: PreferenceList = nodes.filter(|it| view.is_up(*it) && is_near(*it)).collect();
+        (nodes.len() > 1).then_some(nodes)
     }
 
     /// Routes a request again, by the current members.
