@@ -50,6 +50,10 @@ fn the_code_is_what_the_proto_files_say() {
     let (peer, others) = (services(true), services(false));
     prost_build::Config::new()
         .bytes(["."])
+        // These were released with both traits, which prost leaves out once a message has a list of messages.
+        .message_attribute(".tidemark.v1.RollReply", "#[derive(Eq, Hash)]")
+        .message_attribute(".tidemark.v1.ClusterChangeReply", "#[derive(Eq, Hash)]")
+        .message_attribute(".tidemark.v1.StandingNode", "#[derive(Eq, Hash)]")
         .service_generator(Box::new(Services { peer, others }))
         .out_dir(out.path())
         .compile_fds(descriptors)

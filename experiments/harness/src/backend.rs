@@ -10,6 +10,7 @@ use tidemark_core::clock::Clock;
 use tidemark_core::event::Event;
 use tidemark_core::id::NodeId;
 use tidemark_core::time::nanoseconds;
+use tidemark_core::wire::RollReply;
 use tidemark_plan::machine::FaultEffect;
 use tidemark_plan::{Fault, Plan};
 
@@ -26,6 +27,11 @@ pub trait FaultTarget {
     /// Replaces all network faults with these.
     fn set_faults(&mut self, faults: Vec<Fault>) -> anyhow::Result<()>;
     fn note(&mut self, event: Event);
+
+    /// What each node and gateway that answers knows of members, hints and partitions. Only Tidemark's own nodes answer.
+    fn rolls(&self) -> BTreeMap<NodeId, RollReply> {
+        BTreeMap::new()
+    }
 
     /// The nodes and gateways that are up.
     fn up(&self) -> Vec<NodeId> {

@@ -45,6 +45,12 @@ pub fn status(out: &Path) -> anyhow::Result<ClusterStatusReply> {
     })
 }
 
+/// Like [`status`], for a caller that has a runtime.
+pub(crate) async fn status_at(control: SocketAddr) -> anyhow::Result<ClusterStatusReply> {
+    let mut cluster = ClusterClient::connect(format!("http://{control}")).await?;
+    Ok(cluster.status(ClusterStatusRequest {}).await?.into_inner())
+}
+
 /// Adds an operation to the history that no node reports, and returns its name.
 pub(crate) async fn note(
     control: SocketAddr,

@@ -112,6 +112,12 @@ impl Cluster {
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
         let plan = &run.plan;
+        let _reserved = match place {
+            NodeLocation::BehindProxy {
+                port: Some(port), ..
+            } => links::reserve_ports(plan, port)?,
+            NodeLocation::BehindProxy { .. } | NodeLocation::Namespaces => Vec::new(),
+        };
         let foreign = ForeignServers::of(plan, place)?;
         let observer = ObserverProcess::spawn()?;
         let observer = ObserverProcess::start(observer, folder.path().canonicalize()?)?;

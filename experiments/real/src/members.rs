@@ -1,7 +1,7 @@
 //! Membership changes on real sockets: the administrator runs on its own thread and asks the nodes.
 
 use super::cluster::{Cluster, EventSink};
-use super::node_addresses::NodeAddresses;
+use super::node_addresses::{NodeAddresses, ask};
 use anyhow::Context as _;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
@@ -9,13 +9,11 @@ use std::time::Duration;
 use tidemark_core::clock::Clock;
 use tidemark_core::event::Event;
 use tidemark_core::id::NodeId;
-use tidemark_core::wire::membership_client::MembershipClient;
-use tidemark_core::wire::{JoinRequest, LeaveRequest, ReplaceRequest, RollReply, RollRequest};
+use tidemark_core::wire::RollReply;
 use tidemark_harness::administrator::{MembershipAdmin, MembershipRequest};
 use tidemark_plan::members::ScheduledChange;
 use tidemark_replica::partitioner::MembershipChange;
 use tokio::runtime::Handle;
-use tonic::transport::Endpoint;
 
 /// A running administrator.
 pub struct MembershipTask {
@@ -113,44 +111,5 @@ impl MembershipDriver {
     }
 }
 
-/// Asks a node directly, past the proxy.
-async fn ask(
-    addresses: &NodeAddresses,
-    node: NodeId,
-    change: Option<MembershipChange>,
-) -> Result<RollReply, String> {
-    let address = addresses
-        .of(node)
-        .ok_or_else(|| format!("{node} is down"))?;
-    let endpoint = Endpoint::from_shared(format!("http://{address}"))
-        .map_err(|error| error.to_string())?
-        .connect_timeout(ANSWERED_WITHIN)
-        .timeout(ANSWERED_WITHIN);
-    let channel = endpoint.connect().await;
-    let channel = channel.map_err(|_| format!("{node} does not answer at {address}"))?;
-    let mut members = MembershipClient::new(channel);
-    let reply = match change {
-        None => members.roll(RollRequest {}).await,
-        Some(MembershipChange::Join(node)) => {
-            let node = node.to_string();
-            members.join(JoinRequest { node }).await
-        }
-        Some(MembershipChange::Leave(node)) => {
-            let node = node.to_string();
-            members.leave(LeaveRequest { node }).await
-        }
-        Some(MembershipChange::Replace { old, new }) => {
-            let (old, new) = (old.to_string(), new.to_string());
-            members.replace(ReplaceRequest { old, new }).await
-        }
-    };
-    match reply {
-        Ok(reply) => Ok(reply.into_inner()),
-        Err(status) => Err(status.message().to_owned()),
-    }
-}
-
-/// How long a node may take to answer, so that a paused one holds up nothing.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 /// The longest wait: the clock may stand still, because the run's epoch is still to come.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);

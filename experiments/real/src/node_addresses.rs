@@ -3,7 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tidemark_core::id::NodeId;
+use tidemark_core::wire::membership_client::MembershipClient;
+use tidemark_core::wire::{JoinRequest, LeaveRequest, ReplaceRequest, RollReply, RollRequest};
+use tidemark_replica::partitioner::MembershipChange;
+use tonic::transport::Endpoint;
 
 #[derive(Clone, Default)]
 pub(crate) struct NodeAddresses(Arc<Mutex<BTreeMap<NodeId, SocketAddr>>>);
@@ -30,3 +35,43 @@ impl NodeAddresses {
 
 /// The address to dial for each directed link.
 pub(crate) type LinkAddresses = BTreeMap<(NodeId, NodeId), String>;
+
+/// Asks a node for the members or for a change, past the proxy.
+pub(crate) async fn ask(
+    addresses: &NodeAddresses,
+    node: NodeId,
+    change: Option<MembershipChange>,
+) -> Result<RollReply, String> {
+    let address = addresses
+        .of(node)
+        .ok_or_else(|| format!("{node} is down"))?;
+    let endpoint = Endpoint::from_shared(format!("http://{address}"))
+        .map_err(|error| error.to_string())?
+        .connect_timeout(ANSWERED_WITHIN)
+        .timeout(ANSWERED_WITHIN);
+    let channel = endpoint.connect().await;
+    let channel = channel.map_err(|_| format!("{node} does not answer at {address}"))?;
+    let mut members = MembershipClient::new(channel);
+    let reply = match change {
+        None => members.roll(RollRequest {}).await,
+        Some(MembershipChange::Join(node)) => {
+            let node = node.to_string();
+            members.join(JoinRequest { node }).await
+        }
+        Some(MembershipChange::Leave(node)) => {
+            let node = node.to_string();
+            members.leave(LeaveRequest { node }).await
+        }
+        Some(MembershipChange::Replace { old, new }) => {
+            let (old, new) = (old.to_string(), new.to_string());
+            members.replace(ReplaceRequest { old, new }).await
+        }
+    };
+    match reply {
+        Ok(reply) => Ok(reply.into_inner()),
+        Err(status) => Err(status.message().to_owned()),
+    }
+}
+
+/// How long a node may take to answer, so that a paused one holds up nothing.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(1);

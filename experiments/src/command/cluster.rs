@@ -2,8 +2,9 @@
 
 use super::plan::PlanOverrides;
 use super::plan_name::PlanName;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
@@ -11,9 +12,11 @@ use tidemark_core::wire::{
     ClusterFaultRequest, ClusterStatusReply, FailedStart, RollReply, StandingFault, StandingNode,
 };
 use tidemark_live::cluster::UpRequest;
+use tidemark_live::interactive::node_selector::option;
 use tidemark_live::{cluster, control};
 use tidemark_plan::machine::FaultKind;
 use tidemark_replica::partitioner::MembershipChange;
+use tidemark_stats::words::count;
 use tidemark_support::exit::ErrorClass;
 use tidemark_support::program::program;
 use tidemark_support::terminal::print;
@@ -32,7 +35,7 @@ pub(super) enum Command {
     Leave(MemberArguments),
     /// Put a spare node in the place of a member that is gone for good.
     Replace(ReplaceArguments),
-    /// Show which nodes are up and which are members, the progress of a membership change, active faults, and message counts.
+    /// Show which nodes are up and which are members, their hints, the progress of a membership change, active faults, and message counts.
     Status(StatusArguments),
     /// Stop the cluster, and wait until the run's folder is written.
     Down(ClusterFolder),
@@ -129,7 +132,7 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
                 name: fault.name.unwrap_or_default(),
             };
             let reply = control::fault(&fault.of.out, request)?;
-            let line = |fault: StandingFault| format!("{}\n", line(&fault, None));
+            let line = |it: StandingFault| format!("{}\n", line(&it, None, &fault.of.out));
             print(&reply.fault.map(line).unwrap_or_default())?;
         }
         Command::Heal(of) => {
@@ -157,7 +160,7 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
             print(&if status.json {
                 serde_json::to_string_pretty(&json(&reply))? + "\n"
             } else {
-                text(&reply)?
+                text(&reply, &status.of.out)?
             })?;
         }
         Command::Down(of) => {
@@ -190,7 +193,7 @@ fn change(of: &ClusterFolder, change: MembershipChange) -> anyhow::Result<()> {
     print(&format!("{}\n", under_way(&members_config)))
 }
 
-fn text(status: &ClusterStatusReply) -> anyhow::Result<String> {
+fn text(status: &ClusterStatusReply, out: &Path) -> anyhow::Result<String> {
     let mut text = format!("{} · up for {}\n\n", status.plan, seconds(status.up_s));
     for node in &status.nodes {
         let process = match node.pid {
@@ -199,11 +202,12 @@ fn text(status: &ClusterStatusReply) -> anyhow::Result<String> {
         };
         let moved = node.moved_percent;
         let moved = moved.map_or_else(String::new, |percent| format!(", {percent}% moved"));
+        let hints = hints(node);
         let part = part(node, status.roll.as_ref());
         let (name, address, life) = (&node.name, &node.address, node.life);
         writeln!(
             text,
-            "  {name:<4} {address:<15}  start no. {life}  {process:<14}  {part}{moved}"
+            "  {name:<4} {address:<15}  start no. {life}  {process:<14}  {part}{moved}{hints}"
         )?;
     }
     text += "\n";
@@ -213,7 +217,7 @@ fn text(status: &ClusterStatusReply) -> anyhow::Result<String> {
         None => text += "  no node answers, so the members are unknown\n",
     }
     for fault in &status.faults {
-        writeln!(text, "  {}", line(fault, Some(status.up_s)))?;
+        writeln!(text, "  {}", line(fault, Some(status.up_s), out))?;
     }
     if status.faults.is_empty() {
         text += "  no fault is active\n";
@@ -224,6 +228,17 @@ fn text(status: &ClusterStatusReply) -> anyhow::Result<String> {
         status.operations, status.messages, status.lost, status.held, status.folder
     )?;
     Ok(text)
+}
+
+/// Like `, keeps 2 hints for n3, 1 hint for n4`.
+fn hints(node: &StandingNode) -> String {
+    let all = node.roll.iter().flat_map(|roll| &roll.hints);
+    let phrases = all.enumerate().map(|(index, it)| {
+        let verb = if index == 0 { "keeps " } else { "" };
+        let noun = if it.count == 1 { "hint" } else { "hints" };
+        format!(", {verb}{} {noun} for {}", count(it.count), it.target)
+    });
+    phrases.collect()
 }
 
 fn part(node: &StandingNode, members_config: Option<&RollReply>) -> &'static str {
@@ -257,14 +272,14 @@ fn under_way(members_config: &RollReply) -> String {
 }
 
 /// Describes a fault, and since when it is in force if `now` is known.
-fn line(fault: &StandingFault, now: Option<f64>) -> String {
+fn line(fault: &StandingFault, now: Option<f64>, out: &Path) -> String {
     let since = now.map(|now| format!(" for {}", seconds(now - fault.from_s)));
     let end = match fault.until_s {
         Some(until) => {
             let left = until - now.unwrap_or(fault.from_s);
             format!("{} more", seconds(left.max(0.0)))
         }
-        None => format!("until `{} cluster heal`", program()),
+        None => format!("until `{} cluster heal{}`", program(), option(out)),
     };
     let (name, kind, about) = (&fault.name, &fault.kind, &fault.about);
     // Machine faults are named after what happens.
@@ -277,9 +292,14 @@ fn line(fault: &StandingFault, now: Option<f64>) -> String {
 
 fn json(status: &ClusterStatusReply) -> serde_json::Value {
     let node = |node: &StandingNode| {
+        let hints = node
+            .roll
+            .as_ref()
+            .map(|roll| BTreeMap::from_iter(roll.hints.iter().map(|it| (&it.target, it.count))));
         serde_json::json!({
             "name": node.name, "address": node.address, "life": node.life, "pid": node.pid,
             "part": part(node, status.roll.as_ref()), "moved_percent": node.moved_percent,
+            "hints": hints,
         })
     };
     let roll = status.roll.as_ref().map(|roll| {

@@ -18,7 +18,7 @@ use tidemark_results::fit::warn_of;
 use tidemark_runner::run::DEFAULT_BACKEND;
 use tidemark_stats::words::counted;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
-use tidemark_support::program::program;
+use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::{escaped, print};
 use tidemark_sweep::Axis;
 use tidemark_sweep::words::seeds;
@@ -169,7 +169,7 @@ fn begin(path: &Path) -> anyhow::Result<()> {
         .class(ErrorClass::File)?;
     print(&format!(
         "wrote {0}; now: {1} run {0}\n",
-        path.display(),
+        quoted(&path.to_string_lossy()),
         program()
     ))
 }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_core::registry::Options;
 use tidemark_live::interactive::answer::listed;
-use tidemark_live::interactive::holders::holders;
+use tidemark_live::interactive::holders::current_holders;
 use tidemark_metrics::ring::{KeyMovement, OwnershipShares, RingFigures};
 use tidemark_plan::Plan;
 use tidemark_replica::config::{ConfigError, StrategyChoice};
@@ -23,6 +23,7 @@ use tidemark_results::ring::{KeySample, measure};
 use tidemark_stats::words::{count, percent};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::print;
+use tokio::runtime::Builder;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -93,7 +94,10 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 /// Prints which nodes of the running cluster with results in `out` hold a key.
 pub(super) fn holders_of(key: &str, out: &Path) -> anyhow::Result<()> {
     let up = ClusterRecord::read(out).class(ErrorClass::Cluster)?;
-    let holders = holders(&up.folder, key).class(ErrorClass::File)?;
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let holders = runtime
+        .block_on(current_holders(&up, key))
+        .class(ErrorClass::Cluster)?;
     print(&format!("the replicas of {key} are {}\n", listed(&holders)))
 }
 

@@ -12,6 +12,7 @@ pub mod output;
 pub mod overlays;
 pub mod released;
 pub mod sweeps;
+pub mod terminal;
 
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -2,6 +2,7 @@
 
 mod nodes;
 mod parity;
+mod pasted;
 mod programs;
 mod protocols;
 

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use tidemark::record::{Begun, Folder, Ledger, Recorder};
 use tidemark_proto::routes::Routes;
+use tidemark_proto::wire::{ClusterChangeReply, RollReply, StandingNode};
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
@@ -21,4 +22,9 @@ where
     S: NamedService + Clone + Send + Sync + 'static,
 {
     routes.with(service)
+}
+
+#[expect(dead_code, reason = "it only has to compile")]
+fn hashable(it: (RollReply, ClusterChangeReply, StandingNode)) -> impl Eq + std::hash::Hash {
+    it
 }

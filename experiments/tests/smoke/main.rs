@@ -1,8 +1,12 @@
 //! A few short tests on real processes, for the first tier. None depends on how fast the machine is; `real/` and `alone/` go further.
 
-use std::process::{Child, Stdio};
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+mod by_hand;
+mod pasted;
+
 use tidemark_testing::released::TestFolder;
-use tidemark_testing::wait_for;
+use tidemark_testing::terminal::TestCluster;
 
 const SMALL: &str = "quickstart --set cluster.nodes=3 --set client.count=2";
 
@@ -54,28 +58,10 @@ fn a_node_is_killed_and_restarted() {
 /// If this fails, the cluster of the README's second example does not work.
 #[test]
 fn a_cluster_returns_what_was_put_at_another_node() {
-    let folder = TestFolder::empty();
     let quorums = "--set replication.r=2 --set replication.w=2 --set replication.timeout=5s";
-    let mut up = folder.command(&format!("cluster up {SMALL} {quorums} --for 2m"));
-    let _cluster = Cluster(
-        up.stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .spawn()
-            .unwrap(),
-    );
-    let status = || folder.command("cluster status").output().unwrap().status;
-    wait_for("the cluster is up", || status().success().then_some(()));
+    let cluster = TestCluster::up(&format!("{SMALL} {quorums}")).unwrap();
+    let folder = &cluster.folder;
     folder.said("put cart milk --node n1");
     assert!(folder.said("get cart --node n3").contains("milk"));
     folder.said("cluster down");
-}
-
-/// Ends a cluster also if the test fails.
-struct Cluster(Child);
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }

@@ -17,6 +17,7 @@ use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
 use tidemark_core::span::Span;
+use tidemark_core::wire::RollReply;
 use tidemark_replica::conditions::{MachineConditions, SharedConditions};
 use tidemark_replica::config::Config;
 use tidemark_replica::durability::{BATCH, DiskAction};
@@ -24,7 +25,7 @@ use tidemark_replica::input::{Input, Output};
 use tidemark_replica::invariants::panic_message;
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_replica::replica::Replica;
-use tidemark_replica::request::{CallId, MembershipStatus, Refusal, Reply, Request, StatusCode};
+use tidemark_replica::request::{CallId, Refusal, Reply, Request, StatusCode};
 use tidemark_replica::storage::StorageError;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::oneshot;
@@ -83,7 +84,7 @@ pub(super) struct Inbox {
 }
 
 /// The result of a membership request.
-type MembershipResult = Result<Box<MembershipStatus>, Refusal>;
+type MembershipResult = Result<Box<RollReply>, Refusal>;
 
 /// An input, the time it was queued, and the caller waiting for the answer.
 struct QueuedInput {
@@ -310,7 +311,7 @@ impl Driver {
                 Output::Enrolled(call_id, enrolled) => {
                     if let Some(Caller::Administrator(caller)) = self.waiting.remove(&call_id) {
                         // The caller may have cancelled.
-                        let _ = caller.send(enrolled);
+                        let _ = caller.send(enrolled.map(|it| Box::new(self.replica.roll(*it))));
                     }
                 }
             }

@@ -5551,7 +5551,8 @@ pub struct ReplaceRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RollRequest {}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Eq, Hash)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RollReply {
     /// Counts the steps of all changes since the cluster's start.
     #[prost(uint64, tag = "1")]
@@ -5577,6 +5578,34 @@ pub struct RollReply {
     /// While keys move: how far this node is, in percent of its keys.
     #[prost(uint32, optional, tag = "8")]
     pub moved_percent: ::core::option::Option<u32>,
+    /// The hints that this node keeps.
+    #[prost(message, repeated, tag = "9")]
+    pub hints: ::prost::alloc::vec::Vec<WaitingHints>,
+    /// The partitions of a replicated log, as this node knows them.
+    #[prost(message, repeated, tag = "10")]
+    pub partitions: ::prost::alloc::vec::Vec<PartitionHosts>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WaitingHints {
+    /// The node that they are for.
+    #[prost(string, tag = "1")]
+    pub target: ::prost::alloc::string::String,
+    /// There is one hint for each key.
+    #[prost(uint64, tag = "2")]
+    pub count: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PartitionHosts {
+    /// The partition's first key hash. It ends where the next one begins.
+    #[prost(fixed64, tag = "1")]
+    pub start: u64,
+    #[prost(string, repeated, tag = "2")]
+    pub hosts: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The position of the committed entry that set the hosts; both are 0 for the initial ones.
+    #[prost(uint64, tag = "3")]
+    pub term: u64,
+    #[prost(uint64, tag = "4")]
+    pub index: u64,
 }
 /// Generated client implementations.
 #[cfg(feature = "rpc")]
@@ -6156,7 +6185,8 @@ pub struct ClusterChangeRequest {
     #[prost(string, tag = "1")]
     pub change: ::prost::alloc::string::String,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Eq, Hash)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ClusterChangeReply {
     /// The members, and the change that has begun.
     #[prost(message, optional, tag = "1")]
@@ -6200,7 +6230,8 @@ pub struct ClusterDownReply {
     #[prost(string, tag = "1")]
     pub folder: ::prost::alloc::string::String,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Eq, Hash)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StandingNode {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
@@ -6216,6 +6247,9 @@ pub struct StandingNode {
     /// While keys move: how far this node is, in percent of its keys.
     #[prost(uint32, optional, tag = "5")]
     pub moved_percent: ::core::option::Option<u32>,
+    /// What the node itself says, including its hints. Absent: it did not answer.
+    #[prost(message, optional, tag = "6")]
+    pub roll: ::core::option::Option<RollReply>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StandingFault {

@@ -75,12 +75,14 @@ impl ControlService {
         run: &RunContext,
         target: &dyn FaultTarget,
     ) -> anyhow::Result<ClusterStatusReply> {
+        let rolls = target.rolls();
         let node = |(id, life, pid): (NodeId, u32, Option<u32>)| StandingNode {
             name: id.to_string(),
             address: self.up.nodes.get(&id).cloned().unwrap_or_default(),
             life,
             pid,
             moved_percent: None,
+            roll: rolls.get(&id).cloned(),
         };
         let (messages, lost, held) = target.messages()?;
         Ok(ClusterStatusReply {

@@ -4,6 +4,7 @@ mod controls;
 mod faults;
 mod service;
 mod supervisor;
+mod walkthrough;
 mod welcome;
 
 pub(crate) use controls::ControlService;
@@ -91,13 +92,25 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         claim.say(&up)?;
         point_latest(&request.out, folder.path());
         has_started = true;
-        print(&welcome::text(request, &plan, &up, left_out)?)?;
+        let welcome = welcome::text(request, &plan, &up, left_out)?;
+        let administrator = MembershipAdmin::of(&run.plan);
+        let changes = MembershipTask::start(administrator, cluster, runtime.handle())?;
+        let mut hand = Supervisor::new(
+            cluster,
+            plan.clone(),
+            &run,
+            &folder,
+            up,
+            &changes,
+            &request.out,
+        );
+        for (node, reason) in hand.wait_for_members()? {
+            eprintln!("{node} did not start: {reason}");
+        }
+        print(&welcome)?;
         if request.live {
             show(&request.out, &folder)?;
         }
-        let administrator = MembershipAdmin::of(&run.plan);
-        let changes = MembershipTask::start(administrator, cluster, runtime.handle())?;
-        let mut hand = Supervisor::new(cluster, plan.clone(), &run, &folder, up, &changes);
         let served = hand.serve(&mut desk);
         let ended = hand.end(served);
         changes.end();

@@ -2,13 +2,15 @@
 
 use super::faults::{ActiveFault, FaultTable};
 use super::service::{ControlCommand, ControlServer, internal, reply};
+use crate::interactive::node_selector::option;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::Duration;
 use tidemark_core::event::{Event, Milestone, Operation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::wire;
-use tidemark_harness::backend::RunContext;
+use tidemark_harness::backend::{FaultTarget as _, RunContext};
 use tidemark_plan::Plan;
 use tidemark_plan::machine::FaultEffect;
 use tidemark_plan::members::ScheduledChange;
@@ -25,6 +27,8 @@ pub(super) struct Supervisor<'a> {
     folder: &'a RunFolder,
     up: ClusterRecord,
     changes: &'a MembershipTask,
+    /// The command that heals this cluster.
+    heal: String,
     /// How many operations were noted that no node reports.
     noted: u64,
     /// The writes among them, by key and value; [`OperationId::NONE`] if several wrote the same value.
@@ -40,6 +44,7 @@ impl<'a> Supervisor<'a> {
         folder: &'a RunFolder,
         up: ClusterRecord,
         changes: &'a MembershipTask,
+        out: &Path,
     ) -> Self {
         Self {
             cluster,
@@ -48,6 +53,7 @@ impl<'a> Supervisor<'a> {
             folder,
             up,
             changes,
+            heal: format!("{} cluster heal{}", program(), option(out)),
             noted: 0,
             written: BTreeMap::new(),
         }
@@ -72,8 +78,7 @@ impl<'a> Supervisor<'a> {
                 None => {}
             }
             for (node, status) in self.cluster.look_after()? {
-                let program = program();
-                eprintln!("{node} died: {status}; `{program} cluster heal` starts it again");
+                eprintln!("{node} died: {status}; `{}` starts it again", self.heal);
             }
             self.faults.expire(self.cluster)?;
         }
@@ -167,7 +172,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Waits until every node that is up answers. Returns the nodes that died or took too long, with the reason.
-    fn wait_for_members(&mut self) -> anyhow::Result<BTreeMap<NodeId, String>> {
+    pub(super) fn wait_for_members(&mut self) -> anyhow::Result<BTreeMap<NodeId, String>> {
         if self.cluster.is_foreign() {
             return Ok(BTreeMap::new());
         }
@@ -195,7 +200,8 @@ impl<'a> Supervisor<'a> {
     ) -> Result<wire::ClusterChangeReply, Status> {
         let change = request.change.parse::<MembershipChange>();
         let change = change.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let rolls = self.rolls();
+        let mut rolls = self.cluster.rolls();
+        rolls.retain(|id, _| id.role() == Role::Node);
         let named = rolls
             .values()
             .filter_map(|members_config| members_config.registrar.parse().ok());
@@ -216,7 +222,7 @@ impl<'a> Supervisor<'a> {
 
     /// Says that the registrar does not answer, and what to do about it.
     fn without(&self, registrar: NodeId) -> String {
-        let heal = format!("bring {registrar} back with `{} cluster heal`", program());
+        let heal = format!("bring {registrar} back with `{}`", self.heal);
         let advice = match self.run.plan.membership.kind.as_str() {
             "fixed" => format!(
                 "no other member takes over, because membership.kind is \"fixed\"; {heal} and try again, or start the cluster with a \
@@ -229,24 +235,11 @@ impl<'a> Supervisor<'a> {
         format!("{registrar} manages the members, but it is down or does not answer; {advice}")
     }
 
-    /// The members according to each node that answers.
-    fn rolls(&self) -> BTreeMap<NodeId, wire::RollReply> {
-        if self.cluster.is_foreign() {
-            return BTreeMap::new();
-        }
-        let nodes = self
-            .cluster
-            .members()
-            .filter(|(_, _, process)| process.is_some());
-        let nodes = nodes.filter(|(id, ..)| id.role() == Role::Node);
-        nodes
-            .filter_map(|(id, ..)| Some((id, self.changes.ask(id, None).ok()?)))
-            .collect()
-    }
-
     fn status(&self) -> Result<wire::ClusterStatusReply, Status> {
         let traffic = self.cluster.traffic().map_err(internal)?;
-        let rolls = self.rolls();
+        let answers = self.cluster.rolls();
+        let mut rolls = answers.clone();
+        rolls.retain(|id, _| id.role() == Role::Node);
         let newest = rolls
             .values()
             .map(|members_config| members_config.number)
@@ -263,6 +256,7 @@ impl<'a> Supervisor<'a> {
             name: id.to_string(),
             address: self.up.nodes.get(&id).cloned().unwrap_or_default(),
             life,
+            roll: answers.get(&id).cloned(),
             pid,
         };
         Ok(wire::ClusterStatusReply {

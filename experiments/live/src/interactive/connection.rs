@@ -1,7 +1,7 @@
 //! Makes requests by hand, and notes in the cluster's history those that no node reports.
 
 use super::answer::ManualOperation;
-use super::holders::holders;
+use super::holders::current_holders;
 
 use crate::control::note;
 use bytes::Bytes;
@@ -103,16 +103,16 @@ impl NodeConnection {
         let Some((up, option)) = &self.cluster else {
             return asked;
         };
-        if let NodeClient::Kv(_) = self.client {
-            // They only add to the answer.
-            asked.holders = holders(&up.folder, &asked.key).unwrap_or_default();
-        }
         if !is_reported {
             let times = (begun, clock.elapsed());
             // Without it, only the report lacks the operation.
             asked.noted = note(up.control, self.noted(&asked, value, times))
                 .await
                 .ok();
+        }
+        if let NodeClient::Kv(_) = self.client {
+            // They only add to the answer.
+            asked.holders = current_holders(up, &asked.key).await.unwrap_or_default();
         }
         let name = asked
             .operation()

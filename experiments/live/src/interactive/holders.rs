@@ -1,19 +1,47 @@
-//! Finds the nodes that hold a key in a running cluster, from its plan and the membership changes since.
+//! Finds the nodes that hold a key in a running cluster, from its plan and the membership changes since, or by asking its nodes.
 
+use crate::control::status_at;
 use anyhow::Context as _;
 use serde::Deserialize;
 use std::path::Path;
 use tidemark_core::event::FaultSpan;
 use tidemark_core::id::NodeId;
 use tidemark_core::time::nanoseconds;
+use tidemark_plan::Plan;
 use tidemark_replica::config::partitioner_of;
+use tidemark_replica::hash_ordered_map::place;
 use tidemark_replica::partitioner::{MemberList, MembershipChange};
-use tidemark_results::record::RunFolder;
+use tidemark_results::record::{ClusterRecord, RunFolder};
+
+/// Returns the nodes that hold a key now. Unlike [`holders`], it knows which hosts a replicated log has replaced.
+pub async fn current_holders(up: &ClusterRecord, key: &str) -> anyhow::Result<Vec<NodeId>> {
+    let (_, record) = RunFolder::open(&up.folder)?;
+    if record
+        .plan
+        .log()
+        .is_none_or(|log| log.reassign_after.is_none())
+    {
+        return planned(&record.plan, &up.folder, key);
+    }
+    let nodes = status_at(up.control).await?.nodes.into_iter();
+    let known = nodes
+        .filter_map(|node| node.roll)
+        .flat_map(|roll| roll.partitions);
+    // A node that is cut off may have missed a split or a change of hosts.
+    let newest = known
+        .filter(|it| it.start <= place(key.as_bytes()))
+        .max_by_key(|it| (it.start, it.term, it.index))
+        .context("no node answers, so the replicas are unknown")?;
+    newest.hosts.iter().map(|host| Ok(host.parse()?)).collect()
+}
 
 /// Returns the replicas of a key, most preferred first. `folder` is the folder of the cluster's run.
 pub fn holders(folder: &Path, key: &str) -> anyhow::Result<Vec<NodeId>> {
     let (_, record) = RunFolder::open(folder)?;
-    let plan = &record.plan;
+    planned(&record.plan, folder, key)
+}
+
+fn planned(plan: &Plan, folder: &Path, key: &str) -> anyhow::Result<Vec<NodeId>> {
     let mut roster = MemberList::of(plan.nodes());
     let path = folder.join("faults.csv");
     let rows = csv::Reader::from_path(&path).with_context(|| path.display().to_string())?;

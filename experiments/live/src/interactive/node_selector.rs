@@ -99,8 +99,8 @@ fn foreign(up: &ClusterRecord) -> anyhow::Result<Option<Arc<dyn Store>>> {
 fn patience(folder: &Path) -> Option<Duration> {
     let (_, record) = RunFolder::open(folder).ok()?;
     let timeout = record.plan.replication.options.get("timeout")?;
-    let Span(timeout) = serde_json::from_value(timeout.clone()).ok()?;
-    Some(timeout)
+    let timeout: Span = serde_json::from_value(timeout.clone()).ok()?;
+    Some(timeout.scaled(record.plan.time_scale).0)
 }
 
 /// Returns the option with which other commands find the cluster, after a space; nothing if they find it by default.

@@ -50,7 +50,7 @@ pub(super) fn ring(plan: &Plan) -> Markup {
             @for (id, (from, until)) in arcs(plan) {
                 @let ((x, y), (to_x, to_y)) = (point(from + GAP), point((until - GAP).max(from + GAP)));
                 path.arc d={ (format!("M{x} {y}A{ARCS} {ARCS} 0 {} 1 {to_x} {to_y}", u8::from(until - from - 2.0 * GAP > 0.5))) } {
-                    title { (id) @if has_shares(plan) { " is the first replica of " (percent(until - from)) " of the keys" } }
+                    title { (id) @if has_shares(plan) { " began as the first replica of " (percent(until - from)) " of the keys" } }
                 }
             }
             g #links {}

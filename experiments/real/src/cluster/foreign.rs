@@ -13,7 +13,7 @@ use crate::process::{Process, ProcessEnvironment};
 use crate::program::last_words;
 use anyhow::{Context as _, anyhow, bail};
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -30,6 +30,7 @@ use tidemark_store::system::{
     installed_by_script,
 };
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
+use tokio::net::TcpSocket;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
@@ -403,11 +404,14 @@ fn free_port() -> io::Result<SocketAddr> {
     static TRIED: AtomicU32 = AtomicU32::new(0);
     // Runs that start at the same time try different ports.
     let first = std::process::id().wrapping_mul(61);
-    let candidates = [(); 8].map(|()| {
+    // Without `SO_REUSEADDR`, it cannot bind a port that is reserved for `--port`.
+    let socket = TcpSocket::new_v4()?;
+    let mut candidates = (0..1_000).map(|_| {
         let offset = first.wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed)) % 19_997;
         SocketAddr::from(([127, 0, 0, 1], 12_000 + offset as u16))
     });
-    TcpListener::bind(&candidates[..])?.local_addr()
+    let free = candidates.find(|address| socket.bind(*address).is_ok());
+    free.ok_or_else(|| io::ErrorKind::AddrInUse.into())
 }
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);

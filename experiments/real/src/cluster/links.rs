@@ -3,18 +3,20 @@
 use super::Cluster;
 use super::foreign::ForeignServers;
 use super::wiring::NetworkBackend;
-use crate::node_addresses::LinkAddresses;
+use crate::node_addresses::{LinkAddresses, ask};
 use crate::process::Process;
+use anyhow::Context as _;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, Role};
-use tidemark_core::wire::{Caller, Link, OpenRequest, StatusReply};
+use tidemark_core::wire::{Caller, Link, OpenRequest, RollReply, StatusReply};
 use tidemark_harness::backend::FaultTarget;
-use tidemark_plan::Fault;
 use tidemark_plan::machine::FaultEffect;
+use tidemark_plan::{Fault, Plan};
 use tidemark_server::Protocol;
+use tokio::net::TcpSocket;
 
 impl Cluster {
     pub(crate) fn client_links(&self) -> LinkAddresses {
@@ -192,6 +194,15 @@ impl FaultTarget for Cluster {
         self.traffic().map(|it| (it.messages, it.lost, it.held))
     }
 
+    fn rolls(&self) -> BTreeMap<NodeId, RollReply> {
+        let members = self.members.iter().filter(|_| !self.is_foreign());
+        let running = members.filter(|(_, it)| it.process.is_some() && !it.is_paused);
+        let roll = |id| self.runtime.block_on(ask(&self.addresses, id, None)).ok();
+        running
+            .filter_map(|(id, _)| Some((*id, roll(*id)?)))
+            .collect()
+    }
+
     fn inject(&mut self, nodes: &[NodeId], effect: FaultEffect) -> anyhow::Result<()> {
         Self::inject(self, nodes, effect)
     }
@@ -208,4 +219,22 @@ impl FaultTarget for Cluster {
     fn note(&mut self, event: Event) {
         Self::note(self, event);
     }
+}
+
+/// Binds the ports after `base` that the members and their front ends need, so that Linux assigns them to no other socket. These sockets
+/// do not listen, so the proxy can bind the same ports.
+pub(super) fn reserve_ports(plan: &Plan, base: u16) -> anyhow::Result<Vec<TcpSocket>> {
+    let count = plan.members().len() * (1 + plan.front.chosen().count());
+    let reserve = |port| {
+        let (socket, address) = (
+            TcpSocket::new_v4()?,
+            SocketAddr::from(([127, 0, 0, 1], port)),
+        );
+        socket.set_reuseaddr(true)?;
+        socket
+            .bind(address)
+            .with_context(|| format!("the cluster cannot listen on {address}"))?;
+        Ok(socket)
+    };
+    (base..=u16::MAX).skip(1).take(count).map(reserve).collect()
 }

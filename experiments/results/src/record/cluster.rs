@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf, absolute};
 use tidemark_core::id::NodeId;
 use tidemark_server::Protocol;
-use tidemark_support::program::program;
+use tidemark_support::program::{program, quoted};
 
 /// The content of `cluster.json` while a cluster is up for work by hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,11 +82,12 @@ impl ClusterLock {
             let who = ClusterRecord::read(out)?;
             bail!(
                 "a cluster of {} is already up, with its results in {}, run by process {}; \
-                 end it with `{} cluster down`, or give another folder with --out",
+                 end it with `{} cluster down --out {}`, or give another folder with --out",
                 who.plan,
                 out.display(),
                 who.pid,
-                program()
+                program(),
+                quoted(&out.to_string_lossy())
             );
         }
         file.set_len(0)?;

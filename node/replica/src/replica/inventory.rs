@@ -1,14 +1,31 @@
-//! What a node holds, as events.
+//! What a node holds, as events and for its administrator.
 
 use super::Replica;
+use crate::request::MembershipStatus;
 use crate::versioning::{digest, operations};
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_core::event::{Event, StoreEvent};
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
+use tidemark_core::wire::{RollReply, WaitingHints};
 
 impl Replica {
+    /// Adds this node's hints and partitions to its list of members.
+    #[must_use]
+    pub fn roll(&self, members: MembershipStatus) -> RollReply {
+        let hints = self.local_store.hints.replicas();
+        let hints = hints.map(|(target, count)| WaitingHints {
+            target: target.to_string(),
+            count: count as u64,
+        });
+        RollReply {
+            hints: hints.collect(),
+            partitions: self.replication.partitions(),
+            ..members.into()
+        }
+    }
+
     /// One event per stored key. At startup, these tell the history which versions actually survived.
     pub fn inventory(&self, at: Duration) -> impl Iterator<Item = Event> + '_ {
         let mut page = Vec::new().into_iter();

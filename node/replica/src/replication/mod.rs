@@ -27,6 +27,7 @@ use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
 use tidemark_core::registry::{Entry, OpenSeam, OptionError, Options};
+use tidemark_core::wire::PartitionHosts;
 
 /// A way of coordinating requests.
 pub trait Replication: Send {
@@ -44,6 +45,11 @@ pub trait Replication: Send {
     /// Whether the strategy has moved its keys for the current membership change; `None` if it does not move keys itself.
     fn has_moved(&self, _view: &ClusterView) -> Option<bool> {
         None
+    }
+
+    /// The hosts of each partition, if the strategy chooses them itself.
+    fn partitions(&self) -> Vec<PartitionHosts> {
+        Vec::new()
     }
 
     /// Whether the members can never change.

@@ -361,6 +361,7 @@ impl From<MembershipStatus> for wire::RollReply {
                 .map_or_else(String::new, |node| node.to_string()),
             awaited: names(&enrolled.awaited),
             moved_percent: enrolled.moved_percent,
+            ..Self::default()
         }
     }
 }

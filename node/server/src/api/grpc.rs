@@ -240,7 +240,7 @@ impl MembershipService {
         change: Option<MembershipChange>,
     ) -> Result<Response<wire::RollReply>, Status> {
         match self.0.request_members(change).await {
-            Ok(enrolled) => Ok(Response::new((*enrolled).into())),
+            Ok(enrolled) => Ok(Response::new(*enrolled)),
             Err(refusal) => Err(refused(refusal)),
         }
     }

@@ -19,8 +19,9 @@ use manual::ManualRecorder;
 use std::sync::Arc;
 use tidemark_core::connection::CallPermit;
 use tidemark_core::message::Method;
+use tidemark_core::wire::RollReply;
 use tidemark_replica::partitioner::MembershipChange;
-use tidemark_replica::request::{MembershipStatus, Refusal, Reply, Request, StatusCode};
+use tidemark_replica::request::{Refusal, Reply, Request, StatusCode};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockWriteGuard, RwLock, oneshot};
 
@@ -79,7 +80,7 @@ impl RequestGate {
     async fn request_members(
         &self,
         change: Option<MembershipChange>,
-    ) -> Result<Box<MembershipStatus>, Refusal> {
+    ) -> Result<Box<RollReply>, Refusal> {
         let Ok(_inside) = self.gate.try_read() else {
             return Err(Refusal::new(StatusCode::Unavailable, SHUTTING_DOWN));
         };

@@ -47,7 +47,7 @@ use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
 use tidemark_core::registry::{OptionError, Promise};
-use tidemark_core::wire::{LogBase, LogShape};
+use tidemark_core::wire::{LogBase, LogShape, PartitionHosts};
 
 /// What every log strategy promises.
 pub(super) const PROMISES: &[Promise] = &[
@@ -225,6 +225,17 @@ impl Replication for LogReplication {
 
     fn versioning(&self) -> Option<Box<dyn Versioning>> {
         Some(Box::new(keys::LogVersioning))
+    }
+
+    fn partitions(&self) -> Vec<PartitionHosts> {
+        let known = self.shared.directory.all();
+        let partitions = known.map(|(start, it)| PartitionHosts {
+            start,
+            hosts: hosts(&it.shape).map(|host| host.to_string()).collect(),
+            term: it.shape.term,
+            index: it.shape.index,
+        });
+        partitions.collect()
     }
 
     fn in_flight(&self) -> usize {

@@ -1,0 +1,180 @@
+//! The commands that a new cluster suggests: they cut off a replica of one key, and show what a read from it returns after a write.
+//!
+//! They must work when pasted as one block, and when typed slowly. So a step that depends on replication, an election or a failure
+//! detector is a loop.
+
+use std::time::Duration;
+use tidemark_core::event::DetailLevel;
+use tidemark_core::id::NodeId;
+use tidemark_plan::Plan;
+use tidemark_replica::config::partitioner;
+use tidemark_replica::replication::log::ReadMode;
+use tidemark_replica::replication::quorum::{CoordinatorPolicy, Quorums};
+use tidemark_store::system::OWN;
+use tidemark_support::program::program;
+
+pub(super) struct Walkthrough {
+    /// What the commands show, as the end of a sentence.
+    pub(super) outline: String,
+    /// Lines for a shell.
+    pub(super) commands: Vec<String>,
+}
+
+impl Walkthrough {
+    /// `out` is the option with which commands find the cluster.
+    pub(super) fn of(plan: &Plan, out: &str) -> anyhow::Result<Self> {
+        let is_own = plan.system.kind == OWN;
+        let replicas = match is_own {
+            true => partitioner(&plan.config())?
+                .preference(KEY.as_bytes(), plan.replicas())
+                .to_vec(),
+            false => plan.nodes(),
+        };
+        let [writer, victim] =
+            [replicas.first(), replicas.last()].map(|it| it.copied().unwrap_or(NodeId::node(1)));
+        let script = Script {
+            out,
+            writer,
+            victim,
+        };
+        let (quorums, log) = (plan.quorums().filter(|_| is_own), plan.log());
+        // The replicas that a write needs, whatever its options are.
+        let needed = match (&quorums, &log) {
+            (Some(it), _) => it
+                .node_confirms
+                .max(it.primary_write)
+                .max(it.durable_write)
+                .max(1),
+            (None, Some(_)) => replicas.len() / 2 + 1,
+            (None, None) => 1,
+        };
+        if needed >= replicas.len() {
+            return Ok(Self {
+                outline: "write a key, read it, and see whether that read was fresh".to_owned(),
+                commands: vec![
+                    until(&script.put("apples")),
+                    until(&script.get(victim)),
+                    script.command("why"),
+                ],
+            });
+        }
+        let read = match (log, plan.replication.stream()) {
+            _ if !is_own || plan.replication.is_protocol() => IsolatedRead::Unknown,
+            (Some(log), _) if log.reads != ReadMode::Any || log.max_staleness.is_some() => {
+                IsolatedRead::Refused
+            }
+            (_, Some(stream)) if stream.bound().is_some() => IsolatedRead::Refused,
+            (None, None) if quorums.is_none() => IsolatedRead::Unknown,
+            _ => IsolatedRead::Stale,
+        };
+        let outline = match read {
+            IsolatedRead::Stale if plan.events < DetailLevel::All => {
+                "read a stale value from it, and see which write it misses"
+            }
+            IsolatedRead::Stale => "read a stale value from it, and see why",
+            IsolatedRead::Refused => "and see that its reads fail once its copy may be too stale",
+            IsolatedRead::Unknown => "and see whether it still answers reads, and with which value",
+        };
+        Ok(Self {
+            outline: format!("cut {victim} off, {outline}"),
+            commands: match quorums {
+                Some(quorums) => script.with_quorums(plan, &quorums, replicas.len()),
+                None => script.without_quorums(plan, read),
+            },
+        })
+    }
+}
+
+/// What happens to a read at a replica that is cut off.
+#[derive(Clone, Copy, PartialEq)]
+enum IsolatedRead {
+    Stale,
+    Refused,
+    Unknown,
+}
+
+struct Script<'a> {
+    out: &'a str,
+    writer: NodeId,
+    victim: NodeId,
+}
+
+impl Script<'_> {
+    fn with_quorums(&self, plan: &Plan, quorums: &Quorums, all: usize) -> Vec<String> {
+        let reads_alone = quorums.coordinator == CoordinatorPolicy::Any
+            && quorums.primary_read.max(quorums.node_confirms) <= 1;
+        let alone = if reads_alone { "--r 1" } else { "--local" };
+        // The first request between two nodes also opens their connection, which is slow on a busy machine.
+        let is_hasty = quorums.timeout.scaled(plan.time_scale).0 < Duration::from_secs(1);
+        let timeout = if is_hasty { " --timeout 5s" } else { "" };
+        let last = format!("{} --r {all}{timeout}", self.get(self.victim));
+        vec![
+            format!("{} --w {all}{timeout}", self.put("apples")),
+            self.isolate(),
+            format!(
+                "{} {alone} | {} --w {}{timeout} --context -",
+                self.get(self.writer),
+                self.put("pears"),
+                all - 1
+            ),
+            format!("{} {alone}", self.get(self.victim)),
+            self.command("why"),
+            self.command("cluster heal"),
+            if plan.membership.kind == "fixed" {
+                last
+            } else {
+                until(&last)
+            },
+        ]
+    }
+
+    fn without_quorums(&self, plan: &Plan, read: IsolatedRead) -> Vec<String> {
+        let (get, mut put) = (self.get(self.victim), self.put("pears"));
+        if plan.replication.is_protocol() {
+            put = format!("{} | {put} --context -", self.get(self.writer));
+        }
+        let mut commands = vec![
+            until(&self.put("apples")),
+            until(&get),
+            self.isolate(),
+            until(&put),
+        ];
+        commands.extend(match read {
+            IsolatedRead::Refused => vec![format!("while {get}; do sleep 1; done")],
+            IsolatedRead::Stale | IsolatedRead::Unknown => vec![get.clone(), self.command("why")],
+        });
+        commands.push(self.command("cluster heal"));
+        commands.push(match read {
+            IsolatedRead::Stale | IsolatedRead::Refused => until(&format!("{get} | grep pears")),
+            IsolatedRead::Unknown => until(&get),
+        });
+        commands
+    }
+
+    fn command(&self, name: &str) -> String {
+        format!("{} {name}{}", program(), self.out)
+    }
+
+    fn get(&self, node: NodeId) -> String {
+        format!("{} {KEY} --node {node}", self.command("get"))
+    }
+
+    fn put(&self, value: &str) -> String {
+        format!(
+            "{} {KEY} {value} --node {}",
+            self.command("put"),
+            self.writer
+        )
+    }
+
+    fn isolate(&self) -> String {
+        let (fault, node) = (self.command("cluster fault"), self.victim);
+        format!("{fault} 'partition = {{ isolate = \"{node}\" }}'")
+    }
+}
+
+fn until(command: &str) -> String {
+    format!("until {command}; do sleep 1; done")
+}
+
+const KEY: &str = "cart";

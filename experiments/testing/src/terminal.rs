@@ -1,0 +1,102 @@
+//! Uses the program as a person does: through a shell, and with a cluster in another terminal.
+
+use crate::released::TestFolder;
+use crate::wait_for;
+use std::fs;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+/// Runs lines in a shell, and returns what they print. Every one must succeed.
+pub fn paste(folder: &TestFolder, lines: &str) -> String {
+    let script = shell(folder, "timeout")
+        .args(["5m", "sh", "-ec", lines])
+        .output();
+    let output = script.unwrap();
+    assert!(output.status.success(), "{lines}\n{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// The first command in a text that has this beginning. It ends with its line, or at a backtick.
+pub fn suggested<'a>(text: &'a str, beginning: &str) -> &'a str {
+    let start = text
+        .find(beginning)
+        .unwrap_or_else(|| panic!("no `{beginning}` in:\n{text}"));
+    text[start..].split(['\n', '`']).next().unwrap()
+}
+
+/// A cluster that ends when it is dropped.
+pub struct TestCluster {
+    process: Child,
+    pub folder: TestFolder,
+    pub welcome: String,
+}
+
+impl TestCluster {
+    /// Runs `cluster up` with these arguments. The error is what it printed instead of starting.
+    pub fn up(arguments: &str) -> Result<Self, String> {
+        let folder = TestFolder::empty();
+        let line = format!("exec tidemark cluster up --for 10m {arguments} >up.log 2>&1");
+        let process = shell(&folder, "sh").args(["-c", &line]).spawn().unwrap();
+        let mut cluster = Self {
+            process,
+            folder,
+            welcome: String::new(),
+        };
+        cluster.welcome = wait_for("the cluster is up", || {
+            let ended = cluster.process.try_wait().unwrap();
+            let text = fs::read_to_string(cluster.folder.path("up.log")).ok()?;
+            match ended {
+                Some(_) => Some(Err(text)),
+                None => text.contains("ends by itself").then_some(Ok(text)),
+            }
+        })?;
+        Ok(cluster)
+    }
+
+    pub fn paste(&self, lines: &str) -> String {
+        paste(&self.folder, lines)
+    }
+
+    /// Pastes the suggested commands as one block, and checks that they show what the welcome says.
+    pub fn check_walkthrough(&self) {
+        let paragraphs = self.welcome.split("\n\n");
+        let mut rest = paragraphs.skip_while(|it| !it.starts_with("In another terminal"));
+        let (outline, commands) = (rest.next().unwrap(), rest.next().unwrap());
+        let said = self.paste(commands);
+        let all = format!("{}\n{said}", self.welcome);
+        assert_eq!(
+            said.contains("It is stale"),
+            outline.contains("read a stale value"),
+            "{all}"
+        );
+        if commands.contains("heal") {
+            let (_, healed) = said.split_once("ended: ").unwrap();
+            assert!(
+                healed.contains("pears") && !healed.contains("apples"),
+                "{all}"
+            );
+        }
+    }
+}
+
+impl Drop for TestCluster {
+    fn drop(&mut self) {
+        // An error means that it is gone already.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// A command in whose environment `tidemark` is installed.
+fn shell(folder: &TestFolder, name: &str) -> Command {
+    let program = crate::tidemark();
+    let installed = Path::new(program.get_program()).parent().unwrap();
+    let path = format!("{}:{}", installed.display(), std::env::var("PATH").unwrap());
+    let mut shell = Command::new(name);
+    shell
+        .env("PATH", path)
+        .env("TMPDIR", folder.path(""))
+        .env_remove("CARGO");
+    shell.current_dir(folder.path("")).stdin(Stdio::null());
+    shell
+}
