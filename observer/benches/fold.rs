@@ -274,6 +274,7 @@ impl Store {
             value_bytes: 100,
             attempts: 1,
             count: None,
+            manual: None,
         }
     }
 

@@ -226,6 +226,7 @@ fn write(number: u64) -> Vec<Event> {
         value_bytes: 100,
         attempts: 1,
         count: None,
+        manual: None,
     })));
     events
 }

@@ -54,11 +54,10 @@ pub mod connection {
 
 /// Events: everything that is observed of a run, and from which all figures are computed.
 pub mod event {
-    pub use crate::compat::event::{Event, MachineChange, Stored};
+    pub use crate::compat::event::{Event, MachineChange, Operation, Stored};
     pub use tidemark_core::event::{
         DeliveryOutcome as Verdict, DetailLevel as Detail, Direction, EventGap as Gap, FaultSpan,
-        Invocation, MessageRecord as Passage, Milestone, Operation, OperationKind as Kind, Outcome,
-        Purpose,
+        Invocation, MessageRecord as Passage, Milestone, OperationKind as Kind, Outcome, Purpose,
     };
 }
 

@@ -41,6 +41,7 @@ impl Cluster {
         for (id, _, process) in &mut nodes {
             let others = addresses.iter().filter(|(other, _)| other != id);
             process.order(&ChildRole::Node(Box::new(NodeStartup {
+                reserved_operations: 0,
                 front: Default::default(),
                 config: config.clone(),
                 id: *id,

@@ -92,6 +92,7 @@ impl System {
         for (id, _, process) in &mut started {
             let others = addresses.iter().filter(|(other, _)| other != id);
             process.order(&ChildRole::Node(Box::new(NodeStartup {
+                reserved_operations: 0,
                 front: Default::default(),
                 conditions: Default::default(),
                 config: config.clone(),

@@ -5,7 +5,7 @@ use super::history::Ancestry;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
 use std::collections::BTreeSet;
-use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, Operation};
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
 use tidemark_metrics::judge::{Lookahead, StalenessJudge, Verdict, WriteStatus};
@@ -113,7 +113,7 @@ fn never_returned(
     is_wrong: impl Fn(&Operation, OperationId) -> bool,
 ) -> CheckResult {
     let mut record = CheckResult::default();
-    let is_answer = |it: &&Operation| it.kind == OperationKind::Get && it.outcome == Outcome::Ok;
+    let is_answer = |it: &&Operation| it.is_replica_read();
     for read in trial.operations().filter(is_answer) {
         record.add(|| {
             let version = read

@@ -190,7 +190,7 @@ fn whole(
     let timeout = (4 * leg).mul_f64(dice.one_of(&[1.0, 3.0, 10.0])) + 2 * SOON;
     let known = json!({
         "count": clients, "rate": rate.ceil(), "timeout": span(timeout),
-        "retries": dice.one_of(&[0, 0, 1, 3]),
+        "retries": dice.one_of(&[0, 0, 1, 3]), "failover": null, "failback_after": null,
     });
     // Which node a client asks and which context it sends matter more than other options.
     let eager = OptionBias {
@@ -206,7 +206,12 @@ fn whole(
     add("client", client.into());
     for key in ["limits", "admission", "handover"] {
         if dice.happens(habit.share) {
-            add(key, habit.table(dice, file(key), &json!({})).into());
+            add(
+                key,
+                habit
+                    .table(dice, file(key), &json!({ "recorded_value_bytes": null }))
+                    .into(),
+            );
         }
     }
     if dice.happens(0.2) {

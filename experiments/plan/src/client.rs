@@ -27,6 +27,13 @@ pub struct ClientOptions {
     /// node may be behind. This breaks the session guarantees of Terry et al. (PDIS 1994).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_after: Option<MoveAfter>,
+    /// Whether a client leaves a node that is unreachable, or that does not answer within `timeout`, for the next one. A request that
+    /// finds its node unreachable goes there at once, without counting as a retry, unless it is an update.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failover: bool,
+    /// With `failover`: how long a client avoids a node before it tries it with one request, and returns if that is answered; 1s by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failback_after: Option<Span>,
     /// How long a client waits for a reply. Too short: slow operations count as failed or unknown; too long: failures show
     /// late.
     #[serde(default = "default_timeout")]
@@ -95,18 +102,32 @@ pub enum SiblingReconciliation {
 }
 
 impl ClientOptions {
-    /// How long a client may keep sending one operation; zero if it never retries.
+    /// How long a client may keep sending one operation to this many nodes; zero if it sends it only once.
     #[must_use]
-    pub fn sends_for(&self) -> Duration {
-        match self.retries {
+    pub fn sends_for(&self, nodes: usize) -> Duration {
+        match self.retries + self.failovers(nodes) {
             0 => Duration::ZERO,
             retries => (self.timeout.0 + self.backoff.0).saturating_mul(retries + 1),
         }
     }
 
+    /// How often one operation may fail over, among this many nodes.
+    #[must_use]
+    pub fn failovers(&self, nodes: usize) -> u32 {
+        u32::from(self.failover) * nodes.saturating_sub(1) as u32
+    }
+
+    /// How long a client avoids a node; `None` without failover.
+    #[must_use]
+    pub fn avoids_for(&self) -> Option<Span> {
+        self.failover
+            .then(|| self.failback_after.unwrap_or(Span(Duration::from_secs(1))))
+    }
+
     /// Multiplies every time by `scale`, and divides the arrival rate by it.
     pub fn stretch(&mut self, scale: f64) {
         self.rate /= scale;
+        self.failback_after = self.avoids_for().map(|span| span.scaled(scale));
         for span in [&mut self.timeout, &mut self.backoff] {
             *span = span.scaled(scale);
         }

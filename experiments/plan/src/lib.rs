@@ -12,6 +12,7 @@ pub mod backends;
 mod builtin;
 mod check;
 pub mod client;
+pub mod conditions;
 pub mod cost;
 mod draft;
 mod durability;
@@ -407,7 +408,7 @@ impl Plan {
         if let Some(within) = retries.and_then(|retries| retries.get_mut("within"))
             && let Ok(Span(remembered)) = serde_json::from_value(within.clone())
         {
-            let longest = remembered.max(2 * self.client.sends_for());
+            let longest = remembered.max(2 * self.client.sends_for(self.coordinators().len()));
             *within = serde_json::to_value(Span(longest)).unwrap_or_default();
         }
         versioning

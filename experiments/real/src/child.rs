@@ -23,7 +23,10 @@ use tidemark_proxy as proxy;
 use tidemark_replica::conditions::{MachineConditions, SharedConditions};
 use tidemark_replica::config::Config;
 use tidemark_server as server;
-use tidemark_server::{DurableFuture, EventSink, FrontEnds, FrontOptions, Protocol, Settings};
+use tidemark_server::{
+    DurableFuture, EventSink, FrontEnds, FrontOptions, Protocol, ProxyRecorder, RecorderSettings,
+    Settings,
+};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Stdin};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
@@ -36,6 +39,8 @@ pub enum ChildRole {
     Node(Box<NodeStartup>),
     /// The fault proxy.
     Netfuzz(ReportingConfig),
+    /// The fault proxy in front of Tidemark's own nodes, which also records manual calls.
+    TappedNetfuzz(ReportingConfig, Box<RecorderSettings>),
     /// A server of a store that is not Tidemark's own. The process becomes this program, which must listen at the address that
     /// the process has named.
     Program {
@@ -66,6 +71,9 @@ pub struct NodeStartup {
     pub id: NodeId,
     /// Counts the node's starts, from 1.
     pub life: u32,
+    /// How many of the first numbers for manual operations it leaves to the fault proxy.
+    #[serde(default)]
+    pub reserved_operations: u32,
     /// The address to dial for each other node.
     pub links: BTreeMap<NodeId, String>,
     /// The run's epoch on CLOCK_MONOTONIC, in nanoseconds.
@@ -132,7 +140,7 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
         return Ok(());
     }
     let start: ChildRole = serde_json::from_str(&line).context("cannot read the command")?;
-    if !matches!(start, ChildRole::Netfuzz(_)) {
+    if !matches!(start, ChildRole::Netfuzz(_) | ChildRole::TappedNetfuzz(..)) {
         nice(NICENESS)?;
     }
     let conditions = SharedConditions::default();
@@ -152,6 +160,9 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
             node(listener, fronts, *start, conditions, ready, shutdown).await
         }
         ChildRole::Netfuzz(reporting) => netfuzz(listener, Some(reporting), ready, shutdown).await,
+        ChildRole::TappedNetfuzz(reporting, tap) => {
+            tapped_netfuzz(listener, Some(reporting), Some(*tap), ready, shutdown).await
+        }
         ChildRole::Program {
             program,
             arguments,
@@ -219,6 +230,7 @@ pub async fn node(
         },
         id: start.id,
         life: start.life,
+        reserved_operations: start.reserved_operations,
         links: start.links,
         clock: Clock::since(start.epoch_ns),
         data: start.data,
@@ -237,6 +249,17 @@ pub async fn netfuzz(
     ready: impl FnOnce() -> anyhow::Result<()>,
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
+    tapped_netfuzz(listener, reporting, None, ready, shutdown).await
+}
+
+/// Like [`netfuzz`]. With `tap` and an observer, it also records manual calls.
+pub async fn tapped_netfuzz(
+    listener: TcpListener,
+    reporting: Option<ReportingConfig>,
+    tap: Option<RecorderSettings>,
+    ready: impl FnOnce() -> anyhow::Result<()>,
+    shutdown: impl Future<Output = ()> + Send,
+) -> anyhow::Result<()> {
     let keep = reporting.as_ref().map_or(DetailLevel::None, |to| to.detail);
     // While the proxy's own thread encodes a batch of events, the messages that become due would be late.
     let aside = BlockingThread::start()?;
@@ -247,8 +270,24 @@ pub async fn netfuzz(
             line.note(event);
         }
     });
+    let recorder = tap.zip(line.clone()).map(|(settings, line)| {
+        Arc::new(ProxyRecorder::new(settings, move |event| match event {
+            // People look at the history right after their call.
+            Event::Returned(_) => line.reporter.report_now(event),
+            _ => line.note(event),
+        }))
+    });
     ready()?;
-    let served = proxy::serve(listener, proxy::FateJournal { keep, note }, shutdown).await;
+    let (journal, tap) = (
+        proxy::FateJournal { keep, note },
+        recorder.clone().map(|it| it as _),
+    );
+    let served =
+        proxy::serve_tapped(proxy::Limits::default(), listener, journal, tap, shutdown).await;
+    if let Some(recorder) = recorder {
+        // The links are closed, which ends the open calls.
+        let _ = tokio::time::timeout(CLOSED_WITHIN, recorder.drain()).await;
+    }
     finish(line).await;
     served.map_err(anyhow::Error::from_boxed)
 }
@@ -371,6 +410,7 @@ fn say(said: ChildStatus) -> anyhow::Result<()> {
 
 /// The variable in which an agent tells a node how far its clock is behind the runner's.
 pub(crate) const SHIFT: &str = "TIDEMARK_CLOCK_SHIFT_NS";
+const CLOSED_WITHIN: Duration = Duration::from_secs(1);
 const REPORTED_WITHIN: Duration = Duration::from_secs(5);
 /// Nodes and the observer let clients and the fault proxy run first. On a busy machine, the time for which these wait for a core
 /// would count as the store's latency.

@@ -397,6 +397,7 @@ impl Cluster {
             front: self.plan.front.clone(),
             id,
             life,
+            reserved_operations: tidemark_server::ProxyRecorder::RESERVED,
             links: links
                 .map(|((_, to), address)| (*to, address.clone()))
                 .collect(),

@@ -231,5 +231,5 @@ fn utc_now() -> String {
 }
 
 /// The version of the file formats. It rises when programs that read the old files would fail on the new ones.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 const MOST_PER_SECOND: u32 = 1_000;

@@ -25,7 +25,7 @@ use tidemark_real::child;
 use tidemark_real::child::{NodeStartup, ReportingConfig};
 use tidemark_replica::conditions::{MachineConditions, SharedConditions};
 use tidemark_results::record::RunFolder;
-use tidemark_server::Protocol;
+use tidemark_server::{Protocol, RecorderSettings};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::print;
@@ -180,6 +180,7 @@ pub(super) fn node(node: NodeArguments) -> anyhow::Result<ExitCode> {
     // The observer reads this name as an actor, which has 24 bits for the life.
     let source = format!("{id}~{}", life % (1 << 24));
     let start = NodeStartup {
+        reserved_operations: 0,
         config: plan.config(),
         front: plan.front.clone(),
         id,
@@ -225,6 +226,15 @@ pub(super) fn netfuzz(netfuzz: NetfuzzArguments) -> anyhow::Result<ExitCode> {
     // A restarted proxy numbers its events from 0 again, so it needs a new name.
     let source = format!("netfuzz~{}", std::process::id());
     let reporting = reporting(netfuzz.observer, source, &plan);
+    let own_life = netfuzz
+        .observer
+        .map(|_| life::begin(None, None))
+        .transpose()?;
+    let tap = RecorderSettings {
+        limits: plan.limits.clone(),
+        protocols: Vec::new(),
+        own_life,
+    };
     serve(async {
         let (listener, address) = bind(netfuzz.deployed.listen).await?;
         let (ready, shutdown) = (|| Ok(()), interrupted()?);
@@ -234,7 +244,7 @@ pub(super) fn netfuzz(netfuzz: NetfuzzArguments) -> anyhow::Result<ExitCode> {
             std::future::pending::<anyhow::Result<()>>().await
         };
         tokio::select! {
-            served = child::netfuzz(listener, reporting, ready, shutdown) => served,
+            served = child::tapped_netfuzz(listener, reporting, Some(tap), ready, shutdown) => served,
             failed = opened => failed,
         }
     })

@@ -64,6 +64,7 @@ released_struct! {
         reporting: Option<ReportingConfig>,
         data: Option<PathBuf>,
     }
+    drops { reserved_operations: 0, }
 }
 
 released_traits!(NodeStart: Serialize, Deserialize);

@@ -164,14 +164,16 @@ released_struct! {
         update: ContextPolicy,
         reconcile: SiblingReconciliation,
     }
+    // The built-in plan `dynamo` has a failover, and must still load.
+    drops { failover: false, failback_after: None, }
 }
 
-released_traits!(ClientOptions: Serialize, Deserialize, JsonSchema);
+released_traits!(ClientOptions: Serialize, DeserializeLossless, JsonSchema);
 
 impl ClientOptions {
     /// How long a client may keep sending one operation; zero if it never retries.
     pub fn sends_for(&self) -> Duration {
-        self.to_open().sends_for()
+        self.to_open().sends_for(1)
     }
 
     /// Multiplies every time by `scale`, and divides the arrival rate by it.

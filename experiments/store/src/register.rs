@@ -207,6 +207,7 @@ fn answer(node: NodeId, versions: Vec<ReturnedVersion>) -> Answer {
     Answer {
         versions,
         lapsed: Vec::new(),
+        is_off_replica: false,
         answered: vec![node],
         coordinator: Some(node),
         ..Answer::default()

@@ -35,7 +35,7 @@ pub fn short(operation: OperationId) -> String {
     format!("{life}.{number}")
 }
 
-/// Shortens the name of every operation in a text.
+/// Shortens the name of every operation in a text. What stands in curly quotes is a user's own text, and stays.
 #[must_use]
 pub fn shortened(text: &str) -> String {
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '.';
@@ -48,7 +48,17 @@ pub fn shortened(text: &str) -> String {
         operation.map_or_else(|| name.to_owned(), short) + &word[name.len()..]
     };
     let words = text.split_inclusive(|letter: char| !is_name(letter));
-    words.map(shorten).collect()
+    let mut is_quoted = false;
+    let words = words.map(|word| {
+        let shown = if is_quoted {
+            word.to_owned()
+        } else {
+            shorten(word)
+        };
+        is_quoted = word.ends_with('“') || is_quoted && !word.ends_with(['”', '\n']);
+        shown
+    });
+    words.collect()
 }
 
 /// Returns the operation that a context came from: the node that answered appended its name and a checksum.
@@ -82,8 +92,8 @@ mod tests {
         for wrong in ["n2", "n2~3.x", "0", "7"] {
             assert!(read(wrong).is_err(), "{wrong}");
         }
-        let text = "it misses n2.4294967303; 1.5 ms (n2.4294967303, c3.17) 0x10.\n";
-        let expected = "it misses n2.7; 1.5 ms (n2.7, c3.17) 0x10.\n";
+        let text = "it misses n2.4294967303; 1.5 ms (n2.4294967303, c3.17) 0x10. “c3.017”\n";
+        let expected = "it misses n2.7; 1.5 ms (n2.7, c3.17) 0x10. “c3.017”\n";
         assert_eq!(shortened(text), expected);
     }
 }

@@ -174,6 +174,8 @@ pub fn figures() -> Figures {
         ),
         loss_episodes: Vec::new(),
         shows_every_loss: false,
+        failures: None,
+        timed_by_nodes: None,
         lost_writes: MaybeMeasured::Known(LostWrites {
             lost: rate(0, 19_803),
             with_storage: rate(0, 19_803),

@@ -1,5 +1,6 @@
 //! Tests whose processes must keep up with real time, or need much CPU time. They run one at a time.
 
+mod client_log;
 mod nodes;
 mod parity;
 mod pasted;

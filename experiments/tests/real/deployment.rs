@@ -20,6 +20,8 @@ use tokio::net::TcpSocket;
 #[test]
 fn three_nodes_a_proxy_and_an_observer_started_by_hand_are_a_store_with_a_history() {
     let mut deployment = Deployment::start();
+    deployment.bypass_proxy(1);
+    deployment.bypass_proxy(3);
     let put = deployment.ask(1, &["put", "cart", "apples", "--w", "3", "--json"]);
     assert_eq!(put.code, 0, "{put:?}");
     let put: Value = serde_json::from_str(&put.said).unwrap();
@@ -37,6 +39,7 @@ fn three_nodes_a_proxy_and_an_observer_started_by_hand_are_a_store_with_a_histor
     ] {
         assert!(got.said.contains(part), "{part:?} in {}", got.said);
     }
+    assert_eq!(deployment.ask(2, &["get", "cart"]).code, 0);
 
     let ended = deployment.end();
     assert!(ended.iter().all(ExitStatus::success), "{ended:?}");
@@ -44,13 +47,15 @@ fn three_nodes_a_proxy_and_an_observer_started_by_hand_are_a_store_with_a_histor
     assert_eq!(observed.code, 0, "{observed:?}");
     let figures: Value = serde_json::from_str(&observed.said).unwrap();
     assert_eq!(figures["run"]["ended"], "ended");
-    assert_eq!(figures["run"]["operations"], 2);
+    assert_eq!(figures["run"]["operations"], 3);
+    assert_eq!(figures["timed_by_nodes"], 2);
     assert_eq!(figures["run"]["clock_error_ms"], 0.0);
     assert!(
         !deployment.folder.join("clocks.jsonl").exists(),
         "all of them read one clock"
     );
     let table = |name: &str| std::fs::read_to_string(deployment.folder.join(name)).unwrap();
+    assert!(table("ops.csv").ends_with(",proxy,apples\n"));
     assert!(table("events.csv").contains("n3"), "nodes reported nothing");
     assert!(
         table("fates.csv").lines().count() > 6,
@@ -67,6 +72,7 @@ fn times_of_a_node_with_another_clock_are_those_of_the_observer() {
         return;
     }
     let mut deployment = Deployment::start_with(Some("n2"));
+    deployment.bypass_proxy(2);
     for (node, value) in [(1, "first"), (2, "second"), (1, "third")] {
         let put = deployment.ask(node, &["put", "cart", value, "--w", "3"]);
         assert_eq!(put.code, 0, "{put:?}");
@@ -545,6 +551,8 @@ struct Deployment {
     ahead: Option<&'static str>,
     /// Where c1 dials each node, through the proxy.
     addresses: BTreeMap<u16, String>,
+    /// Where each node itself listens.
+    direct: BTreeMap<u16, String>,
     folder: PathBuf,
     observer: String,
     out: tempfile::TempDir,
@@ -556,6 +564,7 @@ impl Deployment {
             processes: BTreeMap::new(),
             ahead: None,
             addresses: BTreeMap::new(),
+            direct: BTreeMap::new(),
             folder: PathBuf::new(),
             observer: String::new(),
             out: tempfile::tempdir().unwrap(),
@@ -627,6 +636,7 @@ impl Deployment {
             let said = deployment.spawn(name, &arguments, 1);
             assert_eq!(said[0], format!("{name} listens on {listen}"));
             deployment.addresses.insert(node, listener("c1", node));
+            deployment.direct.insert(node, listen);
         }
         deployment
     }
@@ -654,6 +664,11 @@ impl Deployment {
         self.processes.insert(name, child);
         assert_eq!(said.len(), lines, "{name} ended after {said:?}");
         said
+    }
+
+    /// From now on, this node is asked directly, so that it records the calls itself.
+    fn bypass_proxy(&mut self, node: u16) {
+        self.addresses.insert(node, self.direct[&node].clone());
     }
 
     fn address(&self, node: u16) -> &String {

@@ -212,6 +212,21 @@ fn shards_merge_into_the_figures_of_the_whole_sweep() {
     }
 }
 
+/// If this fails, the values, keys or failed calls of results format 2 are read differently.
+#[test]
+fn calls_of_format_2_keep_their_values() {
+    let place = TestFolder::with("format-2/by-hand");
+    for (operation, part) in [
+        ("n2~2.1", "Values: “äpfel <b>”, “x”"),
+        ("n1.3", "n1 → c1  the reply is lost"),
+        ("n2.3", "client's node down"),
+        ("n5.1", "not a replica of the key"),
+    ] {
+        let story = place.said(&format!("why results/latest {operation}"));
+        assert!(story.contains(part), "{story}");
+    }
+}
+
 /// If this fails, a search forgets what it had tried before an upgrade.
 #[test]
 fn a_corpus_and_the_shards_of_a_search_are_read_whole() {

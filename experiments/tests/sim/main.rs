@@ -6,6 +6,7 @@ mod connections;
 mod determinism;
 mod elastic;
 mod endings;
+mod failures;
 mod fuzz;
 mod levels;
 mod logs;

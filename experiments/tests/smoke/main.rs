@@ -65,3 +65,44 @@ fn a_cluster_returns_what_was_put_at_another_node() {
     assert!(folder.said("get cart --node n3").contains("milk"));
     folder.said("cluster down");
 }
+
+/// If this fails, the history or `why` lacks a value, a failed call counts twice, or a node is blamed for a key that is not its own.
+#[test]
+fn calls_by_hand_are_recorded_as_their_client_saw_them() {
+    for (limit, value) in [(1_024, "quinces"), (0, "")] {
+        let sets = format!(
+            "--set replication.n=2 --set replication.timeout=20s --set limits.recorded_value_bytes={limit}"
+        );
+        let cluster = TestCluster::up(&format!("{SMALL} {sets}")).unwrap();
+        let folder = &cluster.folder;
+        let succeeds = |words: &str| folder.command(words).output().unwrap().status.success();
+        folder.said("put cart quinces --w 2");
+        let found = (1..=3).filter(|node| succeeds(&format!("get cart --local --node n{node}")));
+        assert_eq!(found.count(), 2);
+        folder.said("cluster fault loss=1,links='clients'");
+        assert!(!succeeds("put cart quinces --timeout 10ms"));
+        folder.said("cluster down");
+
+        let rows = folder.rows("results/latest/ops.csv");
+        let mut calls: Vec<_> = rows
+            .iter()
+            .map(|row| ["kind", "outcome", "values"].map(|it| row[it].as_str()))
+            .collect();
+        calls.sort_unstable();
+        assert_eq!(
+            calls,
+            [
+                ["get", "ok", ""],
+                ["get", "ok", value],
+                ["get", "ok", value],
+                ["put", "ok", value],
+                ["put", "unknown", value]
+            ]
+        );
+        assert!(folder.rows("results/latest/stale.csv").is_empty());
+        folder.said("check results/latest");
+        let story = folder.said("why");
+        assert!(story.contains("did not succeed: message lost"), "{story}");
+        assert_eq!(story.contains("“quinces”"), limit > 0, "{story}");
+    }
+}

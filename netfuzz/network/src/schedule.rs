@@ -333,6 +333,20 @@ impl Network {
             .collect()
     }
 
+    /// Returns each rule's kind, what it does to which messages, and for a fault its period.
+    #[doc(hidden)]
+    pub fn summaries(
+        &self,
+    ) -> impl Iterator<Item = (&str, String, Option<crate::rule::ActivePeriod>)> {
+        (self.rules.iter()).map(|rule| {
+            (
+                rule.kind,
+                rule.summary(),
+                (rule.part == PlanSection::Fault).then_some(rule.period),
+            )
+        })
+    }
+
     /// Returns the sides into which faults split the cluster, with the names of the faults.
     #[must_use]
     pub fn sides(&self) -> Vec<(&str, PartitionSide)> {

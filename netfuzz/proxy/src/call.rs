@@ -4,6 +4,7 @@ use super::body::OutgoingBody;
 use super::link::{Link, MessageCounter};
 use super::message::{BodyStart, Message, MessageReader, StreamError, corrupted};
 use super::stream::{Interruption, MessageNumbering, Pump};
+use super::tap::TappedCall;
 use super::traffic::{CallKind, classify};
 use super::upstream::{Failure, Upstream};
 use crate::timer;
@@ -20,7 +21,7 @@ use tidemark_core::connection::Connection;
 use tidemark_core::event::{DeliveryOutcome, Direction};
 use tidemark_core::frames::FrameError;
 use tidemark_core::id::NodeId;
-use tidemark_core::status::{status, unreached};
+use tidemark_core::status::{status, unanswered, unreached};
 use tidemark_network::fate::{Fate, InjectedStatus};
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Code, Status};
@@ -53,28 +54,42 @@ pub(super) async fn answer(
     mut answer: SendResponse<Bytes>,
 ) {
     let mut call = caller.connection.begin();
+    let mut tapped = None;
     let answered = match &call {
-        Err(full) => Err(StreamError::Refused(FrameError::Full(*full))),
+        Err(full) => Some(Err(StreamError::Refused(FrameError::Full(*full)))),
         Ok(_) => {
-            let mut passed = pin!(pass(&caller, asked));
+            let mut passed = pin!(pass(&caller, asked, &mut tapped));
             tokio::select! {
                 biased;
-                answered = &mut passed => answered,
+                answered = &mut passed => Some(answered),
                 // The caller gave up, or is gone.
-                _ = poll_fn(|context| answer.poll_reset(context)) => return,
+                _ = poll_fn(|context| answer.poll_reset(context)) => None,
             }
         }
+    };
+    let Some(answered) = answered else {
+        return tapped.map_or((), TappedCall::on_cancel);
     };
     let share = call.as_mut().ok().map(|call| call.answer(0));
     let (parts, mut body) = match answered {
         Ok(response) => response.into_parts(),
         Err(StreamError::Refused(refused)) => exhausted(&refused).into_http().into_parts(),
-        Err(StreamError::Reset(reason)) => return answer.send_reset(reason),
+        Err(StreamError::Reset(reason)) => {
+            answer.send_reset(reason);
+            return tapped.map_or((), |tapped| tapped.on_reset(reason));
+        }
     };
     if let (OutgoingBody::Whole(Some(frame), _), Some(Ok(share))) = (&mut body, share) {
         *frame = share.keep(std::mem::take(frame));
     }
-    match answer.send_response(Response::from_parts(parts, ()), body.is_empty()) {
+    let tapped = tapped.map(|tapped| (tapped, parts.headers.clone()));
+    let sent = answer.send_response(Response::from_parts(parts, ()), body.is_empty());
+    match tapped {
+        Some((tapped, headers)) if sent.is_ok() => tapped.on_response(&headers, &body),
+        Some((tapped, _)) => tapped.on_cancel(),
+        None => {}
+    }
+    match sent {
         Ok(stream) if !body.is_empty() => body.send(stream),
         Ok(_) => {}
         Err(error) => tracing::debug!(%error, "the caller went away before the response"),
@@ -83,7 +98,8 @@ pub(super) async fn answer(
 
 async fn pass(
     caller: &Arc<ClientConnection>,
-    IncomingRequest(parts, body): IncomingRequest,
+    IncomingRequest(mut parts, body): IncomingRequest,
+    tapped: &mut Option<TappedCall>,
 ) -> ProxyResult {
     let (link, sender) = (&*caller.link, &caller.connection);
     let classified = classify(parts.uri.path()).filter(|_| is_grpc(&parts.headers));
@@ -96,7 +112,7 @@ async fn pass(
             Err(failure) => refused(failure, link.to),
         };
     };
-    let call = Call {
+    let mut call = Call {
         shape,
         given: number(&parts.headers),
         method,
@@ -114,18 +130,31 @@ async fn pass(
         BodyStart::Begun(seen) => return Box::pin(call.many(parts, reader, seen)).await,
     };
     drop(reader);
-    let response = match message {
-        Some(message) => match call.single(parts, message).await {
-            Ok(response) => response,
-            Err(answered) => return answered,
-        },
-        None => {
-            // gRPC ends such a request with an empty piece of data, not with its headers.
-            let body = OutgoingBody::Whole(Some(Bytes::new()), None);
-            caller.upstream.send(parts, body).await
-        }
+    let Some(mut message) = message else {
+        // gRPC ends such a request with an empty piece of data, not with its headers.
+        let body = OutgoingBody::Whole(Some(Bytes::new()), None);
+        return call.respond(caller.upstream.send(parts, body).await).await;
     };
-    call.respond(response).await
+    *tapped = call.tap(&mut parts.headers, &mut message);
+    let arrival = message.arrival;
+    let exchange = pin!(async {
+        match call.single(parts, message).await {
+            Ok(response) => call.respond(response).await,
+            Err(answered) => answered,
+        }
+    });
+    let Some(patience) = tapped.as_ref().and_then(|tapped| tapped.patience) else {
+        return exchange.await;
+    };
+    // A client may or may not take a reply after its deadline. If it gets none, its outcome is certain.
+    let deadline = arrival.saturating_add(patience);
+    let left = deadline.saturating_sub(timer::now());
+    match Box::pin(tokio::time::timeout(left, exchange)).await {
+        Ok(answered) if timer::now() < deadline => answered,
+        Ok(_) | Err(_) => {
+            Ok(unanswered(Code::DeadlineExceeded, "no answer came in time").into_http())
+        }
+    }
 }
 
 struct Call<'a> {
@@ -138,6 +167,22 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
+    /// Begins to record a call. The clients of a run number their calls, and record them themselves.
+    fn tap(&mut self, headers: &mut HeaderMap, message: &mut Message) -> Option<TappedCall> {
+        let is_manual = self.given.is_none() && self.shape == CallKind::Unary;
+        let tap = self
+            .link
+            .tap()
+            .filter(|_| is_manual && !message.frame.is_packed())?;
+        // The response gets the same number, by which the observer finds its operation.
+        let k = *self.given.insert(self.method.next(Direction::Request));
+        let ends = (self.link.from, self.link.to);
+        let tap = Arc::clone(tap).on_call(ends, &self.method.name, k, message.frame.payload())?;
+        // The history must have the start of the call before the fate of its request.
+        message.arrival = timer::now();
+        Some(TappedCall::new(tap, message.arrival, headers))
+    }
+
     /// Sends a request of one message. Fails with what the caller gets instead, if a rule ends the call.
     async fn single(
         &self,

@@ -13,6 +13,7 @@ use std::time::Duration;
 use tidemark_core::id::{NameError, NodeId};
 use tidemark_core::routes::Routes;
 use tidemark_core::status::status;
+use tidemark_core::tap::ClientTap;
 use tidemark_core::wire;
 use tidemark_core::wire::netfuzz_server::{Netfuzz, NetfuzzServer};
 use tidemark_core::wire::{
@@ -42,7 +43,20 @@ pub async fn serve_within(
     journal: FateJournal,
     shutdown: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let judge = Arc::new(FaultInjector::new(journal, limits)?);
+    serve_tapped(limits, control, journal, None, shutdown).await
+}
+
+/// Like [`serve_within`], and shows the calls of clients to `tap`.
+pub async fn serve_tapped(
+    limits: Limits,
+    control: TcpListener,
+    journal: FateJournal,
+    tap: Option<Arc<dyn ClientTap>>,
+    shutdown: impl Future<Output = ()> + Send,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let mut judge = FaultInjector::new(journal, limits)?;
+    judge.tap = tap;
+    let judge = Arc::new(judge);
     let proxy = Proxy {
         judge: Arc::clone(&judge),
         links: Mutex::default(),
@@ -116,6 +130,9 @@ impl Netfuzz for Proxy {
             }
             let (link, address) = &links.open[&place];
             link.redirect(&asked.upstream);
+            if let Some(tap) = link.tap().filter(|_| !link.tcp) {
+                tap.on_link(ends);
+            }
             link.datagram.store(asked.datagram, Ordering::Relaxed);
             listeners.push(address.to_string());
         }
@@ -130,6 +147,9 @@ impl Netfuzz for Proxy {
         let network = Network::new(request.seed, &spec).map_err(|error| refuse(&error))?;
         self.judge
             .load(network, Duration::from_nanos(request.epoch_ns));
+        if let Some(tap) = &self.judge.tap {
+            tap.on_epoch(request.epoch_ns);
+        }
         Ok(Response::new(LoadReply {}))
     }
 

@@ -11,6 +11,7 @@ use tidemark_core::connection::{Connections, LOOK};
 use tidemark_core::event::{DeliveryOutcome, DetailLevel, Direction, Event, MessageRecord};
 use tidemark_core::id::NodeId;
 use tidemark_core::socket::raise_file_limit;
+use tidemark_core::tap::ClientTap;
 use tidemark_network::fate::Fate;
 use tidemark_network::schedule::{LaneId, Network, PayloadKind};
 use tidemark_network::spec::NetworkSpec;
@@ -22,6 +23,8 @@ pub(super) struct FaultInjector {
     state: Mutex<InjectorState>,
     agenda: DelayQueue<TimerEvent>,
     journal: FateJournal,
+    /// What records the calls of clients, if anything does.
+    pub(super) tap: Option<Arc<dyn ClientTap>>,
     pub(super) limits: Limits,
     pub(super) connections: Arc<Connections>,
     pub(super) messages: AtomicU64,
@@ -53,6 +56,7 @@ impl FaultInjector {
             }),
             agenda: DelayQueue::start(release)?,
             journal,
+            tap: None,
             limits,
             connections: Connections::new(limits.connections),
             messages: AtomicU64::new(0),

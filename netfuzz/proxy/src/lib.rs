@@ -13,6 +13,7 @@ mod message;
 mod shared;
 mod stream;
 pub mod switch;
+mod tap;
 mod tcp;
 #[cfg(test)]
 mod tests;
@@ -21,7 +22,7 @@ pub mod tool;
 mod traffic;
 mod upstream;
 
-pub use control::{serve, serve_within};
+pub use control::{serve, serve_tapped, serve_within};
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -15,9 +15,10 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tidemark_core::event::Direction;
 use tidemark_core::http2::{CONNECTION_WINDOW, HEADER_BYTES, STREAM_WINDOW};
-use tidemark_core::id::NodeId;
+use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 use tidemark_core::socket::Socket;
+use tidemark_core::tap::ClientTap;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -67,6 +68,12 @@ impl Link {
             service.clone_into(&mut self.service);
         }
         self
+    }
+
+    /// What records the calls on this link, if anything does.
+    pub(super) fn tap(&self) -> Option<&Arc<dyn ClientTap>> {
+        let is_of_client = self.from.role() == Role::Client;
+        self.judge.tap.as_ref().filter(|_| is_of_client)
     }
 
     pub(super) fn target(&self) -> Arc<str> {
@@ -185,7 +192,7 @@ impl Link {
 
 /// Counts the messages of a method that arrive without a number.
 pub(super) struct MessageCounter {
-    name: Arc<str>,
+    pub(super) name: Arc<str>,
     /// The lanes that unary calls share, so that each need not look them up.
     lanes: [Mutex<Lane>; 2],
     requests: AtomicU64,

@@ -12,6 +12,7 @@
 
 use super::injector::FateReporter;
 use super::link::Link;
+use super::tap::SharedTap;
 use crate::timer;
 use std::io;
 use std::num::NonZero;
@@ -45,19 +46,38 @@ struct DelayedBytes {
 pub(super) async fn forward(link: Arc<Link>, mut near: TcpStream) -> io::Result<()> {
     let lane = link.lane(&link.method(&link.service), REQUEST);
     let (mut closed, target) = (pin!(link.judge.closed(lane)), link.target());
-    let mut far = tokio::select! {
+    let far = tokio::select! {
         biased;
-        () = &mut closed => return near.set_zero_linger(),
-        far = TcpStream::connect(&*target) => far?,
+        () = &mut closed => near.set_zero_linger().and(Err(io::ErrorKind::ConnectionReset.into())),
+        far = TcpStream::connect(&*target) => far,
     };
+    let tap = SharedTap::of(&link);
+    if far.is_err() {
+        tap.refuse(&mut near).await;
+    }
+    let mut far = far?;
     far.set_nodelay(true)?;
     let (near_in, near_out) = near.split();
     let (far_in, far_out) = far.split();
     let reserved = AtomicU64::new(0);
     let both = async {
         tokio::try_join!(
-            pass(&link, [REQUEST, RESPONSE], near_in, far_out, &reserved),
-            pass(&link, [RESPONSE, REQUEST], far_in, near_out, &reserved),
+            pass(
+                &link,
+                [REQUEST, RESPONSE],
+                near_in,
+                far_out,
+                &reserved,
+                &tap
+            ),
+            pass(
+                &link,
+                [RESPONSE, REQUEST],
+                far_in,
+                near_out,
+                &reserved,
+                &tap
+            ),
         )
     };
     let passed = tokio::select! {
@@ -81,12 +101,14 @@ async fn pass(
     from: ReadHalf<'_>,
     to: WriteHalf<'_>,
     reserved: &AtomicU64,
+    tap: &SharedTap,
 ) -> io::Result<()> {
     let (hold, held) = mpsc::unbounded_channel();
     let out = SocketWriter {
         to: Mutex::new(to),
         held: AtomicUsize::new(0),
         reserved,
+        tap,
     };
     tokio::try_join!(
         take(link, directions, from, hold, &out),
@@ -103,6 +125,17 @@ struct SocketWriter<'a> {
     /// The number of the connection's next response, or 0. A request that does not arrive reserves one, so that `first = 2` affects the
     /// first two requests and their responses, not also the responses to two more.
     reserved: &'a AtomicU64,
+    tap: &'a SharedTap,
+}
+
+impl SocketWriter<'_> {
+    async fn write(&self, direction: Direction, bytes: &[u8]) -> io::Result<()> {
+        self.to.lock().await.write_all(bytes).await?;
+        if direction == RESPONSE {
+            self.tap.with(|tap| tap.on_delivery(bytes.len()));
+        }
+        Ok(())
+    }
 }
 
 /// Reads bytes, and decides their fate at once, so that the delays of bytes that follow each other overlap. Bytes that need not wait
@@ -123,7 +156,11 @@ async fn take(
     let mut unsent = 0..0;
     loop {
         if unsent.is_empty() {
-            unsent = 0..from.read(&mut buffer).await?;
+            let read = from.read(&mut buffer).await;
+            if direction == REQUEST && !matches!(read, Ok(1..)) {
+                out.tap.with(|tap| tap.on_close(REQUEST));
+            }
+            unsent = 0..read?;
         }
         if unsent.is_empty() {
             return Ok(());
@@ -135,6 +172,12 @@ async fn take(
             .min(rate.map_or(AT_ONCE, |rate| step(rate).max(SEGMENT)));
         let bytes = &buffer[unsent.start..][..length];
         unsent.start += length;
+        let (bytes, length) = out.tap.rewrite(direction, bytes);
+        if length == 0 {
+            continue;
+        }
+        // The history must have the start of a call before the fate of its request.
+        let arrival = out.tap.with(|_| timer::now()).unwrap_or(arrival);
         let message = match direction {
             REQUEST => None,
             RESPONSE => NonZero::new(out.reserved.swap(0, Ordering::Relaxed)),
@@ -166,7 +209,7 @@ async fn take(
         };
         let is_immediate = (fate.copies.first()).is_some_and(|copy| copy.delay.is_zero());
         if is_immediate && silent.is_none() && out.held.load(Ordering::Relaxed) == 0 {
-            out.to.lock().await.write_all(bytes).await?;
+            out.write(direction, &bytes).await?;
             call_id.delivered(timer::now());
             continue;
         }
@@ -176,7 +219,7 @@ async fn take(
         let room = room.map_err(io::Error::other)?;
         out.held.fetch_add(1, Ordering::Relaxed);
         let held = DelayedBytes {
-            bytes: bytes.to_vec(),
+            bytes: bytes.into_owned(),
             carried,
             arrival,
             fate,
@@ -251,10 +294,13 @@ async fn release(
             link.judge
                 .delay(sent, fate.delay().saturating_sub(early))
                 .await;
-            out.to.lock().await.write_all(part).await?;
+            out.write(direction, part).await?;
         }
         out.held.fetch_sub(1, Ordering::Relaxed);
         call_id.delivered(timer::now());
+    }
+    if direction == RESPONSE {
+        out.tap.with(|tap| tap.on_close(RESPONSE));
     }
     out.to.lock().await.shutdown().await
 }

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tidemark_core::connection::ConnectionLimits;
+use tidemark_core::event::RecordedValue;
 use tidemark_core::span::Span;
 
 /// What a client can make a node hold.
@@ -39,6 +40,10 @@ pub struct Limits {
     /// Maximum length of a node's input queue and of each peer link's queue; further messages are dropped and logged.
     #[schemars(range(min = 1))]
     pub queue: u32,
+    /// How many bytes of each value the history keeps for calls that are made by hand; 0 keeps none. A generated load records no values.
+    #[serde(skip_serializing_if = "is_usual")]
+    #[schemars(range(max = RecordedValue::MOST_BYTES), extend("default" = RECORDED_VALUE_BYTES))]
+    pub recorded_value_bytes: u32,
     /// How much memory a node uses for the connections of clients and peers.
     pub connections: ConnectionLimits,
     /// Limits on scans, watches and subscriptions.
@@ -122,10 +127,17 @@ impl Default for Limits {
             counters: 1_000_000,
             outcome_bytes: 4 << 20,
             queue: 65_536,
+            recorded_value_bytes: RECORDED_VALUE_BYTES,
             connections: ConnectionLimits::default(),
             feed: FeedLimits::default(),
         }
     }
 }
 
+fn is_usual(recorded_value_bytes: &u32) -> bool {
+    *recorded_value_bytes == RECORDED_VALUE_BYTES
+}
+
+/// The default of [`Limits::recorded_value_bytes`].
+pub const RECORDED_VALUE_BYTES: u32 = 1_024;
 const SHORTEST: Duration = Duration::from_millis(5);

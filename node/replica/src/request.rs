@@ -20,6 +20,7 @@ use crate::membership_config::MembershipConfig;
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::time::Duration;
+use tidemark_core::event::Operation;
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::message::Method;
 
@@ -196,7 +197,8 @@ impl Reply {
         token.unwrap_or_default()
     }
 
-    fn answer_mut(&mut self) -> Option<&mut Answer> {
+    /// The [answer](Self::answer), to be changed.
+    pub fn answer_mut(&mut self) -> Option<&mut Answer> {
         match self {
             Self::Got(answer) | Self::Written(answer) => Some(answer),
             Self::Updated(updated) => Some(&mut updated.answer),
@@ -237,6 +239,20 @@ pub struct Answer {
     pub coordinator: Option<NodeId>,
     /// The token for the session's next request; empty without sessions.
     pub session: Bytes,
+    /// Whether it answers a local read at a node that is not a replica of the key.
+    pub is_off_replica: bool,
+}
+
+impl Answer {
+    /// The status of its operation in the history.
+    #[must_use]
+    pub fn status(&self) -> &'static str {
+        if self.is_off_replica {
+            Operation::NOT_A_REPLICA
+        } else {
+            "OK"
+        }
+    }
 }
 
 /// A version as a client sees it.

@@ -7,6 +7,7 @@ mod link;
 mod outbox;
 mod queue;
 
+pub use api::{ProxyRecorder, RecorderSettings};
 pub use front::{FrontEnds, FrontOptions, Protocol, SiblingPolicy};
 
 use api::{RequestGate, front::FrontEndHandle, grpc, peer::PeerService, redis, rest};
@@ -47,6 +48,8 @@ pub struct Settings {
     pub id: NodeId,
     /// The number of this life of the node, starting at 1.
     pub life: u32,
+    /// How many of the first numbers for manual operations it leaves to the fault proxy.
+    pub reserved_operations: u32,
     /// The address (host:port) of the directed link to each other node.
     pub links: BTreeMap<NodeId, String>,
     /// The run's clock.
@@ -124,6 +127,7 @@ pub async fn serve(
         fronts,
         id,
         life,
+        reserved_operations,
         links,
         clock,
         data,
@@ -151,7 +155,13 @@ pub async fn serve(
 
     let health = HealthReporter::new();
     let (stop, stopping) = watch::channel(false);
-    let reception = RequestGate::new(inbox.clone(), reporter.clone(), life);
+    let reception = RequestGate::new(
+        inbox.clone(),
+        reporter.clone(),
+        life,
+        reserved_operations,
+        config.limits.clone(),
+    );
     let front = FrontEndHandle {
         reception: reception.clone(),
         reporter: reporter.clone(),

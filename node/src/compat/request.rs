@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use std::time::Duration;
-use tidemark_core::event::Operation;
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::wire;
 use tidemark_proto::compat::{Released, released};
+use tidemark_proto::event::Operation;
 use tidemark_proto::message::Method;
 use tidemark_proto::{released_enum, released_struct, released_traits, released_wrapper};
 use tidemark_replica::feed::cursor::{Position, StartPosition};
@@ -226,6 +226,7 @@ released_struct! {
     }
     drops {
         session: Bytes::new(),
+        is_off_replica: false,
     }
 }
 
@@ -304,7 +305,9 @@ released_traits!(Updated: Default);
 impl Updated {
     /// Fills in the history's record of the update. An update that did not apply counts as a failed write.
     pub fn record(&self, operation: &mut Operation) {
-        self.to_open().record(operation)
+        let mut open = operation.to_open();
+        self.to_open().record(&mut open);
+        *operation = released(open);
     }
 }
 

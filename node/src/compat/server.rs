@@ -26,6 +26,7 @@ released_struct! {
         data: Option<PathBuf>,
         conditions: SharedConditions,
     }
+    drops { reserved_operations: 0, }
 }
 
 /// A sink for a node's events.

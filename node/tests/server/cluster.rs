@@ -89,6 +89,7 @@ impl Cluster {
         let mut links = self.addresses.clone();
         links.remove(&id);
         let settings = Settings {
+            reserved_operations: 0,
             conditions: Default::default(),
             fronts: Default::default(),
             config: self.config.clone(),

@@ -153,6 +153,48 @@ impl<T: Serialize> Cell for VariantName<'_, T> {
 pub struct Key<'a>(pub &'a [u8]);
 
 impl Key<'_> {
+    /// Reads a key from its cell; `None` if its hex is malformed.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Bytes> {
+        let Some(digits) = text.strip_prefix(HEX) else {
+            return Some(Bytes::copy_from_slice(text.as_bytes()));
+        };
+        let digit = |byte: u8| {
+            char::from(byte)
+                .to_digit(16)
+                .and_then(|digit| u8::try_from(digit).ok())
+        };
+        let byte = |pair: &[u8]| match pair {
+            [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
+            _ => None,
+        };
+        digits.as_bytes().chunks(2).map(byte).collect()
+    }
+
+    /// Its cell in a table. That is also in hex if a spreadsheet would take the key for a formula.
+    #[must_use]
+    pub fn cell(&self) -> String {
+        match self.is_formula() {
+            true => self.hex(),
+            false => self.to_string(),
+        }
+    }
+
+    /// A sign alone, or before digits, is harmless.
+    fn is_formula(&self) -> bool {
+        match self.0 {
+            [b'=' | b'@', _, ..] => true,
+            [b'+' | b'-', rest @ ..] => !rest.iter().all(u8::is_ascii_digit),
+            _ => false,
+        }
+    }
+
+    fn hex(&self) -> String {
+        let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+        let digits = digits.filter_map(|digit| char::from_digit(digit.into(), 16));
+        HEX.chars().chain(digits).collect()
+    }
+
     fn is_plain(&self) -> bool {
         let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b',' | b'"');
         !self.0.is_empty()
@@ -167,37 +209,18 @@ impl Display for Key<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> Formatted {
         match std::str::from_utf8(self.0) {
             Ok(text) if self.is_plain() => f.write_str(text),
-            _ => {
-                f.write_str(HEX)?;
-                self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
-            }
+            _ => f.write_str(&self.hex()),
         }
     }
 }
 
 impl Cell for Key<'_> {
     fn put(&self, row: &mut Vec<u8>) {
-        match self.is_plain() {
+        match self.is_plain() && !self.is_formula() {
             true => row.extend_from_slice(self.0),
-            false => shown(self, row),
+            false => row.extend_from_slice(self.hex().as_bytes()),
         }
     }
-}
-
-pub(super) fn key(text: &str) -> Option<Bytes> {
-    let Some(digits) = text.strip_prefix(HEX) else {
-        return Some(Bytes::copy_from_slice(text.as_bytes()));
-    };
-    let digit = |byte: u8| {
-        char::from(byte)
-            .to_digit(16)
-            .and_then(|digit| u8::try_from(digit).ok())
-    };
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
-        _ => None,
-    };
-    digits.as_bytes().chunks(2).map(byte).collect()
 }
 
 pub(super) fn entry(text: &str) -> Option<(Actor, u64)> {
@@ -245,18 +268,23 @@ mod tests {
     #[test]
     fn a_key_is_text_where_that_is_plain() {
         let check = |bytes: &'static [u8], text: &str| {
-            assert_eq!(Key(bytes).to_string(), text);
+            assert_eq!(Key(bytes).cell(), text);
             assert_eq!(self::text(&Key(bytes)), text);
-            assert_eq!(key(text).as_deref(), Some(bytes), "{text}");
+            assert_eq!(Key::parse(text).as_deref(), Some(bytes), "{text}");
         };
         check(b"user:17", "user:17");
         check(b"", "0x");
         check(b"0x41", "0x30783431");
         check(b"a b", "a b");
+        check(b"=1+1", "0x3d312b31");
+        check(b"-1+A1", "0x2d312b4131");
+        check(b"-17", "-17");
+        check(b"'=1", "'=1");
+        assert_eq!(Key(b"=1+1").to_string(), "=1+1");
         check(b" a", "0x2061");
         check(b"a,b", "0x612c62");
         check(b"\xff\n", "0xff0a");
-        assert_eq!(key("0x4"), None);
-        assert_eq!(key("0x+4"), None);
+        assert_eq!(Key::parse("0x4"), None);
+        assert_eq!(Key::parse("0x+4"), None);
     }
 }

@@ -9,14 +9,15 @@
 //! Five CSV files hold a run's events. All times are in nanoseconds since the run's epoch. Lists are separated by spaces, and an
 //! empty cell means that there is no value. Participants are written `n3`, `g1` or `c12`, as in a plan, and operations `c3.17`,
 //! or `-` for none. A key is written as it is if it is printable ASCII without quotes, commas and spaces at its ends, and does
-//! not begin with `0x`; otherwise as `0x` and its bytes in hex.
+//! not begin with `0x` or like a spreadsheet's formula; otherwise as `0x` and its bytes in hex.
 //!
 //! **`ops.csv`**: one row per client operation that returned. `operation` · `purpose` (load, preload, read-first, reconcile) · `kind`
 //! (get, put, delete) · `key` · `intended_ns`, when the workload wanted it to start · `invoked_ns`, when it started · `returned_ns` ·
 //! `outcome` (ok, failed, unknown) · `status` of gRPC · `asked`, the node that the client asked · `coordinator` · `answered`, the
 //! replicas in the order of their answers · `versions` that a read returned or a put was told of · `context_from`, the operation
 //! whose context it carried · `clock` that came back, as `actor:counter` · `context_bytes` · `value_bytes` · `attempts` · `count`,
-//! which is 1 for an increment, and the total for a read of its key.
+//! which is 1 for an increment, and the total for a read of its key · `timed_by` (client, proxy, node) and the
+//! [`values`](Values) of a call that no client of the run made.
 //!
 //! **`events.csv`**: everything that the other files do not hold. The `event` at `at_ns` decides what the other columns mean:
 //!
@@ -60,6 +61,7 @@ mod row;
 #[cfg(feature = "service")]
 pub mod service;
 mod tail;
+mod values;
 mod write;
 
 pub use cell::{Key, VariantName};
@@ -69,6 +71,7 @@ pub use order::{RANKS, rank};
 pub use read::{InvocationReader, OperationReader};
 pub use row::HistoryError;
 pub use tail::HistoryTail;
+pub use values::Values;
 pub use write::TableWriter;
 
 /// The files of a run's history, in the order that [`TableWriter`] and [`EventReader`] expect.
@@ -101,6 +104,8 @@ const COLUMNS: [&[&str]; FILES.len()] = [
         "value_bytes",
         "attempts",
         "count",
+        "timed_by",
+        "values",
     ],
     &[
         "at_ns",

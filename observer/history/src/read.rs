@@ -1,12 +1,12 @@
 //! Parses events from the rows of the tables.
 
 use super::row::{Column, HistoryError, Row, RowReader};
-use super::{COLUMNS, FILES};
+use super::{COLUMNS, FILES, values};
 use std::borrow::Cow;
 use std::io::Read;
 use std::time::Duration;
 use tidemark_core::event::{
-    Event, EventGap, FaultSpan, Invocation, MessageRecord, Operation, StoreEvent,
+    Event, EventGap, FaultSpan, Invocation, ManualCall, MessageRecord, Operation, StoreEvent,
 };
 use tidemark_core::maintenance::MaintenanceEvent;
 use tidemark_core::message::Method;
@@ -119,7 +119,19 @@ fn whole(row: &mut Row<'_>) -> Result<Operation, HistoryError> {
         value_bytes: row.value(const { Column::of(OPS, "value_bytes") })?,
         attempts: row.value(const { Column::of(OPS, "attempts") })?,
         count: row.maybe(const { Column::of(OPS, "count") })?,
+        manual: manual_call(row)?,
     })
+}
+
+fn manual_call(row: &Row<'_>) -> Result<Option<Box<ManualCall>>, HistoryError> {
+    let timed_by = const { Column::of(OPS, "timed_by") };
+    if row.text(timed_by)?.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(ManualCall {
+        timed_by: row.word(timed_by)?,
+        values: values::parse(row.text(const { Column::of(OPS, "values") })?),
+    })))
 }
 
 fn message_record(row: &mut Row<'_>) -> Result<Event, HistoryError> {

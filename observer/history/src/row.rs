@@ -1,6 +1,6 @@
 //! Reads the rows of one table, and the cells of a row by column.
 
-use super::cell;
+use super::{FILES, Key, cell};
 use bytes::Bytes;
 use csv::{ByteRecord, Reader, ReaderBuilder};
 use serde::Deserialize;
@@ -32,6 +32,8 @@ impl HistoryError {
 pub(super) struct RowReader<'a> {
     file: &'static str,
     columns: &'static [&'static str],
+    /// The number of columns in the header. A history that was resumed after an upgrade also has rows with all columns.
+    width: usize,
     reader: Reader<LastByteReader<'a>>,
     record: ByteRecord,
     /// The row after it, if any. Only the last row can be incomplete.
@@ -50,6 +52,7 @@ impl<'a> RowReader<'a> {
         let mut rows = Self {
             file,
             columns,
+            width: columns.len(),
             reader: ReaderBuilder::new()
                 .has_headers(false)
                 .flexible(true)
@@ -67,13 +70,13 @@ impl<'a> RowReader<'a> {
         };
         rows.read_ahead()?;
         let has_header = rows.advance()?;
-        // The operations of earlier runs have no count.
-        if let Some(earlier) = columns.strip_suffix(&["count"])
-            && rows.record.len() == earlier.len()
+        // The operations of earlier formats end before one of these columns.
+        if let Some(&"count" | &"timed_by") = columns.get(rows.record.len())
+            && file == FILES[0]
         {
-            rows.columns = earlier;
+            rows.width = rows.record.len();
         }
-        let (header, names) = (rows.record.iter(), rows.columns.iter());
+        let (header, names) = (rows.record.iter(), columns[..rows.width].iter());
         let is_ours = match has_header {
             true => header.eq(names.map(|name| name.as_bytes())),
             // A run that was killed may have written only a part of it.
@@ -115,6 +118,7 @@ impl<'a> RowReader<'a> {
         Ok(Some(Row {
             file: self.file,
             columns: self.columns,
+            width: self.width,
             record: &self.record,
             keys: &mut self.keys,
         }))
@@ -127,8 +131,8 @@ impl<'a> RowReader<'a> {
             return Ok(false);
         }
         self.read_ahead()?;
-        let is_whole =
-            self.reader.get_ref().last == b'\n' && self.record.len() == self.columns.len();
+        let is_whole = self.reader.get_ref().last == b'\n'
+            && [self.width, self.columns.len()].contains(&self.record.len());
         if !self.is_ahead && !is_whole {
             self.truncated = true;
             return Ok(false);
@@ -182,6 +186,7 @@ const fn is_same(one: &[u8], other: &[u8]) -> bool {
 pub(super) struct Row<'a> {
     file: &'static str,
     columns: &'static [&'static str],
+    width: usize,
     record: &'a ByteRecord,
     keys: &'a mut KeyCache,
 }
@@ -193,8 +198,8 @@ impl Row<'_> {
 
     /// Fails unless the row has a cell for every column.
     pub(super) fn whole(&self) -> Result<(), HistoryError> {
-        let (has, needs) = (self.record.len(), self.columns.len());
-        match has == needs {
+        let (has, needs) = (self.record.len(), self.width);
+        match has == needs || has == self.columns.len() {
             true => Ok(()),
             false => Err(self.error(format!("it has {has} cells, the table has {needs} columns"))),
         }
@@ -265,7 +270,7 @@ impl Row<'_> {
         }
         let text = self.text(column)?;
         let key =
-            cell::key(text).ok_or_else(|| self.error(format_args!("key {text:?} is not hex")))?;
+            Key::parse(text).ok_or_else(|| self.error(format_args!("key {text:?} is not hex")))?;
         self.keys
             .keep(self.record.get(column.0).unwrap_or_default(), &key);
         Ok(key)

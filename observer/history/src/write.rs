@@ -1,7 +1,7 @@
 //! Writes events to the tables of a run.
 
 use super::cell::{Cell as _, Digest, Key, VariantName};
-use super::{COLUMNS, FILES};
+use super::{COLUMNS, FILES, Values};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use tidemark_core::event::{Event, FaultSpan, MessageRecord, Operation};
@@ -113,7 +113,7 @@ fn operation(it: &Operation, row: &mut Vec<u8>) -> Table {
     row!(row, Operations:
         it.id, VariantName(&it.purpose), VariantName(&it.kind), Key(&it.key), it.intended, it.invoked, it.returned, VariantName(&it.outcome),
         it.status, it.asked, it.coordinator, it.answered, it.versions, it.context_from, it.clock, it.context_bytes,
-        it.value_bytes, it.attempts, it.count)
+        it.value_bytes, it.attempts, it.count, it.manual.as_ref().map(|call| VariantName(&call.timed_by)), Values(it.values()))
 }
 
 fn message_record(it: &MessageRecord, row: &mut Vec<u8>) -> Table {

@@ -146,7 +146,8 @@ impl DependencyTracker {
             }
             Event::Returned(write) if write.kind != OperationKind::Get => self.end(write, key),
             Event::Returned(read) if read.outcome == Outcome::Ok => {
-                let finding = (read.purpose.is_measured()).then(|| self.judge(read, key, judge));
+                let finding = (read.purpose.is_measured() && read.is_replica_read())
+                    .then(|| self.judge(read, key, judge));
                 for write in &read.versions {
                     self.learn(*write, read);
                 }

@@ -13,7 +13,7 @@ mod value;
 mod writes;
 
 pub use atomicity::Atomicity;
-pub use causes::{CauseRow, Causes, CureRow};
+pub use causes::{CauseRow, Causes, CureRow, FailureRow};
 pub use convergence::ReplicaComparison;
 pub use convergence::{Convergence, HintCounts, LostWrites, RepairPath, Repairs, ReplicationLag};
 pub use freshness::{Arrivals, Freshness, TVisibility, ZERO_AGE_MS};
@@ -27,6 +27,7 @@ pub use writes::{Divergence, LossEpisode, WriteLifecycle};
 
 use crate::oracle::OracleResult;
 use serde::{Deserialize, Serialize};
+use std::num::NonZero;
 use tidemark_core::event::{DetailLevel, FaultSpan, Milestone, OperationKind, Outcome};
 use tidemark_history::ClockFigures;
 use tidemark_stats::rate::{DistributionSummary, OneWayDelay, Rate};
@@ -61,6 +62,12 @@ pub struct Figures {
     /// Why reads were stale, and what brought the missing writes to the replica.
     #[serde(default = "not_computed")]
     pub causes: MaybeMeasured<Causes>,
+    /// Why operations did not succeed, the most frequent reason first. `None` in the figures of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failures: Option<Vec<FailureRow>>,
+    /// How many operations were observed only in the node that was asked, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timed_by_nodes: Option<NonZero<u64>>,
     /// How far keys were from linearizable.
     #[serde(default = "not_computed")]
     pub atomicity: MaybeMeasured<Atomicity>,

@@ -350,15 +350,7 @@ impl StalenessJudge {
             self.forgotten += 1;
             return;
         }
-        self.begin(&Invocation {
-            id: operation.id,
-            purpose: operation.purpose,
-            kind: operation.kind,
-            key: operation.key.clone(),
-            intended: operation.intended,
-            invoked: operation.invoked,
-            context_from: operation.context_from,
-        });
+        self.begin(&operation.invocation());
         let place = self.place(&operation.key);
         let shown = self.versions(place, &operation.versions);
         let answer = self.answers.get_mut(operation.id);
@@ -394,7 +386,7 @@ impl StalenessJudge {
         let versions = self.versions(index, &operation.versions);
         let shown = versions.answer_versions();
         let writes = &mut self.keys[index as usize].1;
-        let verdict = (operation.purpose.is_measured()).then(|| {
+        let verdict = (operation.purpose.is_measured() && operation.is_replica_read()).then(|| {
             let (excuse, ended) = writes.spend(operation, &shown);
             let (missed, lacked) = (&mut self.missed, &mut self.lacked);
             let (judgement, guarantees) =

@@ -25,6 +25,7 @@ use crate::metric::convergence::Convergence;
 use crate::metric::detection::Detection;
 use crate::metric::divergence::Divergence as Windows;
 use crate::metric::exposure::FaultExposure;
+use crate::metric::failures::Failures;
 use crate::metric::gaps::Gaps;
 use crate::metric::lag::Lag;
 use crate::metric::latency::Latency;
@@ -48,7 +49,7 @@ use parts::{excluded, over_time, phase};
 use stale_reads::StaleReads;
 use std::io::Read;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event};
+use tidemark_core::event::{DetailLevel, Event, Operation};
 use tidemark_history::{ClockFigures, EventReader, FILES, HistoryError, clocks};
 use tidemark_stats::lookup::memory;
 
@@ -132,6 +133,7 @@ pub struct RunObserver {
     gaps: Gaps,
     clocks: Vec<ClockFigures>,
     causes: Causes,
+    failures: Failures,
     sessions: Sessions,
     stale_reads: StaleReads,
     holdings: ReplicaContents,
@@ -140,6 +142,8 @@ pub struct RunObserver {
     operations: u64,
     /// Operations of the load that began before the measured time.
     early: u64,
+    timed_by_nodes: u64,
+    off_replica_reads: u64,
     end: Duration,
 }
 
@@ -182,6 +186,7 @@ impl RunObserver {
             lifecycle: Lifecycle::default(),
             gaps: Gaps::default(),
             causes: Causes::new(time_scale),
+            failures: Failures::new(time_scale),
             sessions: Sessions::default(),
             stale_reads: StaleReads::default(),
             holdings: ReplicaContents::default(),
@@ -189,6 +194,8 @@ impl RunObserver {
             events: 0,
             operations: 0,
             early: 0,
+            timed_by_nodes: 0,
+            off_replica_reads: 0,
             end: Duration::ZERO,
         }
     }
@@ -212,6 +219,8 @@ impl RunObserver {
             Event::Returned(operation) => {
                 key = self.judge.number(&operation.key);
                 self.operations += 1;
+                self.timed_by_nodes += u64::from(operation.is_timed_by_node());
+                self.off_replica_reads += u64::from(operation.status == Operation::NOT_A_REPLICA);
                 if operation.purpose.is_measured() {
                     place = self.phases.place(operation.invoked);
                     self.early += u64::from(place.is_none());
@@ -251,6 +260,7 @@ impl RunObserver {
         }
         self.atomicity.observe(&seen);
         self.availability.observe(&seen);
+        self.failures.observe(&seen);
         self.staleness.observe(&seen);
         self.siblings.observe(&seen);
         self.freshness.observe(&seen);
@@ -323,6 +333,8 @@ impl RunObserver {
             guarantees: self.sessions.report(&run),
             lifecycle: self.lifecycle.report(&run),
             causes: self.causes.report(&run),
+            failures: Some(self.failures.report(&run)),
+            timed_by_nodes: self.timed_by_nodes.try_into().ok(),
             atomicity: MaybeMeasured::Known(self.atomicity.report(&run)),
             divergence: self.divergence_figures(&run),
             legs: self.legs.report(&run),
@@ -345,6 +357,10 @@ impl RunObserver {
                     stale.nothing_written,
                 ),
                 ("reads of values whose writes are unknown", stale.unmatched),
+                (
+                    "local reads at a node that is not a replica of the key",
+                    self.off_replica_reads,
+                ),
                 ("operations during the warm-up", self.early),
                 ("writes whose outcome is missing", self.judge.unfinished()),
                 (
@@ -418,6 +434,7 @@ impl RunObserver {
             self.arrivals.observe(&seen);
         } else {
             self.repair.observe(&seen);
+            self.failures.observe(&seen);
         }
         if self.facts.detail >= DetailLevel::Faults {
             self.causes.observe(&seen);

@@ -5,6 +5,7 @@ mod reads;
 
 pub use faults::during_faults;
 
+use crate::cause::{FailureCause, FailureReason};
 use crate::figure::{DURING, FRESH_AFTER, FRESH_AT};
 use crate::figures::{
     Figures, IntervalKind, MaybeMeasured, MemberChange, NamedValue, NodeRequests, PhaseFigures,
@@ -75,6 +76,7 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     rows.repairs(figures);
     rows.detection(figures);
     rows.reads(figures);
+    rows.failures(figures);
     rows.rows
 }
 
@@ -196,6 +198,21 @@ impl Rows {
         for (metric, count) in counts {
             self.value(metric, Some(count as f64), figures.whole.operations);
         }
+    }
+
+    fn failures(&mut self, figures: &Figures) {
+        let Some(rows) = &figures.failures else {
+            return;
+        };
+        let mut count = |name: &str, is_counted: &dyn Fn(&FailureReason) -> bool| {
+            let rows = rows.iter().filter(|row| is_counted(&row.reason));
+            let count: u64 = rows.map(|row| row.operations).sum();
+            self.value(name, Some(count as f64), figures.whole.operations);
+        };
+        for cause in FailureCause::ALL {
+            count(&cause.figure(), &|reason| reason.cause == cause);
+        }
+        count(FailureReason::LIKELY, &|reason| reason.is_likely);
     }
 
     fn sides(&mut self, figures: &Figures) {

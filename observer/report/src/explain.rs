@@ -17,8 +17,10 @@ use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
-use tidemark_history::{Key, VariantName};
-use tidemark_metrics::cause::{Attribution, Cause, Evidence, RepairMechanism};
+use tidemark_history::{Key, Values, VariantName};
+use tidemark_metrics::cause::{
+    Attribution, Cause, Evidence, FailureEvidence, FailureReason, RepairMechanism,
+};
 use tidemark_metrics::chains::{CausalityResult, DependencyTracker};
 use tidemark_metrics::judge::{
     ConflictModel, EmptyReadExplanation, Lookahead, Staleness, StalenessJudge, Verdict,
@@ -47,12 +49,14 @@ where
         None,
     );
     let (mut first_pass, mut ahead) = (events()?, Lookahead::default());
+    let mut failures = FailureEvidence::new(time_scale);
     while let Some(event) = ahead.try_next(&mut inquiry.judge, &mut first_pass)? {
         let verdict = inquiry.observe(&event, case.as_mut_slice());
+        let failure = failures.observe(&event);
         if let Event::Returned(returned) = &event
             && returned.id == operation
         {
-            case = Some(inquiry.open(returned, verdict));
+            case.insert(inquiry.open(returned, verdict)).subject.failure = failure;
         }
     }
     let Some(case) = case else {
@@ -134,6 +138,7 @@ fn concurrent(siblings: &BTreeMap<OperationId, Option<OperationId>>) -> String {
 struct FoundOperation {
     operation: Operation,
     verdict: Option<Verdict>,
+    failure: Option<FailureReason>,
     /// The newest write that the read missed.
     missed: Option<OperationId>,
     /// A returned write that was not acknowledged, and the first read that returned it. Only where this makes the read stale.
@@ -244,6 +249,7 @@ impl OperationFinder {
             chain: self.chain(operation, missed.map(|(write, _)| write)),
             label: self.evidence.label(operation, self.judge.missed()).0,
             operation: operation.clone(),
+            failure: None,
             verdict,
             missed: missed.map(|(write, _)| write),
         };
@@ -314,6 +320,7 @@ fn heading(subject: &FoundOperation) -> String {
         VariantName(kind),
         Key(key)
     );
+    text.extend(remarks(subject).map(|remark| remark + "\n"));
     let verdict = match subject.verdict {
         None => return text,
         Some(Verdict::NothingWritten) => {
@@ -354,6 +361,28 @@ fn heading(subject: &FoundOperation) -> String {
         .expect("memory takes every write");
     }
     text
+}
+
+/// Sentences about an operation's value, its failure, and how it was recorded.
+fn remarks(
+    FoundOperation {
+        operation, failure, ..
+    }: &FoundOperation,
+) -> impl Iterator<Item = String> {
+    let (asked, values) = (operation.asked, Values(operation.values()));
+    let plural = if values.0.len() > 1 { "s" } else { "" };
+    let remarks = [
+        (!values.0.is_empty()).then(|| format!("Value{plural}: {}", values.quoted())),
+        failure
+            .as_ref()
+            .map(|reason| format!("Why it did not succeed: {reason}.")),
+        (operation.is_timed_by_node())
+            .then(|| format!("Its time and its outcome are those at {asked}, not at the client.")),
+        (operation.status == Operation::NOT_A_REPLICA).then(|| {
+            format!("It is not judged: it read only {asked}, which is not a replica of the key.")
+        }),
+    ];
+    remarks.into_iter().flatten()
 }
 
 /// Says why each replica probably did not have the missed write.

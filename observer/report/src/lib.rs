@@ -5,7 +5,9 @@
 //! Begin with [`pages::page`] and [`summary::text`].
 
 pub mod claims;
+mod compat;
 pub mod explain;
+pub mod failures;
 pub mod losses;
 pub mod pages;
 pub mod plot;

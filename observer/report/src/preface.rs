@@ -11,6 +11,8 @@ use tidemark_verdict::Verdict;
 pub struct PlanSummary {
     /// The store and its load, in one line; empty if they are not known.
     pub setup: String,
+    /// The network and the faults, with their amounts.
+    pub conditions: Vec<String>,
     /// Sentences about what the figures depend on, or lack.
     pub notes: Vec<String>,
     /// Whether each cell has as many seeds as the plan's precision needs.

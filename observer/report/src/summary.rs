@@ -293,7 +293,7 @@ const MEANINGS: [&str; 6] = [
     "          by reads: from what clients read; by arrivals: from when writes reached the replicas",
     "latency   from when the workload wanted the operation to start, so it includes waiting",
 ];
-const VERDICT_LINES: usize = 6;
+const VERDICT_LINES: usize = 7;
 const INCIDENTS: usize = 3;
 const LEAST_PHASE_LINES: usize = 4;
 const KINDS: usize = 3;

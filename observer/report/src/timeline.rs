@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::time::Duration;
-use tidemark_core::event::{Operation, OperationKind, Outcome};
+use tidemark_core::event::Operation;
 use tidemark_core::id::OperationId;
 use tidemark_history::{HistoryError, Key, OperationReader};
 use tidemark_metrics::metric::MOST_KEPT;
@@ -78,9 +78,8 @@ impl Timeline {
             .map_while(Result::ok)
         {
             reads.extend(row[0].parse::<OperationId>());
-            *counts
-                .entry(row.get(1).unwrap_or_default().to_owned())
-                .or_default() += 1;
+            let key = Key::parse(row.get(1).unwrap_or_default());
+            *counts.entry(name(&key.unwrap_or_default())).or_default() += 1;
         }
         let mut stalest: Vec<_> = counts.into_iter().collect();
         stalest.sort_by_key(|(_, count)| Reverse(*count));
@@ -103,7 +102,7 @@ impl Timeline {
                 continue;
             }
             let (is_stale, name) = (reads.remove(&operation.id), name(&operation.key));
-            timeline.add(operation.invoked, &operation, is_stale);
+            timeline.count(operation.invoked, &operation, is_stale);
             if places.len() < MOST_KEYS && !places.contains_key(&name) {
                 places.insert(name.clone(), places.len());
                 timeline.keys.push((name.clone(), BTreeMap::new()));
@@ -135,7 +134,8 @@ impl Timeline {
     }
 
     /// Counts an operation at a time.
-    pub fn add(&mut self, at: Duration, operation: &Operation, is_stale: bool) {
+    #[doc(hidden)]
+    pub fn count(&mut self, at: Duration, operation: &Operation, is_stale: bool) {
         let bin = self.number(at);
         self.all.entry(bin).or_default().add(operation, is_stale);
     }
@@ -173,7 +173,7 @@ impl Bin {
             self.sum_us += latency;
             self.most_us = self.most_us.max(latency);
         }
-        if (operation.kind, operation.outcome) == (OperationKind::Get, Outcome::Ok) {
+        if operation.is_replica_read() {
             self.reads += 1;
             self.stale += u64::from(is_stale);
             self.siblings += u64::from(operation.versions.len() > 1);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use std::io::Read;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Operation};
+use tidemark_core::event::DetailLevel;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_history::{Correction, HistoryError};
 use tidemark_metrics::cause::Attribution;
@@ -13,7 +13,7 @@ use tidemark_metrics::judge::{ConflictModel, LostWrite, SessionGuarantees, Verdi
 use tidemark_metrics::observe::Side;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_proto::compat::{Released, released};
-use tidemark_proto::event::Event;
+use tidemark_proto::event::{Event, Operation};
 use tidemark_proto::{released_struct, released_traits, released_wrapper};
 
 released_wrapper! {
@@ -45,7 +45,7 @@ impl Evidence {
         read: &Operation,
         missed: &[(OperationId, Duration)],
     ) -> (Attribution, Option<NodeId>) {
-        self.0.label(read, missed)
+        self.0.label(&read.to_open(), missed)
     }
 
     /// Returns why a node that answered a read lacked a write, given with the time it finished.
@@ -55,7 +55,7 @@ impl Evidence {
         write_and_finish: (OperationId, Duration),
         node: NodeId,
     ) -> Attribution {
-        self.0.blame(read, write_and_finish, node)
+        self.0.blame(&read.to_open(), write_and_finish, node)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The released reports, summaries and stories.
 
 use std::time::Duration;
-use tidemark_core::event::{FaultSpan, Operation};
+use tidemark_core::event::FaultSpan;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::cause::Attribution;
@@ -10,6 +10,7 @@ use tidemark_metrics::figures::Causes;
 use tidemark_metrics::judge::{ConflictModel, Verdict};
 use tidemark_metrics::oracle::PromiseCheck;
 use tidemark_proto::compat::{Released, known, released};
+use tidemark_proto::event::Operation;
 use tidemark_proto::event::{Event, MachineChange};
 use tidemark_proto::message::Method;
 use tidemark_proto::{released_struct, released_traits, released_wrapper};
@@ -91,8 +92,8 @@ released_struct! {
     #[derive(Clone, Debug, PartialEq)]
     pub struct Scene = tidemark_report::explain::StaleReadTrace {
         blame: Attribution,
-        write: Operation,
-        read: Operation,
+        write: Operation as converted,
+        read: Operation as converted,
         messages: Vec<Letter> as converted,
         held: Vec<StoredPeriod>,
         changes: Vec<(Duration, NodeId, MachineChange)> as converted,

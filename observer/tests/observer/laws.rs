@@ -121,6 +121,7 @@ fn history(mut drafts: Vec<Draft>, with_deletes: bool) -> Vec<Operation> {
             value_bytes: 0,
             attempts: 1,
             count: None,
+            manual: None,
         });
     }
     operations

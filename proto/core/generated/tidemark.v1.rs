@@ -11,7 +11,7 @@ pub struct GetRequest {
     pub timeout_ms: ::core::option::Option<u32>,
     /// Set only by the clients of a run, so that the observer can match the request with their events. The upper 16 bits are
     /// the issuer (0x8000 plus the number of the client), and the lower 48 count its operations: 0x8003000000000011 is c3.17.
-    /// INVALID_ARGUMENT: there is no such issuer. If 0, the node that is asked names the operation and records it.
+    /// INVALID_ARGUMENT: there is no such issuer. If 0, the fault proxy or the node names the operation and records it.
     #[prost(fixed64, tag = "4")]
     pub operation: u64,
     /// How many of the key's own replicas (the first N of its preference list) must be among those that answer. Absent: the
@@ -68,6 +68,9 @@ pub struct GetReply {
     /// The token for the session's next request. Empty if the cluster has no sessions.
     #[prost(bytes = "bytes", tag = "9")]
     pub session: ::prost::bytes::Bytes,
+    /// For a `local` read: the node is not a replica of the key, so it need not hold it.
+    #[prost(bool, tag = "10")]
+    pub not_a_replica: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutRequest {
@@ -4483,6 +4486,20 @@ pub struct SeenOperation {
     /// What an increment added, or the total that a read of its key returned.
     #[prost(sint64, optional, tag = "13")]
     pub count: ::core::option::Option<i64>,
+    /// For a call that no client of the run made, where it was observed: client, proxy, node.
+    #[prost(string, tag = "14")]
+    pub timed_by: ::prost::alloc::string::String,
+    /// The value that such a call wrote, or those that it read.
+    #[prost(message, repeated, tag = "15")]
+    pub values: ::prost::alloc::vec::Vec<SeenValue>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SeenValue {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub value: ::prost::bytes::Bytes,
+    /// Whether this is only the beginning of the value.
+    #[prost(bool, tag = "2")]
+    pub cut: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SeenClockEntry {

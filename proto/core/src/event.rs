@@ -5,11 +5,13 @@
 
 mod foreign;
 mod moments;
+mod operation;
 
 pub use crate::detail::DetailLevel;
 pub use foreign::SET_PREFIX;
+pub use operation::{ManualCall, Operation, RecordedValue, VantagePoint};
 
-use crate::id::{Actor, NodeId, OperationId};
+use crate::id::{NodeId, OperationId};
 use crate::maintenance::MaintenanceEvent;
 use crate::message::Method;
 use bytes::Bytes;
@@ -167,60 +169,6 @@ pub struct Invocation {
     pub invoked: Duration,
     /// The operation that returned the context it carries; `None` for a blind write. An update reads its own context, so it names itself.
     pub context_from: Option<OperationId>,
-}
-
-/// A client's operation: one row of `ops.csv`.
-#[derive(Clone, Debug, PartialEq, Hash)]
-pub struct Operation {
-    /// The operation's ID. For requests made by hand, the issuer is the node that was asked.
-    pub id: OperationId,
-    /// Why it was issued.
-    pub purpose: Purpose,
-    /// The type of operation.
-    pub kind: OperationKind,
-    /// The key.
-    pub key: Bytes,
-    /// When the workload wanted it to start. Latency is measured from here.
-    pub intended: Duration,
-    /// When it started. Staleness is measured from here.
-    pub invoked: Duration,
-    /// When its answer arrived, or the client gave up.
-    pub returned: Duration,
-    /// The outcome.
-    pub outcome: Outcome,
-    /// The name of the gRPC status: `OK`, `DEADLINE_EXCEEDED`, …
-    pub status: Cow<'static, str>,
-    /// The node that the client asked.
-    pub asked: NodeId,
-    /// The node that coordinated it; `None` if no answer named one.
-    pub coordinator: Option<NodeId>,
-    /// The replicas that had answered, in the order of their answers.
-    pub answered: Vec<NodeId>,
-    /// The writes whose values were returned; more than one means siblings. A read also lists the expired values that it found.
-    pub versions: Vec<OperationId>,
-    /// The operation that returned the context it carried; `None` for a read or a blind write. An update names itself.
-    pub context_from: Option<OperationId>,
-    /// The returned context in readable form.
-    pub clock: Vec<(Actor, u64)>,
-    /// The size of the returned context in bytes.
-    pub context_bytes: u32,
-    /// The size in bytes of the value written, or of all values read.
-    pub value_bytes: u32,
-    /// How often it was sent: 1 without retries, and 0 if the read before a write failed.
-    pub attempts: u32,
-    /// What an increment added, or the total that a read of its key returned. `None` if the workload does not count.
-    pub count: Option<i64>,
-}
-
-impl Operation {
-    /// The status of an update that was answered but changed nothing, such as a compare-and-set that found a different value.
-    pub const NOT_APPLIED: &str = "NOT_APPLIED";
-
-    /// Returns `true` if the store gave a valid answer. An update that did not apply was served, although it failed as a write.
-    #[must_use]
-    pub fn is_served(&self) -> bool {
-        self.outcome == Outcome::Ok || self.status == Self::NOT_APPLIED
-    }
 }
 
 /// What a replica holds of a key after a change.

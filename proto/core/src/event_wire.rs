@@ -1,6 +1,9 @@
 //! Converts events to the `Seen…` messages of `observer.proto`, and back.
 
-use crate::event::{Event, EventGap, FaultSpan, Invocation, MessageRecord, Operation, StoreEvent};
+use crate::event::{
+    Event, EventGap, FaultSpan, Invocation, ManualCall, MessageRecord, Operation, RecordedValue,
+    StoreEvent,
+};
 use crate::id::{Actor, NodeId, OperationId};
 use crate::maintenance::MaintenanceEvent;
 use crate::time::nanoseconds;
@@ -182,15 +185,7 @@ impl TryFrom<wire::SeenInvocation> for Invocation {
 impl From<&Operation> for wire::SeenOperation {
     fn from(operation: &Operation) -> Self {
         Self {
-            invocation: Some(wire::SeenInvocation {
-                operation: operation.id.bits(),
-                purpose: word(&operation.purpose),
-                kind: word(&operation.kind),
-                key: operation.key.clone(),
-                intended_ns: nanoseconds(operation.intended),
-                invoked_ns: nanoseconds(operation.invoked),
-                context_from: operation.context_from.map_or(0, OperationId::bits),
-            }),
+            invocation: Some((&operation.invocation()).into()),
             returned_ns: nanoseconds(operation.returned),
             outcome: word(&operation.outcome),
             status: operation.status.clone().into_owned(),
@@ -212,6 +207,13 @@ impl From<&Operation> for wire::SeenOperation {
             value_bytes: operation.value_bytes,
             attempts: operation.attempts,
             count: operation.count,
+            timed_by: (operation.manual.as_ref()).map_or_else(String::new, |it| word(&it.timed_by)),
+            values: (operation.values().iter())
+                .map(|value| wire::SeenValue {
+                    value: value.bytes.clone(),
+                    cut: value.is_cut,
+                })
+                .collect(),
         }
     }
 }
@@ -248,6 +250,18 @@ impl TryFrom<wire::SeenOperation> for Operation {
             value_bytes: seen.value_bytes,
             attempts: seen.attempts,
             count: seen.count,
+            manual: match seen.timed_by.as_str() {
+                "" => None,
+                text => Some(Box::new(ManualCall {
+                    timed_by: variant("timed_by", text)?,
+                    values: (seen.values.into_iter())
+                        .map(|it| RecordedValue {
+                            bytes: it.value,
+                            is_cut: it.cut,
+                        })
+                        .collect(),
+                })),
+            },
         })
     }
 }
@@ -542,6 +556,15 @@ mod tests {
                     value_bytes,
                     attempts,
                     count: (attempts % 2 == 0).then_some(i64::from(value_bytes) - 9),
+                    manual: (attempts % 3 == 0).then(|| {
+                        Box::new(ManualCall {
+                            timed_by: crate::event::VantagePoint::Proxy,
+                            values: RecordedValue::list(
+                                &["".into(), "pears".into()],
+                                value_bytes % 7,
+                            ),
+                        })
+                    }),
                 }
             })
     }

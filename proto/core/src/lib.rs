@@ -24,6 +24,8 @@ pub mod socket;
 pub mod span;
 #[cfg(feature = "rpc")]
 pub mod status;
+#[cfg(feature = "rpc")]
+pub mod tap;
 pub mod time;
 
 /// The types that the `.proto` files define. Clients and servers need feature `rpc`.

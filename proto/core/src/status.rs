@@ -20,7 +20,12 @@ pub fn status(code: Code, message: impl Into<String>) -> Status {
 
 /// Creates the status with which a proxy says that it could not reach the receiver.
 pub fn unreached(message: impl Into<String>) -> Status {
-    let mut status = status(Code::Unavailable, message);
+    unanswered(Code::Unavailable, message)
+}
+
+/// Creates a status with which a proxy ends a call that the receiver has not answered.
+pub fn unanswered(code: Code, message: impl Into<String>) -> Status {
+    let mut status = status(code, message);
     let metadata = status.metadata_mut();
     metadata.insert(UNREACHED, MetadataValue::from_static("1"));
     status
@@ -47,6 +52,13 @@ fn encoded(message: &str) -> usize {
     message.bytes().map(length).sum()
 }
 
+/// The name of each status code, by its number.
+#[rustfmt::skip]
+pub const CODE_NAMES: [&str; 17] = [
+    "OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND", "ALREADY_EXISTS", "PERMISSION_DENIED",
+    "RESOURCE_EXHAUSTED", "FAILED_PRECONDITION", "ABORTED", "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS",
+    "UNAUTHENTICATED",
+];
 const UNREACHED: &str = "tidemark-unreached";
 /// The longest encoded message in bytes.
 const LONGEST: usize = 3_000;

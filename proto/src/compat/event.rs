@@ -9,10 +9,11 @@ use bytes::Bytes;
 use std::borrow::Cow;
 use std::time::Duration;
 use tidemark_core::event::{
-    DetailLevel, EventGap, FaultSpan, Invocation, MessageRecord, Milestone, Operation,
+    DetailLevel, EventGap, FaultSpan, Invocation, MessageRecord, Milestone, OperationKind, Outcome,
+    Purpose,
 };
 use tidemark_core::event_wire::InvalidEvent;
-use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::wire;
 
 released_enum! {
@@ -20,7 +21,7 @@ released_enum! {
     #[derive(Clone, Debug, PartialEq, Hash)]
     pub enum Event = tidemark_core::event::Event {
         Invoked(it: Box<Invocation>),
-        Returned(it: Box<Operation>),
+        Returned(it: Box<Operation> as converted),
         Placed { key: Bytes, nodes: Vec<NodeId> },
         Stored(it: Box<Stored> as converted),
         Sent { at: Duration, operation: OperationId, from: NodeId, to: NodeId, method: Method as converted, k: u64 },
@@ -64,6 +65,57 @@ impl TryFrom<wire::SeenEvent> for Event {
     type Error = InvalidEvent;
 
     fn try_from(value: wire::SeenEvent) -> Result<Self, Self::Error> {
+        value.try_into().and_then(decoded)
+    }
+}
+
+released_struct! {
+    /// A client's operation: one row of `ops.csv`.
+    #[derive(Clone, Debug, PartialEq, Hash)]
+    pub struct Operation = tidemark_core::event::Operation {
+        id: OperationId,
+        purpose: Purpose,
+        kind: OperationKind,
+        key: Bytes,
+        intended: Duration,
+        invoked: Duration,
+        returned: Duration,
+        outcome: Outcome,
+        status: Cow<'static, str>,
+        asked: NodeId,
+        coordinator: Option<NodeId>,
+        answered: Vec<NodeId>,
+        versions: Vec<OperationId>,
+        context_from: Option<OperationId>,
+        clock: Vec<(Actor, u64)>,
+        context_bytes: u32,
+        value_bytes: u32,
+        attempts: u32,
+        count: Option<i64>,
+    }
+    drops { manual: None, }
+}
+
+impl Operation {
+    /// The status of an update that was answered but changed nothing, such as a compare-and-set that found a different value.
+    pub const NOT_APPLIED: &str = tidemark_core::event::Operation::NOT_APPLIED;
+
+    /// Returns `true` if the store gave a valid answer. An update that did not apply was served, although it failed as a write.
+    pub fn is_served(&self) -> bool {
+        self.to_open().is_served()
+    }
+}
+
+impl From<&Operation> for wire::SeenOperation {
+    fn from(value: &Operation) -> Self {
+        (&value.to_open()).into()
+    }
+}
+
+impl TryFrom<wire::SeenOperation> for Operation {
+    type Error = InvalidEvent;
+
+    fn try_from(value: wire::SeenOperation) -> Result<Self, Self::Error> {
         value.try_into().and_then(decoded)
     }
 }

@@ -30,6 +30,17 @@ impl Clients {
             return self.plan(begun + Duration::from_nanos(1), task);
         }
         self.keep_token(&mut flight);
+        if let Some(failover) = &mut self.router.failover {
+            let (client, node) = (id.issuer(), flight.operation.asked);
+            match &reply {
+                Reply::Refused(it)
+                    if it.code == StatusCode::Unavailable || now >= flight.deadline =>
+                {
+                    failover.on_unreachable(now, client, node)
+                }
+                _ => failover.on_answer(client, node),
+            }
+        }
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => {
                 self.succeed(now, *flight, answer, actions);
@@ -118,7 +129,12 @@ impl Clients {
         flight.refused(refusal);
         let is_passing = refusal.code.leaves_unknown() && !flight.is_update()
             || refusal.code == StatusCode::ResourceExhausted;
-        if is_passing && flight.sent <= self.options.retries {
+        let may_move = flight.node.is_none() && flight.failovers < self.failovers;
+        if is_passing && may_move && refusal.code == StatusCode::Unavailable {
+            flight.failovers += 1;
+            return self.send(now, flight, actions);
+        }
+        if is_passing && flight.sent - flight.failovers <= self.options.retries {
             self.plan(now + self.options.backoff.0, ScheduledTask::Retry(flight));
             return;
         }

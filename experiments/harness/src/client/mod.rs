@@ -4,6 +4,7 @@
 mod arrivals;
 mod change;
 mod completion;
+mod failover;
 mod intent;
 mod pending_operation;
 mod request_options;
@@ -59,6 +60,8 @@ pub struct Clients {
     workload: Box<dyn Workload>,
     object: ObjectKind,
     router: Router,
+    /// How often one operation may fail over.
+    failovers: u32,
     /// Picks the client of each arrival.
     choices: Xoshiro256PlusPlus,
     intents: Xoshiro256PlusPlus,
@@ -127,6 +130,7 @@ impl Clients {
             options: plan.client.clone(),
             object: plan.object(),
             router: Router::new(plan)?,
+            failovers: plan.client.failovers(plan.coordinators().len()),
             choices: stream("clients"),
             intents: stream("intents"),
             arrivals: ArrivalTimes::new(
@@ -371,9 +375,10 @@ impl Clients {
         self.session(id.issuer()).latest = Some((invoked, id));
         self.set_options(&mut flight);
         if flight.operation.kind != OperationKind::Get {
-            flight.request.may_repeat = self.options.retries > 0 && !flight.is_update();
+            flight.request.may_repeat =
+                self.options.retries + self.failovers > 0 && !flight.is_update();
             actions.push(ClientAction::Note(Event::Invoked(Box::new(
-                flight.invocation(),
+                flight.operation.invocation(),
             ))));
         }
         self.send(invoked, Box::new(flight), actions);

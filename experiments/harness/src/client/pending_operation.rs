@@ -4,7 +4,7 @@ use super::value::{value_of, writer_of};
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::time::Duration;
-use tidemark_core::event::{Invocation, Operation, OperationKind, Outcome, Purpose};
+use tidemark_core::event::{Operation, OperationKind, Outcome, Purpose};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_plan::workload::ConditionalWrite;
 use tidemark_replica::request::{
@@ -25,6 +25,8 @@ pub(super) struct PendingOperation {
     pub(super) node: Option<NodeId>,
     pub(super) deadline: Duration,
     pub(super) sent: u32,
+    /// How many of these attempts were failovers.
+    pub(super) failovers: u32,
     /// For a scan: the reads that are recorded besides the first.
     pub(super) others: Vec<(OperationId, Bytes)>,
 }
@@ -149,18 +151,6 @@ impl PendingOperation {
         matches!(self.request.call, RequestKind::Update { .. })
     }
 
-    pub(super) fn invocation(&self) -> Invocation {
-        Invocation {
-            id: self.operation.id,
-            purpose: self.operation.purpose,
-            kind: self.operation.kind,
-            key: self.operation.key.clone(),
-            intended: self.operation.intended,
-            invoked: self.operation.invoked,
-            context_from: self.operation.context_from,
-        }
-    }
-
     /// All operations to record for this flight: `first`, and for a scan a copy of it for each other key.
     pub(super) fn operations(&self, first: Operation) -> Vec<Operation> {
         let other = |(id, key): &(OperationId, Bytes)| Operation {
@@ -220,6 +210,7 @@ impl PendingOperation {
             node: None,
             deadline: Duration::ZERO,
             sent: 0,
+            failovers: 0,
             others: Vec::new(),
             operation: Operation {
                 id,
@@ -241,6 +232,7 @@ impl PendingOperation {
                 value_bytes: 0,
                 attempts: 0,
                 count: None,
+                manual: None,
             },
         }
     }
@@ -254,7 +246,7 @@ pub(super) fn succeeded(
 ) -> (Operation, LastRead) {
     operation.returned = now;
     operation.outcome = Outcome::Ok;
-    operation.status = Cow::Borrowed("OK");
+    operation.status = Cow::Borrowed(answer.status());
     operation.coordinator = answer.coordinator;
     operation.answered = answer.answered;
     operation.context_bytes = u32::try_from(answer.context.len()).unwrap_or(u32::MAX);

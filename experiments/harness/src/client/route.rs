@@ -1,6 +1,7 @@
 //! Which node a client asks.
 
 use super::arrivals::exponential;
+use super::failover::Failover;
 use bytes::Bytes;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -25,6 +26,7 @@ pub(super) struct Router {
     chance: Xoshiro256PlusPlus,
     moves: Xoshiro256PlusPlus,
     stays: Vec<StickyNode>,
+    pub(super) failover: Option<Failover>,
 }
 
 #[derive(Clone, Copy)]
@@ -50,6 +52,7 @@ impl Router {
             chance: stream("route"),
             moves: stream("moves"),
             stays: Vec::new(),
+            failover: Failover::of(&plan.client),
         };
         for client in 0..usize::from(plan.client.count) {
             let stay = router.stay(Duration::ZERO, client, 0);
@@ -58,6 +61,7 @@ impl Router {
         Ok(router)
     }
 
+    /// The node of the client's route or, if it avoids that, the next one that it does not avoid.
     pub(super) fn choose(
         &mut self,
         now: Duration,
@@ -65,6 +69,35 @@ impl Router {
         key: &[u8],
         kind: OperationKind,
     ) -> NodeId {
+        let usual = self.usual(now, client, key, kind);
+        let Some(failover) = &mut self.failover else {
+            return usual;
+        };
+        if failover.admits(now, client, usual) {
+            return usual;
+        }
+        let mut nodes = match self.route == RoutingPolicy::TokenAware {
+            true => self
+                .partitioner
+                .preference(key, self.coordinators.len())
+                .to_vec(),
+            false => self.coordinators.clone(),
+        };
+        let first = nodes.iter().position(|node| *node == usual).unwrap_or(0);
+        nodes.rotate_left(first);
+        let next = nodes
+            .iter()
+            .find(|node| failover.admits(now, client, **node));
+        // A client that avoids all nodes asks the one that it left first.
+        let oldest = || {
+            nodes
+                .iter()
+                .min_by_key(|node| failover.avoided_until(client, **node))
+        };
+        next.or_else(oldest).copied().unwrap_or(usual)
+    }
+
+    fn usual(&mut self, now: Duration, client: NodeId, key: &[u8], kind: OperationKind) -> NodeId {
         let client = usize::from(client.number()) - 1;
         let StickyNode { node, sent, .. } = self.stay_of(now, client);
         self.stays[client].sent += 1;

@@ -7,7 +7,9 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
-use tidemark_core::event::{Event, Milestone, Operation, OperationKind, Outcome};
+use tidemark_core::event::{
+    Event, ManualCall, Milestone, Operation, OperationKind, Outcome, RecordedValue, VantagePoint,
+};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::wire;
 use tidemark_harness::backend::{FaultTarget as _, RunContext};
@@ -152,6 +154,15 @@ impl<'a> Supervisor<'a> {
         operation.id = OperationId::new(NodeId::client(1), self.noted);
         // Here only updates have `context_from`, and it names the update itself.
         operation.context_from = operation.context_from.map(|_| operation.id);
+        let has_value = operation.kind == OperationKind::Put || !request.value.is_empty();
+        let value = has_value.then(|| request.value.clone());
+        operation.manual = Some(Box::new(ManualCall {
+            timed_by: VantagePoint::Client,
+            values: RecordedValue::list(
+                value.as_slice(),
+                self.run.plan.limits.recorded_value_bytes,
+            ),
+        }));
         let place = (operation.key.clone(), request.value);
         match operation.kind {
             OperationKind::Get if operation.outcome == Outcome::Ok && !place.1.is_empty() => {

@@ -1,7 +1,8 @@
-//! Makes requests by hand, and notes in the cluster's history those that no node reports.
+//! Makes requests by hand, and notes in the cluster's history those that nothing else records.
 
 use super::answer::ManualOperation;
 use super::holders::current_holders;
+use super::unanswered::{is_tapped, recorded};
 
 use crate::control::note;
 use bytes::Bytes;
@@ -41,7 +42,7 @@ pub struct NodeConnection {
 
 /// What a node speaks.
 pub(super) enum NodeClient {
-    /// Tidemark's own service. Such nodes report operations themselves.
+    /// Tidemark's own service. The proxy or the node records the operations.
     Kv(Box<KvClient<Channel>>),
     /// The protocol of another store.
     Foreign(Arc<dyn Store>),
@@ -103,7 +104,9 @@ impl NodeConnection {
         let Some((up, option)) = &self.cluster else {
             return asked;
         };
-        if !is_reported {
+        if !is_reported && matches!(self.client, NodeClient::Kv(_)) && is_tapped(&up.folder) {
+            asked.noted = recorded(&up.folder, self.node, &asked, begun).await;
+        } else if !is_reported {
             let times = (begun, clock.elapsed());
             // Without it, only the report lacks the operation.
             asked.noted = note(up.control, self.noted(&asked, value, times))
@@ -251,6 +254,7 @@ impl NodeConnection {
             value_bytes: u32::try_from(value.len()).unwrap_or(u32::MAX),
             attempts: 1,
             count: None,
+            manual: None,
         };
         ClusterNoteRequest {
             operation: Some((&operation).into()),

@@ -6,3 +6,4 @@ pub mod feed;
 pub mod holders;
 pub mod node_selector;
 mod typed;
+mod unanswered;

@@ -79,6 +79,7 @@ pub(super) async fn page(
             }
             h2 { "What clients see" }
             div.timeline role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
+            div #calls {}
             h2 { "Why reads are stale" }
             div.stories {
                 div {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use tidemark_core::event::{FaultSpan, MachineChange};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_history::{Key, Values, VariantName};
 use tidemark_plan::Plan;
 use tidemark_replica::config::partitioner;
 use tidemark_stats::words::{milliseconds, percent};
@@ -33,6 +34,7 @@ pub(super) fn update(seen: &RunState) -> Value {
             "links": links(seen).into_string(),
             "beliefs": beliefs(seen).into_string(),
             "faults": in_force(seen).into_string(),
+            "calls": calls(seen).into_string(),
             "reads": reads(seen).into_string(),
         },
         "timeline": seen.timeline,
@@ -136,6 +138,31 @@ fn in_force(seen: &RunState) -> Markup {
     html! {
         @for fault in &faults { li title={ (fault.kind) " " (fault.about) } { b { (fault.name) } " (began at " (fault.from.as_secs()) " s)" } }
         @if faults.is_empty() { li.muted { "No fault is active." } }
+    }
+}
+
+/// Empty until a call is made by hand.
+fn calls(seen: &RunState) -> Markup {
+    html! {
+        @if !seen.calls.is_empty() {
+            h2 { "Your last calls" }
+            div.scroll { table {
+                thead { tr { @for head in ["operation", "node", "call", "value", "context of", "latency", "result"] { th { (head) } } } }
+                tbody { @for (call, is_stale) in &seen.calls { tr {
+                    @let values = Values(call.values()).quoted();
+                    th { (short(call.id)) }
+                    td { (call.asked) }
+                    td { (VariantName(&call.kind)) " " (Key(&call.key)) }
+                    td title=(values) { (values) }
+                    td { @if let Some(read) = call.context_from.filter(|it| *it != call.id) { (short(read)) } }
+                    td {
+                        (milliseconds(call.returned.saturating_sub(call.invoked).as_secs_f64() * 1e3))
+                        @if call.is_timed_by_node() { " at the node" }
+                    }
+                    td.down[!call.is_served()].slow[*is_stale] { @if *is_stale { "stale" } @else { (call.status) } }
+                } } }
+            } }
+        }
     }
 }
 

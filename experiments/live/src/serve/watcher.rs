@@ -8,13 +8,13 @@
 use super::links::LinkStates;
 use super::view;
 use anyhow::ensure;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange};
+use tidemark_core::event::{Event, MachineChange, Operation};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_harness::run_dir::RunManifest;
@@ -46,6 +46,8 @@ pub(super) struct RunState {
     pub(super) until: Duration,
     pub(super) narrator: StaleReadSampler,
     pub(super) timeline: Timeline,
+    /// The last calls that were made by hand, newest first, and whether each was a stale read.
+    pub(super) calls: VecDeque<(Operation, bool)>,
     pub(super) links: LinkStates,
     /// The nodes that are down or paused.
     pub(super) stopped: BTreeMap<NodeId, MachineChange>,
@@ -123,6 +125,7 @@ impl RunState {
             until: Duration::ZERO,
             narrator: StaleReadSampler::new(record.plan.view(), record.plan.time_scale),
             timeline: Timeline::new(BIN),
+            calls: VecDeque::new(),
             links: LinkStates::default(),
             stopped: BTreeMap::new(),
             beliefs: BTreeMap::new(),
@@ -137,7 +140,11 @@ impl RunState {
                 let is_stale =
                     matches!(verdict, Some(Verdict::Judged(it)) if it.staleness.is_some());
                 // By their start, the newest bins would lack the requests that are about to time out.
-                self.timeline.add(operation.returned, operation, is_stale);
+                self.timeline.count(operation.returned, operation, is_stale);
+                if operation.manual.is_some() {
+                    self.calls.push_front(((**operation).clone(), is_stale));
+                    self.calls.truncate(MOST_CALLS);
+                }
             }
             Event::Machine { node, change, .. } => match change {
                 MachineChange::Restarted
@@ -236,6 +243,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(10);
 const EVERY: Duration = Duration::from_millis(250);
 const BIN: Duration = Duration::from_secs(1);
 const PIECE: usize = 1 << 18;
+const MOST_CALLS: usize = 8;
 const MOST_RUNS: usize = 8;
 
 #[cfg(test)]

@@ -15,6 +15,8 @@ use tidemark_core::wire::{HealRequest, LoadRequest, OpenRequest, StatusReply, St
 use tidemark_network::Network;
 use tidemark_plan::Plan;
 use tidemark_proxy::FateJournal;
+use tidemark_server::RecorderSettings;
+use tidemark_store::system::OWN;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tokio::runtime::Handle;
 use tonic::transport::{Channel, Endpoint};
@@ -29,11 +31,20 @@ impl NetworkBackend {
     pub(super) fn proxy(plan: &Plan, observer: SocketAddr) -> anyhow::Result<Self> {
         let mut process = Process::start("netfuzz", "netfuzz", None)?;
         let control = Endpoint::from_shared(format!("http://{}", process.address()?))?;
-        process.order(&ChildRole::Netfuzz(ReportingConfig {
+        let reporting = ReportingConfig {
             observer,
             source: "netfuzz".to_owned(),
             detail: plan.events,
-        }))?;
+        };
+        let tap = RecorderSettings {
+            limits: plan.limits.clone(),
+            protocols: plan.front.protocols.clone(),
+            own_life: None,
+        };
+        process.order(&match plan.system.kind == OWN {
+            true => ChildRole::TappedNetfuzz(reporting, Box::new(tap)),
+            false => ChildRole::Netfuzz(reporting),
+        })?;
         Ok(Self::Proxy(
             Box::new(process),
             NetfuzzClient::new(control.connect_lazy()),

@@ -22,7 +22,7 @@ impl HistoryWriter {
     /// Creates the tables and, if asked to, `history.edn` and `history.jsonl`.
     pub(super) fn create(folder: &RunFolder, plan: &Plan, exports: bool) -> anyhow::Result<Self> {
         let attempt = plan.client.timeout.0.saturating_add(plan.client.backoff.0);
-        let longest = attempt.saturating_mul(plan.client.retries.saturating_add(1));
+        let longest = attempt.max(plan.client.sends_for(plan.coordinators().len()));
         let files = exports.then(|| folder.create_recordings()).transpose()?;
         Ok(Self {
             recorder: HistoryRecorder::create(folder)?,

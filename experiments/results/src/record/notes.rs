@@ -3,16 +3,17 @@
 use super::RunFolder;
 use crate::ring::uneven_ring;
 use tidemark_harness::run_dir::RunManifest;
-use tidemark_plan::Plan;
+use tidemark_plan::{Plan, conditions};
 use tidemark_stats::words::number;
 use tidemark_store::system::OWN;
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::choice::ChoiceTable;
 
 impl RunFolder {
-    /// The notes that the run's back-end left, and whether its ring is uneven.
+    /// The notes that the run's back-end left, its network and faults, and whether its ring is uneven.
     pub fn all_notes(&self, record: &RunManifest) -> anyhow::Result<Vec<String>> {
         let mut notes = self.notes()?;
+        notes.extend(conditions::sentences(std::slice::from_ref(&record.plan)));
         notes.extend(uneven_ring([&record.plan], &[record.plan.seed]));
         Ok(notes)
     }

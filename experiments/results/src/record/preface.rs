@@ -3,9 +3,9 @@
 use super::{RunFolder, SweepFolder, SweepManifest, notes};
 use std::collections::BTreeSet;
 use tidemark_metrics::hlog;
-use tidemark_plan::{precision, text};
+use tidemark_plan::{conditions, precision, text};
 use tidemark_report::preface::PlanSummary;
-use tidemark_report::{claims, losses};
+use tidemark_report::{claims, failures, losses};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
 
 impl SweepFolder {
@@ -28,10 +28,12 @@ impl SweepFolder {
                 .iter()
                 .flat_map(|it| it.outcome(&record.sweep, samples)),
         );
+        notes.extend(failures::of_sweep(samples));
         notes.extend(unknown_phase(figures, samples));
         notes.extend(notes::of_sweep(&plans, figures));
         Ok(PlanSummary {
             setup: text::setup(&plans.iter().collect::<Vec<_>>()),
+            conditions: conditions::sentences(&plans),
             notes,
             verdict,
             is_adaptive: precision.is_some(),

@@ -7,6 +7,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod random;
+mod recording;
 mod servers;
 
 use serde_json::Value;
@@ -223,7 +224,8 @@ fn faults_reach_clients_and_their_operations_are_recorded() {
         &whole["stale"]["count"],
         &whole["stale"]["of"],
     ];
-    assert_eq!(figures, [5, 2, 3]);
+    // The read that was reset counts too.
+    assert_eq!(figures, [6, 2, 3]);
 }
 
 /// If this fails, a client can make a node use any amount of memory, or keep it from serving others.

@@ -100,6 +100,41 @@ impl ScheduledRule {
         })
     }
 
+    /// Like `about`, with everything that narrows the rule.
+    pub(super) fn summary(&self) -> String {
+        let Selector {
+            links,
+            methods,
+            direction,
+            probability,
+            every,
+            first,
+        } = &self.selector;
+        let scope = [
+            methods.as_ref().map(|methods| methods.join(", ")),
+            direction.map(|it| format!("{it:?}s").to_lowercase()),
+            probability.map(|share| format!("with probability {share}")),
+            every.map(|n| format!("1 in {n}")),
+            first.map(|n| format!("the first {n}")),
+        ];
+        let place = match links {
+            LinkSelector::All => String::new(),
+            LinkSelector::Peers => " between nodes".to_owned(),
+            LinkSelector::Clients => " on client links".to_owned(),
+            LinkSelector::Listed(_) => format!(" on {}", self.links),
+        };
+        let subject = if matches!(self.kind, "latency" | "loss") {
+            "messages "
+        } else {
+            ""
+        };
+        let effect = format!("{subject}{}{place}", self.rule.about());
+        match &scope.into_iter().flatten().collect::<Vec<_>>()[..] {
+            [] => effect,
+            scope => format!("{effect} ({})", scope.join(", ")),
+        }
+    }
+
     pub(super) fn about(&self) -> String {
         match &self.selector.links {
             LinkSelector::All => self.rule.about(),

@@ -50,6 +50,7 @@ pub(crate) fn answer(
         answered,
         coordinator: Some(context.id),
         session: Default::default(),
+        is_off_replica: false,
     }
 }
 
@@ -65,5 +66,9 @@ pub(crate) fn known_here(
     }
     let known = context.known(key, operation)?;
     let covered = context.local_store.versioning.resolve(&known);
-    Ok(answer(context, key, &known, covered, vec![context.id]))
+    let replicas = context.view.preference(key, context.replicas);
+    Ok(Answer {
+        is_off_replica: !replicas.contains(&context.id),
+        ..answer(context, key, &known, covered, vec![context.id])
+    })
 }

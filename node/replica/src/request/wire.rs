@@ -248,6 +248,7 @@ impl From<Answer> for wire::GetReply {
         Self {
             found: !answer.versions.is_empty(),
             held: Vec::new(),
+            not_a_replica: answer.is_off_replica,
             lapsed: answer.lapsed.into_iter().map(OperationId::bits).collect(),
             clock: clock_to_wire(&answer.clock),
             versions: versions_to_wire(answer.versions),
@@ -282,6 +283,7 @@ impl From<wire::GetReply> for Answer {
     fn from(reply: wire::GetReply) -> Self {
         Self {
             versions: versions_from_wire(reply.versions),
+            is_off_replica: reply.not_a_replica,
             lapsed: reply
                 .lapsed
                 .into_iter()
@@ -301,6 +303,7 @@ impl From<wire::PutReply> for Answer {
         Self {
             versions: versions_from_wire(reply.siblings),
             lapsed: Vec::new(),
+            is_off_replica: false,
             context: reply.context,
             clock: clock_from_wire(&reply.clock),
             answered: nodes(&reply.answered),
@@ -505,6 +508,7 @@ mod tests {
         let answer = Answer {
             versions: vec![version],
             lapsed: Vec::new(),
+            is_off_replica: false,
             context: Bytes::from_static(b"context"),
             clock,
             answered: vec![NodeId::node(2), NodeId::node(1)],

@@ -1,8 +1,9 @@
 //! The client service: the methods of `Kv`.
 
-use super::RequestGate;
+use super::manual::ValueForm;
 use super::messages::{RequestStream, answer, exhausted};
 use super::sizes::ValueSizeCache;
+use super::{RequestGate, named_by_proxy};
 use h2::RecvStream;
 use prost::Message;
 use std::fmt::Display;
@@ -63,7 +64,15 @@ impl KvService {
             | request::RequestKind::Scan(_)
             | request::RequestKind::Watch(_) => {}
         }
-        match self.reception.ask(request, call.room()).await {
+        let reply = match named_by_proxy(&head.headers) {
+            Some(operation) => self.reception.ask_as(operation, request, call.room()).await,
+            None => {
+                self.reception
+                    .ask(request, ValueForm::Raw, call.room())
+                    .await
+            }
+        };
+        match reply {
             Reply::Got(got) => {
                 let mut got = wire::GetReply::from(got);
                 decode_values(&mut got);

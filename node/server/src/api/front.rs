@@ -1,11 +1,13 @@
 //! Code that the front ends share: accepting connections, and sending requests to the node.
 
+use super::manual::{CallRecord, ValueForm};
 use super::{RequestGate, SHUTTING_DOWN, STOPPED, manual, unavailable};
 use crate::{FrontOptions, Reporter};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::connection::{Connection, Connections};
+use tidemark_core::event::{Operation, VantagePoint};
 use tidemark_core::id::OperationId;
 use tidemark_core::socket::Socket;
 use tidemark_core::time::Timestamp;
@@ -30,30 +32,54 @@ pub(crate) struct FrontEndHandle {
 }
 
 /// A request in flight.
-pub(super) enum PendingReply {
+pub(super) struct PendingReply {
+    source: ReplySource,
+    /// Only if the proxy records the call.
+    record: Option<Box<CallRecord>>,
+}
+
+enum ReplySource {
     Refused(Reply),
     Asked(oneshot::Receiver<Reply>, OwnedRwLockReadGuard<()>),
     Recorded(JoinHandle<Reply>),
 }
 
 impl FrontEndHandle {
-    /// Sends a request without waiting for the reply, so that a connection can have several in progress. Only a request that is
-    /// recorded needs a task of its own.
+    /// Sends a request without waiting for the reply, so that a connection can have several in progress. It has an id only if the proxy
+    /// has given it one.
     pub(super) fn begin(&self, mut request: Request) -> PendingReply {
+        // The proxy replaces the times.
+        let record = (!request.operation.is_none()).then(|| {
+            Box::new(CallRecord::begin(
+                &mut request,
+                self.reporter.id,
+                Duration::ZERO,
+                ValueForm::Plain,
+                &self.limits,
+            ))
+        });
+        PendingReply {
+            source: self.send(request),
+            record,
+        }
+    }
+
+    /// Only a request that the node records needs a task of its own.
+    fn send(&self, mut request: Request) -> ReplySource {
         let reception = &self.reception;
-        if reception.by_hand.is_heard() {
+        if request.operation.is_none() && reception.by_hand.is_heard() {
             let reception = reception.clone();
-            return PendingReply::Recorded(tokio::spawn(async move {
-                reception.ask(request, None).await
+            return ReplySource::Recorded(tokio::spawn(async move {
+                reception.ask(request, ValueForm::Plain, None).await
             }));
         }
         let Ok(inside) = Arc::clone(&reception.gate).try_read_owned() else {
-            return PendingReply::Refused(unavailable(SHUTTING_DOWN));
+            return ReplySource::Refused(unavailable(SHUTTING_DOWN));
         };
         manual::unmark(&mut request);
         match reception.inbox.ask(request) {
-            Ok(reply) => PendingReply::Asked(reply, inside),
-            Err(refusal) => PendingReply::Refused(Reply::Refused(refusal)),
+            Ok(reply) => ReplySource::Asked(reply, inside),
+            Err(refusal) => ReplySource::Refused(Reply::Refused(refusal)),
         }
     }
 
@@ -94,17 +120,25 @@ impl FrontEndHandle {
 }
 
 impl PendingReply {
-    pub(super) async fn reply(self) -> Reply {
-        let reply = match self {
-            Self::Refused(reply) => Some(reply),
-            Self::Asked(reply, _inside) => reply.await.ok(),
-            Self::Recorded(task) => task.await.ok(),
+    /// Returns the reply, and the record that the proxy needs if it records the call.
+    pub(super) async fn reply(self) -> (Reply, Option<Operation>) {
+        let reply = match self.source {
+            ReplySource::Refused(reply) => Some(reply),
+            ReplySource::Asked(reply, _inside) => reply.await.ok(),
+            ReplySource::Recorded(task) => task.await.ok(),
         };
-        reply.unwrap_or_else(|| unavailable(STOPPED))
+        let mut reply = reply.unwrap_or_else(|| unavailable(STOPPED));
+        let operation = self.record.map(|mut record| {
+            record.on_reply(&reply);
+            let operation = record.end(Duration::ZERO, VantagePoint::Node);
+            manual::mark_reply(&mut reply, operation.id);
+            operation
+        });
+        (reply, operation)
     }
 }
 
-/// Builds a request with the cluster's timeout. The node assigns its operation id.
+/// Builds a request with the cluster's timeout, and without an operation id.
 pub(super) fn request(key: Bytes, call: RequestKind) -> Request {
     Request {
         operation: OperationId::NONE,

@@ -12,43 +12,54 @@ pub(super) mod peer;
 pub(super) mod redis;
 pub(super) mod rest;
 mod sizes;
+mod tap;
+
+pub use manual::{ProxyRecorder, RecorderSettings};
 
 use super::Reporter;
 use super::driver::Inbox;
-use manual::ManualRecorder;
+use manual::{NodeRecorder, ValueForm};
 use std::sync::Arc;
 use tidemark_core::connection::CallPermit;
+use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
+use tidemark_core::tap::OPERATION_HEADER;
 use tidemark_core::wire::RollReply;
+use tidemark_replica::limits::Limits;
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_replica::request::{Refusal, Reply, Request, StatusCode};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockWriteGuard, RwLock, oneshot};
+use tonic::codegen::http::HeaderMap;
 
 /// Admits client requests until it is closed.
 #[derive(Clone)]
 pub(super) struct RequestGate {
     inbox: Inbox,
-    by_hand: Arc<ManualRecorder>,
+    by_hand: Arc<NodeRecorder>,
     /// Requests in flight hold read locks. A pending write lock keeps new requests out.
     gate: Arc<RwLock<()>>,
 }
 
 impl RequestGate {
-    pub(super) fn new(inbox: Inbox, reporter: Reporter, life: u32) -> Self {
+    pub(super) fn new(
+        inbox: Inbox,
+        reporter: Reporter,
+        life: u32,
+        reserved: u32,
+        limits: Limits,
+    ) -> Self {
         Self {
             inbox,
-            by_hand: Arc::new(ManualRecorder::new(reporter, life)),
+            by_hand: Arc::new(NodeRecorder::new(reporter, life, reserved, limits)),
             gate: Arc::default(),
         }
     }
 
     /// Sends a request to the node and waits for the reply. A request without an operation id is a manual one: if events are being
     /// recorded, it gets its id and is recorded here.
-    async fn ask(&self, mut request: Request, room: Option<CallPermit>) -> Reply {
-        if !request.operation.is_none()
-            || matches!(request.method(), Method::Changes | Method::Scan)
-        {
+    async fn ask(&self, mut request: Request, form: ValueForm, room: Option<CallPermit>) -> Reply {
+        if !is_manual(&request) {
             return self.pass(request, room).await;
         }
         if !self.by_hand.is_heard() {
@@ -58,12 +69,26 @@ impl RequestGate {
         let reception = self.clone();
         // A separate task, so that the outcome is recorded even if the caller cancels.
         let asked = tokio::spawn(async move {
-            let operation = reception.by_hand.begin(&mut request).await;
+            let record = reception.by_hand.begin(&mut request, form).await;
             let mut reply = reception.pass(request, room).await;
-            reception.by_hand.end(operation, &mut reply).await;
+            reception.by_hand.end(record, &mut reply).await;
             reply
         });
         asked.await.unwrap_or_else(|_| unavailable(STOPPED))
+    }
+
+    /// Like `ask`, for a manual call that the proxy records as this operation.
+    async fn ask_as(
+        &self,
+        operation: OperationId,
+        mut request: Request,
+        room: Option<CallPermit>,
+    ) -> Reply {
+        request.operation = operation;
+        manual::unmark(&mut request);
+        let mut reply = self.pass(request, room).await;
+        manual::mark_reply(&mut reply, operation);
+        reply
     }
 
     async fn pass(&self, request: Request, room: Option<CallPermit>) -> Reply {
@@ -120,6 +145,17 @@ impl Drop for PendingCall {
             });
         }
     }
+}
+
+/// Whether the testbed has to name and record a request.
+fn is_manual(request: &Request) -> bool {
+    request.operation.is_none() && !matches!(request.method(), Method::Changes | Method::Scan)
+}
+
+/// The id of a call that the proxy records.
+fn named_by_proxy(headers: &HeaderMap) -> Option<OperationId> {
+    let bits = headers.get(OPERATION_HEADER)?.to_str().ok()?.parse().ok()?;
+    Some(OperationId::from_bits(bits)).filter(|id| id.is_known() && !id.is_none())
 }
 
 fn unavailable(message: &'static str) -> Reply {

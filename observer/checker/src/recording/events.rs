@@ -183,6 +183,7 @@ fn returned(
         value_bytes: 0,
         attempts: 1,
         count: None,
+        manual: None,
     }
 }
 

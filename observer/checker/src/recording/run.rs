@@ -250,9 +250,12 @@ impl ProcessAssigner {
 }
 
 pub(super) fn finished(line: u64, operation: &Operation) -> RecordedOperation {
-    let Operation {
-        id, kind, outcome, ..
-    } = *operation;
+    let Operation { id, kind, .. } = *operation;
+    // Checkers ignore a failed read, and this one says as little about the key.
+    let outcome = match operation.status == Operation::NOT_A_REPLICA {
+        true => Outcome::Failed,
+        false => operation.outcome,
+    };
     let name = id.to_string().into();
     RecordedOperation {
         line,

@@ -98,6 +98,11 @@ impl Reporter {
         self.send(event, None);
     }
 
+    /// Like [`Reporter::report`], but sends the event at once.
+    pub fn report_now(&self, event: Event) {
+        self.send(event, Some(oneshot::channel().0));
+    }
+
     /// Sends an event at once and waits until it is on disk, where it outlives this process. Returns false if it was dropped.
     pub async fn settle(&self, event: Event) -> bool {
         let (receipt, settled) = oneshot::channel();

@@ -35,6 +35,17 @@ impl MessageFate {
         }
     }
 
+    /// Like `of`, but blames a lost message on the rule that lost it, which is the last one that touched it.
+    pub(super) fn of_last_rule(record: &MessageRecord, faults: &[FaultSpan]) -> Self {
+        let mut fate = Self::of(record, faults);
+        if fate.is_lost() {
+            let last = record.rules.rsplit('+').next();
+            let fault = faults.iter().position(|fault| Some(&*fault.name) == last);
+            fate.fault = fault.map(|index| index as u32);
+        }
+        fate
+    }
+
     /// Whether the message had not arrived by this time.
     pub(super) fn is_missing(&self, at: Duration) -> bool {
         self.arrives.is_none_or(|arrives| arrives.time() > at)

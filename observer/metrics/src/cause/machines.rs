@@ -59,6 +59,22 @@ impl Evidence {
         states.rfind(|(since, _)| *since <= at).copied()
     }
 
+    /// Blames what kept a machine down or paused at some time in a period.
+    pub(super) fn stopped(
+        &self,
+        node: NodeId,
+        (from, until): (Duration, Duration),
+    ) -> Option<Attribution> {
+        let changes = self.machines.get(&node)?.iter().rev().copied();
+        let within = changes
+            .take_while(|(at, _)| *at > from)
+            .filter(|(at, _)| *at <= until);
+        let mut states = self.state(node, from).into_iter().chain(within);
+        let (at, change) =
+            states.find(|(_, change)| change.is_death() || *change == MachineChange::Paused)?;
+        Some(self.machine(Cause::Down, node, at, change))
+    }
+
     /// Blames a machine change, and the fault that caused it if there is one.
     pub(super) fn machine(
         &self,

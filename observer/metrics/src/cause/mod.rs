@@ -10,6 +10,8 @@
 
 mod custom;
 mod evidence;
+mod failure;
+mod failure_evidence;
 mod fate;
 mod log;
 mod machines;
@@ -18,6 +20,8 @@ mod stream;
 mod write;
 
 pub use evidence::Evidence;
+pub use failure::{FailureCause, FailureReason};
+pub use failure_evidence::FailureEvidence;
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::event::StoreEvent;

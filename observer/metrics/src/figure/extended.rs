@@ -3,7 +3,7 @@
 //! An `N` in a name or a label stands for a number.
 
 use super::{Aggregation, ComparisonStyle, FigureDefinition, Unit, asked, visible};
-use crate::cause::{Cause, RepairMechanism};
+use crate::cause::{Cause, FailureCause, FailureReason, RepairMechanism};
 use tidemark_core::registry::former_name;
 use tidemark_history::VariantName;
 
@@ -126,6 +126,18 @@ pub fn singles() -> Vec<FigureDefinition<'static>> {
             SHARE,
         );
     }
+    for cause in FailureCause::ALL {
+        add(
+            cause.figure(),
+            format!("failures by cause: {}", cause.words()),
+            COUNT,
+        );
+    }
+    add(
+        FailureReason::LIKELY.to_owned(),
+        "failures whose cause is only likely".to_owned(),
+        COUNT,
+    );
     for cure in RepairMechanism::ALL {
         let name = format!("cure_{}", VariantName(&cure)).replace('-', "_");
         add(

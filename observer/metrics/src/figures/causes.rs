@@ -1,6 +1,6 @@
-//! Why reads were stale, and what brought the missing writes to the replica.
+//! Why reads were stale, and what brought the missing writes to the replica. Also why operations failed.
 
-use crate::cause::{Cause, RepairMechanism};
+use crate::cause::{Cause, FailureReason, RepairMechanism};
 use serde::{Deserialize, Serialize};
 use tidemark_core::id::OperationId;
 
@@ -41,6 +41,18 @@ pub struct CureRow {
     pub cure: RepairMechanism,
     /// Number of reads.
     pub reads: u64,
+}
+
+/// The operations that did not succeed for one reason.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FailureRow {
+    /// The reason.
+    #[serde(flatten)]
+    pub reason: FailureReason,
+    /// Number of operations.
+    pub operations: u64,
+    /// The first of them, at most five.
+    pub examples: Vec<OperationId>,
 }
 
 impl Causes {

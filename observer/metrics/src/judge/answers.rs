@@ -30,6 +30,8 @@ pub(super) struct RecentAnswers {
     missing: FastMap<NodeId, u64>,
     /// Whether any client's operation may be in a gap.
     clients_missing: bool,
+    /// Whether any operation by hand may be in a gap.
+    nodes_missing: bool,
 }
 
 impl RecentAnswers {
@@ -41,6 +43,7 @@ impl RecentAnswers {
             forgotten: FastMap::default(),
             missing: FastMap::default(),
             clients_missing: false,
+            nodes_missing: false,
         }
     }
 
@@ -54,12 +57,18 @@ impl RecentAnswers {
         self.clients_missing = true;
     }
 
+    pub(super) fn miss_nodes(&mut self) {
+        self.nodes_missing = true;
+    }
+
     /// Whether this operation may have existed, but is in a gap.
     pub(super) fn may_be_missing(&self, id: OperationId) -> bool {
         let missing = self.missing.get(&id.issuer());
         let is_missing = match id.issuer().role() {
             Role::Client => self.clients_missing,
-            Role::Node | Role::Gateway => missing.is_some_and(|last| id.sequence() <= *last),
+            Role::Node | Role::Gateway => {
+                self.nodes_missing || missing.is_some_and(|last| id.sequence() <= *last)
+            }
         };
         is_missing && self.get(id).is_none()
     }

@@ -22,6 +22,11 @@ impl StalenessJudge {
                 self.answers.miss_clients();
                 self.excuse();
             }
+            // The proxy reports the calls that are made by hand.
+            Err(_) if is_missing && self.is_by_hand && gap.source.starts_with(PROXY) => {
+                self.answers.miss_nodes();
+                self.excuse();
+            }
             Err(_) => {}
         }
     }
@@ -37,5 +42,7 @@ impl StalenessJudge {
 
 /// Whether a source that is not a node, or a file, reports client operations.
 fn tells_of_operations(source: &str) -> bool {
-    !source.starts_with("netfuzz") && !FILES[2..].contains(&source)
+    !source.starts_with(PROXY) && !FILES[2..].contains(&source)
 }
+
+const PROXY: &str = "netfuzz";

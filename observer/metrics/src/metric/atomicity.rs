@@ -80,7 +80,7 @@ impl Atomicity {
         };
         let [start, end] = [operation.invoked, operation.returned].map(nanoseconds);
         match (operation.kind, operation.outcome, &*operation.versions) {
-            (OperationKind::Get, Outcome::Failed | Outcome::Unknown, _) => {}
+            (OperationKind::Get, ..) if !operation.is_replica_read() => {}
             (OperationKind::Get, Outcome::Ok, []) => stream.read_nothing(start, end),
             (OperationKind::Get, Outcome::Ok, [version]) => {
                 let value = version.bits();
@@ -90,7 +90,7 @@ impl Atomicity {
                     self.late += 1;
                 }
             }
-            (OperationKind::Get, Outcome::Ok, _) => self.keys[index] = Some(KeyScorer::Siblings),
+            (OperationKind::Get, ..) => self.keys[index] = Some(KeyScorer::Siblings),
             (OperationKind::Put | OperationKind::Delete, Outcome::Failed, _) => {
                 stream.fail(operation.id.bits())
             }

@@ -62,7 +62,7 @@ impl Metric for LostIncrements {
         };
         let key = self.keys.entry(operation.key.clone()).or_default();
         match (operation.kind, operation.outcome) {
-            (OperationKind::Get, Outcome::Ok) => {
+            (OperationKind::Get, _) if operation.is_replica_read() => {
                 key.read = key.read.max(Some((operation.invoked, count)));
                 let due = key.later.partition_point(|at| *at < operation.invoked);
                 key.later.drain(..due);

@@ -16,6 +16,7 @@ pub(crate) mod divergence;
 pub mod effect_before_cause;
 pub(crate) mod exposure;
 mod failed_seen;
+pub(crate) mod failures;
 mod false_concurrency;
 mod false_not_found;
 pub(crate) mod freshness;
@@ -62,7 +63,7 @@ use crate::phases::{Phase, PhaseAndBlock, Phases};
 use crate::replica_contents::{FinalReads, ReplicaContents};
 use crate::site::Sites;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, FaultSpan, Operation, OperationKind, Outcome};
+use tidemark_core::event::{DetailLevel, Event, FaultSpan, Operation};
 use tidemark_stats::lookup::grown;
 
 /// A fold over the events of a run. It can report figures at any time.
@@ -294,9 +295,8 @@ impl<'a> ObservedEvent<'a> {
     }
 
     pub(crate) fn answered_read(&self) -> Option<(&'a Operation, PhaseAndBlock)> {
-        self.load().filter(|(operation, _)| {
-            operation.kind == OperationKind::Get && operation.outcome == Outcome::Ok
-        })
+        self.load()
+            .filter(|(operation, _)| operation.is_replica_read())
     }
 }
 

@@ -59,15 +59,16 @@ pub(super) fn of(reads: &Lifecycle, run: &RunContext<'_>) -> Option<(Vec<LossEpi
         }
         let [invoked, found, missing] = [Some(begun), found, missing]
             .map(|at| at.map(|at| nanoseconds(at).to_string()).unwrap_or_default());
-        let (key, names) = (Key(key).to_string(), faults.join(" + "));
+        let names = faults.join(" + ");
         write([
             &id.to_string(),
-            &key,
+            &Key(key).cell(),
             &invoked,
             &found,
             &missing,
             &literal::cell(&names),
         ]);
+        let key = Key(key).to_string();
         let episode = episodes.entry(names).or_insert_with(|| LossEpisode {
             faults,
             writes: 0,

@@ -80,7 +80,7 @@ impl Metric for StaleReads {
             let fault = row.blame.as_ref().and_then(|blame| blame.fault.as_deref());
             write([
                 &row.read.to_string(),
-                &Key(&row.key).to_string(),
+                &Key(&row.key).cell(),
                 &nanoseconds(row.invoked).to_string(),
                 &literal::cell(phase.unwrap_or_default()),
                 &nanoseconds(t).to_string(),

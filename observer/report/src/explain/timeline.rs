@@ -12,7 +12,7 @@ use tidemark_core::event::{
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
-use tidemark_history::{Key, VariantName};
+use tidemark_history::{Key, Values, VariantName};
 
 /// Second pass over the events: collects the lines of the story.
 pub(super) struct TimelineBuilder<'a> {
@@ -20,6 +20,8 @@ pub(super) struct TimelineBuilder<'a> {
     lines: Vec<TimelineLine>,
     /// Messages that were sent, with their lines. The fate of a message is added to its line later.
     messages: InFlightMessages,
+    /// The requests of the operation's client. A response has the number of its request.
+    calls: Vec<(NodeId, NodeId, &'static str, u64)>,
     /// The nodes that the operation's coordinator asked and that have not answered.
     silent: BTreeSet<NodeId>,
     /// What each node holds of the key.
@@ -65,6 +67,7 @@ impl<'a> TimelineBuilder<'a> {
             subject,
             lines: Vec::new(),
             messages: InFlightMessages::default(),
+            calls: Vec::new(),
             silent: BTreeSet::new(),
             held: BTreeMap::new(),
             last_received: LastReceived::default(),
@@ -120,7 +123,8 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     fn concerns(&self, node: NodeId) -> bool {
-        self.subject.operation.answered.contains(&node)
+        let operation = &self.subject.operation;
+        operation.answered.contains(&node) || !operation.is_served() && operation.asked == node
     }
 
     fn say(
@@ -174,6 +178,9 @@ impl<'a> TimelineBuilder<'a> {
                     None => OperationStage::Sent,
                 };
                 let is_own = *operation == self.subject.operation.id;
+                if is_own && step == OperationStage::SentByClient {
+                    self.calls.push((*from, *to, method.name(), *k));
+                }
                 if is_own
                     && step == OperationStage::Sent
                     && matches!(method, Method::Fetch | Method::Store)
@@ -282,13 +289,43 @@ impl<'a> TimelineBuilder<'a> {
             (Outcome::Failed, _) => format!("fails: {status}"),
             (Outcome::Unknown, _) => format!("ends with an unknown outcome: {status}"),
         };
-        let what = format!("{id}  {} {what}", VariantName(kind));
+        let value = match operation.values() {
+            [] => String::new(),
+            values => format!(" ({})", Values(values).quoted()),
+        };
+        let what = format!("{id}  {} {what}{value}", VariantName(kind));
         self.say(operation.returned, (Some(*id), OperationStage::Ended), what);
+    }
+
+    /// Adds a line for a response to the client that was lost or that a fault touched, and returns its place.
+    fn reply(&mut self, record: &MessageRecord) -> Option<usize> {
+        let MessageRecord {
+            from,
+            to,
+            method,
+            k,
+            ..
+        } = record;
+        let is_own = record.direction == Direction::Response
+            && self.calls.contains(&(*from, *to, method, *k));
+        (is_own && (record.faulty || record.verdict != Fate::Delivered)).then(|| {
+            let id = self.subject.operation.id;
+            self.say(
+                record.at,
+                (Some(id), OperationStage::AnswerReceived),
+                format!("{id}  {to} → {from}  the reply"),
+            );
+            self.lines.len() - 1
+        })
     }
 
     /// Adds the fate of a message to its line.
     fn pass(&mut self, message_record: &MessageRecord) {
-        let Some(index) = self.messages.pass(message_record) else {
+        let Some(index) = self
+            .messages
+            .pass(message_record)
+            .or_else(|| self.reply(message_record))
+        else {
             return;
         };
         let took = |time: Option<Duration>| {

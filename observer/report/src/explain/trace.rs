@@ -483,6 +483,7 @@ pub(crate) mod made {
             value_bytes: 0,
             attempts: 1,
             count: None,
+            manual: None,
         }
     }
 

@@ -24,6 +24,7 @@ pub use sweep::{sweep_markdown, sweep_page};
 pub(crate) use overlay::text as overlay_text;
 
 use crate::explain::StaleReadTrace;
+use crate::failures;
 use crate::plot::Plot;
 use crate::replicas::MeasuredServers;
 use crate::timeline::Timeline;
@@ -77,6 +78,7 @@ pub fn page(
             causes::section(figures, scenes, manifest),
         ),
         ("Availability", section::service(figures, plots)),
+        ("Causes of failures", failures::section(figures, manifest)),
         ("Nodes", nodes::section(figures)),
         ("Latency", section::latency(figures, plots)),
         ("Sites", sites::section(figures)),

@@ -94,6 +94,7 @@ pub fn sweep_page(
         header {
             h1 { (facts.plan) }
             p.muted { (opening(figures, manifest, preface)) }
+            @if !preface.conditions.is_empty() { p.muted { (preface.conditions.join(" ")) } }
         }
         section.verdict.answer {
             @if !facts.question.is_empty() { p.question { (facts.question) } }
@@ -120,6 +121,12 @@ pub fn sweep_markdown(
     let facts = &figures.facts;
     let mut text = format!("# {}\n\n", markdown(&facts.plan));
     text += &format!("{}\n", markdown(&opening(figures, manifest, preface)));
+    text.extend(
+        preface
+            .conditions
+            .iter()
+            .map(|it| format!("\n{}\n", markdown(it))),
+    );
     if !facts.question.is_empty() {
         text += &format!("\n**{}**\n", markdown(facts.question.trim()));
     }

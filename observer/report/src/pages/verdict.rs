@@ -2,7 +2,7 @@
 
 use super::{members, nodes};
 use crate::claims::of_figures;
-use crate::losses;
+use crate::{failures, losses};
 use std::cmp::Reverse;
 use tidemark_core::event::EventGap;
 use tidemark_history::ClockFigures;
@@ -51,7 +51,9 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
         Some(phase) => sentences.extend(during(phase, before)),
         None => sentences.extend(overall(&figures.whole)),
     }
+    sentences.extend(failures::timed_by_nodes(figures));
     sentences.extend(figures.causes.known().and_then(causes));
+    sentences.extend(failures::of_run(figures));
     sentences.extend(after(figures));
     let kept = figures.repairs.known().map(|repairs| repairs.hints);
     let kept = kept.filter(|kept| *kept != HintCounts::default());

@@ -112,7 +112,10 @@ impl SummarySections {
             figures.facts.plan,
             preface.facts(figures, manifest)
         );
-        let texts = [&preface.setup, &figures.facts.question].into_iter();
+        let texts = [&preface.setup]
+            .into_iter()
+            .chain(&preface.conditions)
+            .chain([&figures.facts.question]);
         let texts = texts
             .filter(|it| !it.is_empty())
             .flat_map(|it| wrapped(it, 2));

@@ -41,7 +41,7 @@ impl RunningTimeline {
         if !operation.purpose.is_measured() || self.timeline.is_cut || self.is_full() {
             return;
         }
-        self.timeline.add(operation.invoked, operation, is_stale);
+        self.timeline.count(operation.invoked, operation, is_stale);
         self.stale += usize::from(is_stale);
         self.timeline.is_cut = self.stale >= MOST_KEPT;
         let number = self.keys.len();

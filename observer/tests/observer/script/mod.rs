@@ -197,6 +197,7 @@ impl Script {
             value_bytes: 0,
             attempts: 1,
             count: None,
+            manual: None,
         };
         let mut part = "";
         for word in rest {

@@ -8,7 +8,9 @@ use crate::context::Context;
 use crate::hash_ordered_map::place;
 use crate::replication::answer::known_here;
 use crate::replication::{admission, requester};
-use crate::request::{CallId, Refusal, Reply, Request, RequestKind, StatusCode, SupportedOptions};
+use crate::request::{
+    Answer, CallId, Refusal, Reply, Request, RequestKind, StatusCode, SupportedOptions,
+};
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
@@ -26,6 +28,12 @@ impl LogReplication {
         if request.call == RequestKind::Probe {
             let known = (request.options.check(&request.call, self.takes()))
                 .and_then(|()| known_here(context, &request.key, operation));
+            let (_, partition) = self.shared.directory.find(place(&request.key));
+            let is_off_replica = !is_host(&partition.shape, context.id);
+            let known = known.map(|known| Answer {
+                is_off_replica,
+                ..known
+            });
             return context.reply(call_id, known.map_or_else(Reply::Refused, Reply::Got));
         }
         let floor = match self.admit(context, &request, self.relay.len()) {

@@ -47,6 +47,15 @@ pub(super) enum Action {
 }
 
 impl Action {
+    /// Its requests for single keys, as far as they are known before it runs.
+    pub(super) fn steps(&mut self) -> &mut [StoreRequest] {
+        match self {
+            Self::One(step) => std::slice::from_mut(step),
+            Self::Each(steps, _) => steps,
+            Self::Scan(_) | Self::Session(_) | Self::Reply(_) => &mut [],
+        }
+    }
+
     /// The time to live that it gives a key, if any.
     pub(super) fn lifetime(&self) -> Option<Duration> {
         let Self::One(step) = self else { return None };

@@ -130,7 +130,7 @@ async fn page(front: &FrontEndHandle, cursor: u64, limit: u32) -> Result<(Vec<By
         quorum: None,
     };
     let pending = front.begin(request(Bytes::new(), RequestKind::Scan(scan)));
-    let scanned = match pending.reply().await {
+    let scanned = match pending.reply().await.0 {
         Reply::Scanned(scanned) => scanned,
         other => return Err(unexpected(other)),
     };

@@ -9,6 +9,9 @@ mod pattern;
 mod pipeline;
 mod session;
 mod strings;
+mod tap;
+
+pub(super) use tap::RedisCodec;
 
 use super::front::FrontEndHandle;
 use action::{Action, Command};
@@ -23,7 +26,9 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tidemark_core::connection::{Connection, MessagePermit};
+use tidemark_core::id::OperationId;
 use tidemark_core::socket::Socket;
+use tidemark_replica::limits::Limits;
 use tokio::io::{AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -32,18 +37,17 @@ pub(crate) async fn serve(front: Arc<FrontEndHandle>, listener: TcpListener) {
     let port = listener.local_addr().map_or(0, |address| address.port());
     let totals = Arc::new(ServerStats::new(port, front.reporter.clock.elapsed()));
     let converse = |socket, connection| {
-        let limits = &front.limits;
-        // With headroom, so that the node itself can refuse a value that is too long and say by how much.
-        let most = 2 * (limits.value_bytes as usize + limits.key_bytes as usize) + MANY_WORDS;
         let conversation = ClientConnection {
             socket,
             connection,
-            parser: Parser::new(most),
+            parser: parser(&front.limits),
             pipeline: Pipeline::new(Arc::clone(&front)),
             session: Session::new(Arc::clone(&totals)),
             front: Arc::clone(&front),
             output: BytesMut::new(),
             owed: None,
+            announced: None,
+            is_tapped: false,
         };
         // An error means that the client has gone, or has exceeded its limits.
         async move { drop(conversation.run().await) }
@@ -62,6 +66,10 @@ struct ClientConnection {
     output: BytesMut,
     /// The room that the buffers take, as of the last count.
     owed: Option<MessagePermit>,
+    /// The ids that the proxy has given the operations of the next command.
+    announced: Option<Vec<OperationId>>,
+    /// Whether the proxy records the calls of this connection.
+    is_tapped: bool,
 }
 
 impl ClientConnection {
@@ -109,8 +117,15 @@ impl ClientConnection {
     /// Runs every complete command of the input.
     async fn answer(&mut self) -> io::Result<()> {
         while !self.session.has_quit {
-            let action = match self.parser.next() {
+            let mut action = match self.parser.next() {
                 Ok(None) => break,
+                Ok(Some(words))
+                    if self.announced.is_none()
+                        && let Some(ids) = tap::announced(words) =>
+                {
+                    (self.announced, self.is_tapped) = (Some(ids), true);
+                    continue;
+                }
                 Ok(Some(words)) => {
                     (self.session.intercept(words)).unwrap_or_else(|| parse(words, &self.front))
                 }
@@ -119,6 +134,11 @@ impl ClientConnection {
                     Err(error)
                 }
             };
+            if let (Some(ids), Ok(action)) = (self.announced.take(), &mut action) {
+                for (step, id) in action.steps().iter_mut().zip(ids) {
+                    step.request.operation = id;
+                }
+            }
             self.session.count();
             self.execute(action).await?;
         }
@@ -165,9 +185,17 @@ impl ClientConnection {
         {
             return Err(ErrorKind::OutOfMemory.into());
         }
+        let start = self.output.len();
         match fits(frame.bytes(), &self.front) {
             Ok(()) => frame.write(self.session.version, &mut self.output),
             Err(error) => Frame::Error(error).write(self.session.version, &mut self.output),
+        }
+        if self.is_tapped {
+            tap::insert_records(
+                &std::mem::take(&mut self.pipeline.records),
+                start,
+                &mut self.output,
+            );
         }
         if self.output.len() > AT_ONCE {
             self.owe()?;
@@ -188,7 +216,21 @@ fn commands() -> impl Iterator<Item = &'static Command> {
     families.into_iter().flatten()
 }
 
+fn parser(limits: &Limits) -> Parser {
+    // With headroom, so that the node itself can refuse a value that is too long and say by how much.
+    Parser::new(2 * (limits.value_bytes as usize + limits.key_bytes as usize) + MANY_WORDS)
+}
+
 fn parse(words: CommandArguments<'_>, front: &FrontEndHandle) -> Result<Action, Error> {
+    let action = action(words)?;
+    if let Some(time) = action.lifetime() {
+        strings::check_end(words, time, front.wall())?;
+    }
+    Ok(action)
+}
+
+/// What a command asks for, whatever the node's state.
+fn action(words: CommandArguments<'_>) -> Result<Action, Error> {
     let Some(command) = commands().find(|command| words.is(0, command.name)) else {
         let arguments = (1..words.len()).take(3);
         let arguments: String = arguments
@@ -203,11 +245,7 @@ fn parse(words: CommandArguments<'_>, front: &FrontEndHandle) -> Result<Action, 
     if words.len() < least || command.arity > 0 && words.len() > least {
         return Err(Error::arity(command.name));
     }
-    let action = (command.parse)(words)?;
-    if let Some(time) = action.lifetime() {
-        strings::check_end(words, time, front.wall())?;
-    }
-    Ok(action)
+    (command.parse)(words)
 }
 
 /// The usual size of a connection's buffers, in bytes.

@@ -90,6 +90,11 @@ impl Parser {
         Ok(Some(CommandArguments { input, words }))
     }
 
+    /// How many bytes of the input follow the command that was just returned.
+    pub(super) fn unread(&self) -> usize {
+        self.input.len() - self.read
+    }
+
     /// The memory in bytes that an unfinished command takes.
     pub(super) fn unfinished(&self) -> usize {
         self.input.len() + size_of_val(&self.words[..])

@@ -6,12 +6,15 @@ use super::frame::{Error, Frame};
 use crate::api::front::{FrontEndHandle, PendingReply};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use tidemark_core::event::Operation;
 use xxhash_rust::xxh3::xxh3_64;
 
 pub(super) struct Pipeline {
     front: Arc<FrontEndHandle>,
     /// The oldest comes first.
     running: VecDeque<PendingCommand>,
+    /// The records for the proxy of the requests that have ended since the last reply.
+    pub(super) records: Vec<Operation>,
 }
 
 struct PendingCommand {
@@ -24,7 +27,11 @@ struct PendingCommand {
 impl Pipeline {
     pub(super) fn new(front: Arc<FrontEndHandle>) -> Self {
         let running = VecDeque::new();
-        Self { front, running }
+        Self {
+            front,
+            running,
+            records: Vec::new(),
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -52,7 +59,9 @@ impl Pipeline {
     /// Waits for the oldest request, and returns its reply.
     pub(super) async fn next(&mut self) -> Option<Frame> {
         let PendingCommand { pending, shape, .. } = self.running.pop_front()?;
-        Some(shape.frame(pending.reply().await, &self.front))
+        let (reply, record) = pending.reply().await;
+        self.records.extend(record);
+        Some(shape.frame(reply, &self.front))
     }
 
     /// Runs the steps of one command in an empty pipeline, and returns their replies. It begins no more steps after an error.

@@ -1,13 +1,18 @@
 //! The REST front end: POST, GET and DELETE on `/d/{key}`, as `openapi.json` describes them.
 
+mod tap;
+
+pub(super) use tap::RestCodec;
+
 use super::front::{FrontEndHandle, refusal, request};
-use super::key;
+use super::manual::encode_records;
+use super::{key, named_by_proxy};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
-use hyper::header::{ALLOW, CONTENT_TYPE, HeaderMap, HeaderValue};
+use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
@@ -84,7 +89,10 @@ async fn answer(
             quorum,
             ..Default::default()
         };
-        Ok((needs, context(&head.headers)?))
+        Ok((
+            needs,
+            context(head.headers.get(CONTEXT).map(HeaderValue::as_bytes))?,
+        ))
     };
     let call = match head.method {
         Method::GET => {
@@ -111,19 +119,24 @@ async fn answer(
         }
         other => return Ok(not_allowed(&other, "GET, POST, DELETE")),
     };
-    let key = unescaped(key, front.limits.key_bytes)?;
-    match front.begin(request(key, call)).reply().await {
-        Reply::Got(answer) => Ok(with_context(found(front, &answer), &answer)),
-        Reply::Written(answer) => Ok(written(&answer)),
-        Reply::Updated(updated) => Ok(written(&updated.answer)),
+    let mut request = request(unescaped(key, front.limits.key_bytes)?, call);
+    request.operation = named_by_proxy(&head.headers).unwrap_or_default();
+    let (reply, record) = front.begin(request).reply().await;
+    let mut response = match reply {
+        Reply::Got(answer) => with_context(found(front, &answer), &answer),
+        Reply::Written(answer) => written(&answer),
+        Reply::Updated(updated) => written(&updated.answer),
         other => {
             let refusal = refusal(other);
-            Err(HttpError(
-                status(refusal.code),
-                refusal.message.into_owned(),
-            ))
+            HttpError(status(refusal.code), refusal.message.into_owned()).response()
         }
+    };
+    if let Some(record) = record {
+        let record =
+            HeaderValue::try_from(encode_records(&[record])).expect("base64 is valid in a header");
+        response.headers_mut().insert(tap::RECORD_HEADER, record);
     }
+    Ok(response)
 }
 
 /// Without a context, the write replaces all versions of the key.
@@ -187,10 +200,10 @@ fn with_context(mut response: Response<Bytes>, answer: &Answer) -> Response<Byte
     response
 }
 
-fn context(headers: &HeaderMap) -> Result<Option<Bytes>, HttpError> {
-    match headers.get(CONTEXT) {
+fn context(header: Option<&[u8]>) -> Result<Option<Bytes>, HttpError> {
+    match header {
         None => Ok(None),
-        Some(context) if context == NOTHING => Ok(Some(Bytes::new())),
+        Some(context) if context == NOTHING.as_bytes() => Ok(Some(Bytes::new())),
         Some(context) => URL_SAFE_NO_PAD
             .decode(context)
             .map(|context| Some(context.into()))

@@ -1,0 +1,51 @@
+//! Which nodes each client avoids, because it could not reach them.
+//!
+//! It works like a circuit breaker: after a pause, one request tries the node, and the others keep away until that is answered.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_core::id::NodeId;
+use tidemark_plan::client::ClientOptions;
+
+pub(super) struct Failover {
+    pause: Duration,
+    timeout: Duration,
+    /// Until when a client avoids a node.
+    avoided: BTreeMap<(NodeId, NodeId), Duration>,
+}
+
+impl Failover {
+    /// `None` if clients do not fail over.
+    pub(super) fn of(options: &ClientOptions) -> Option<Self> {
+        Some(Self {
+            pause: options.avoids_for()?.0,
+            timeout: options.timeout.0,
+            avoided: BTreeMap::new(),
+        })
+    }
+
+    /// Whether the client sends its next request to this node.
+    pub(super) fn admits(&mut self, now: Duration, client: NodeId, node: NodeId) -> bool {
+        match self.avoided.get_mut(&(client, node)) {
+            None => true,
+            Some(until) if now <= *until => false,
+            Some(until) => {
+                *until = now + self.timeout;
+                true
+            }
+        }
+    }
+
+    /// When the client would try the node again.
+    pub(super) fn avoided_until(&self, client: NodeId, node: NodeId) -> Option<Duration> {
+        self.avoided.get(&(client, node)).copied()
+    }
+
+    pub(super) fn on_answer(&mut self, client: NodeId, node: NodeId) {
+        self.avoided.remove(&(client, node));
+    }
+
+    pub(super) fn on_unreachable(&mut self, now: Duration, client: NodeId, node: NodeId) {
+        self.avoided.insert((client, node), now + self.pause);
+    }
+}

@@ -1,0 +1,215 @@
+//! Records the calls on a connection to a front end, in the fault proxy.
+//!
+//! The proxy reads each command as the node will, and adds the ids of its operations. A reply in Redis or HTTP does not tell which writes
+//! and replicas it comes from, so the node adds its own records. The proxy removes them, and gives them the client's times.
+
+use super::proxy::{OpenCall, ProxyRecorder};
+use super::record::{CallRecord, ValueForm};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use prost::Message as _;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use tidemark_core::event::{Direction, Operation};
+use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::tap::ConnectionTap;
+use tidemark_core::wire::SeenOperation;
+use tidemark_replica::request::Request;
+use tonic::Code;
+
+/// The framing of a front end's protocol. Each command has one reply, and they come in order.
+pub(in crate::api) trait FrontCodec: Send {
+    /// Takes the client's next bytes, begins the commands in them, and appends what the node gets.
+    fn on_request(&mut self, bytes: &[u8], commands: &mut OpenCommands, out: &mut Vec<u8>);
+
+    /// Reads the head at the start of a reply, and appends what the client gets of it. `None` if it is incomplete.
+    fn reply_head(&mut self, reply: &[u8], out: &mut Vec<u8>) -> Option<ReplyHead>;
+}
+
+pub(in crate::api) struct ReplyHead {
+    pub(in crate::api) head_bytes: usize,
+    pub(in crate::api) body_bytes: usize,
+    /// The node's [records](encode_records), and the status of operations that it has not begun. `None` if the reply ends no command.
+    pub(in crate::api) result: Option<(Vec<u8>, Code)>,
+}
+
+impl ReplyHead {
+    /// The rest of the connection passes as it is.
+    pub(in crate::api) const OPAQUE: Self = Self {
+        head_bytes: 0,
+        body_bytes: usize::MAX,
+        result: None,
+    };
+}
+
+/// The commands that the node has not answered, oldest first, each with its operations.
+pub(in crate::api) struct OpenCommands {
+    recorder: Arc<ProxyRecorder>,
+    node: NodeId,
+    calls: VecDeque<Vec<OpenCall>>,
+}
+
+impl OpenCommands {
+    /// Begins a command, and returns the ids of its operations.
+    pub(in crate::api) fn begin(
+        &mut self,
+        requests: impl IntoIterator<Item = Request>,
+    ) -> Vec<OperationId> {
+        let begin = |request| self.recorder.begin(self.node, request, ValueForm::Plain);
+        let calls: Vec<_> = requests.into_iter().map(begin).collect();
+        let ids = calls.iter().map(|call| call.record.operation.id).collect();
+        self.calls.push_back(calls);
+        ids
+    }
+
+    /// The last operation of the newest command.
+    pub(in crate::api) fn last(&mut self) -> Option<&mut CallRecord> {
+        Some(&mut self.calls.back_mut()?.last_mut()?.record)
+    }
+}
+
+pub(in crate::api) struct FrontTap<C> {
+    codec: C,
+    commands: OpenCommands,
+    replies: VecDeque<ReplyInFlight>,
+    /// The incomplete head of a reply.
+    unread: Vec<u8>,
+    /// What is left of the current reply after its head.
+    body_bytes: usize,
+    /// Bytes for the client so far, before and after the faults.
+    forwarded_bytes: usize,
+    delivered_bytes: usize,
+    is_closed: bool,
+}
+
+/// A reply that has not reached the client.
+struct ReplyInFlight {
+    /// The number of bytes for the client up to its end.
+    end: usize,
+    calls: Vec<OpenCall>,
+    result: (Vec<u8>, Code),
+}
+
+impl<C: FrontCodec> FrontTap<C> {
+    pub(in crate::api) fn new(codec: C, recorder: Arc<ProxyRecorder>, node: NodeId) -> Self {
+        Self {
+            codec,
+            commands: OpenCommands {
+                recorder,
+                node,
+                calls: VecDeque::new(),
+            },
+            replies: VecDeque::new(),
+            unread: Vec::new(),
+            body_bytes: 0,
+            forwarded_bytes: 0,
+            delivered_bytes: 0,
+            is_closed: false,
+        }
+    }
+
+    fn on_response(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
+        self.unread.extend(bytes);
+        let mut rest = &self.unread[..];
+        while !rest.is_empty() {
+            if self.body_bytes > 0 {
+                let body;
+                (body, rest) = rest.split_at(self.body_bytes.min(rest.len()));
+                self.body_bytes -= body.len();
+                out.extend(body);
+                continue;
+            }
+            let Some(head) = self.codec.reply_head(rest, out) else {
+                break;
+            };
+            (rest, self.body_bytes) = (&rest[head.head_bytes..], head.body_bytes);
+            if let Some(result) = head.result
+                && let Some(calls) = self.commands.calls.pop_front()
+            {
+                let end = (self.forwarded_bytes + out.len()).saturating_add(head.body_bytes);
+                self.replies.push_back(ReplyInFlight { end, calls, result });
+            }
+        }
+        self.unread = rest.to_vec();
+        self.forwarded_bytes += out.len();
+    }
+}
+
+impl<C: FrontCodec> ConnectionTap for FrontTap<C> {
+    fn rewrite(&mut self, direction: Direction, bytes: &[u8]) -> Vec<u8> {
+        let mut out = Vec::with_capacity(bytes.len());
+        match direction {
+            Direction::Request => self.codec.on_request(bytes, &mut self.commands, &mut out),
+            Direction::Response => self.on_response(bytes, &mut out),
+        }
+        if self.is_closed {
+            self.commands.calls.clear();
+        }
+        out
+    }
+
+    fn on_delivery(&mut self, bytes: usize) {
+        self.delivered_bytes += bytes;
+        while let Some(reply) = self
+            .replies
+            .pop_front_if(|it| it.end <= self.delivered_bytes)
+        {
+            reply.record();
+        }
+    }
+
+    fn on_close(&mut self, direction: Direction) {
+        self.is_closed = true;
+        let answered = self.replies.drain(..).map(|reply| reply.calls);
+        for mut call in answered.chain(self.commands.calls.drain(..)).flatten() {
+            call.record.on_error(match direction {
+                Direction::Request => Code::Cancelled,
+                Direction::Response => Code::Unavailable,
+            });
+        }
+    }
+}
+
+impl ReplyInFlight {
+    fn record(self) {
+        let (records, otherwise) = self.result;
+        let mut records = decode_records(&records).into_iter().peekable();
+        for mut call in self.calls {
+            let Operation {
+                id,
+                intended,
+                invoked,
+                ..
+            } = call.record.operation;
+            match records.next_if(|record| record.id == id) {
+                Some(record) => {
+                    call.record.values = record.values().to_vec();
+                    call.record.operation = Operation {
+                        intended,
+                        invoked,
+                        ..record
+                    };
+                }
+                None => call.record.on_error(otherwise),
+            }
+        }
+    }
+}
+
+/// A node's records of a command's operations, as one word.
+pub(in crate::api) fn encode_records(records: &[Operation]) -> String {
+    let encode = |record| SeenOperation::from(record).encode_length_delimited_to_vec();
+    STANDARD.encode(records.iter().flat_map(encode).collect::<Vec<_>>())
+}
+
+fn decode_records(word: &[u8]) -> Vec<Operation> {
+    let bytes = STANDARD.decode(word).unwrap_or_default();
+    let mut rest = &bytes[..];
+    std::iter::from_fn(|| {
+        SeenOperation::decode_length_delimited(&mut rest)
+            .ok()?
+            .try_into()
+            .ok()
+    })
+    .collect()
+}

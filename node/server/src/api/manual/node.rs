@@ -1,0 +1,81 @@
+//! Records the manual calls that no proxy records.
+//!
+//! The node's times replace the client's. An operation begins after its request arrives and ends before its answer leaves, so the
+//! interval is narrower than the client's, and staleness is judged at the node.
+//!
+//! A node may be killed at any moment, losing its buffered events. A write therefore waits until its start event would survive a crash, and
+//! an answer waits likewise for the return event. The history then includes everything that a client or another node has seen. If the
+//! observer is unavailable, operations wait for [`PATIENCE`] and then continue.
+
+use super::context_mark::mark_reply;
+use super::record::{CallRecord, ValueForm};
+use crate::Reporter;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+use tidemark_core::event::{Event, VantagePoint};
+use tidemark_core::id::{Actor, OperationId};
+use tidemark_replica::limits::Limits;
+use tidemark_replica::request::{Reply, Request};
+use tokio::time::timeout;
+
+/// Assigns ids to one node's manual operations and records them.
+pub(in crate::api) struct NodeRecorder {
+    reporter: Reporter,
+    life: Actor,
+    limits: Limits,
+    named: AtomicU32,
+}
+
+impl NodeRecorder {
+    /// `reserved` of the life's first numbers are left to the proxy.
+    pub(in crate::api) fn new(
+        reporter: Reporter,
+        life: u32,
+        reserved: u32,
+        limits: Limits,
+    ) -> Self {
+        Self {
+            life: Actor::new(reporter.id, life, 1),
+            reporter,
+            limits,
+            named: AtomicU32::new(reserved),
+        }
+    }
+
+    /// Whether events are being recorded.
+    pub(in crate::api) fn is_heard(&self) -> bool {
+        self.reporter.note.is_some()
+    }
+
+    /// Assigns an operation id to the request, and records its start.
+    pub(in crate::api) async fn begin(&self, request: &mut Request, form: ValueForm) -> CallRecord {
+        // Same scheme as the core uses for requests without an id.
+        let number = 1 + self.named.fetch_add(1, Ordering::Relaxed);
+        request.operation = OperationId::by_hand(self.life, number);
+        let now = self.reporter.clock.elapsed();
+        let record = CallRecord::begin(request, self.reporter.id, now, form, &self.limits);
+        if let Some(invoked) = record.invoked() {
+            self.settle(invoked).await;
+        }
+        record
+    }
+
+    /// Records an operation's outcome.
+    pub(in crate::api) async fn end(&self, mut record: CallRecord, reply: &mut Reply) {
+        record.on_reply(reply);
+        let operation = record.end(self.reporter.clock.elapsed(), VantagePoint::Node);
+        mark_reply(reply, operation.id);
+        self.settle(Event::Returned(Box::new(operation))).await;
+    }
+
+    /// Records an event and waits until it would survive a crash of this process.
+    async fn settle(&self, event: Event) {
+        if let Some(notes) = &self.reporter.note {
+            // The store works without an observer: if the node dies meanwhile, the history has a gap.
+            let _ = timeout(PATIENCE, notes.settle(event)).await;
+        }
+    }
+}
+
+/// How long an operation waits for an event to be recorded. Long enough for a crashed observer to restart.
+const PATIENCE: Duration = Duration::from_millis(500);

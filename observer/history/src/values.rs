@@ -1,0 +1,127 @@
+//! The values of an operation as text.
+
+use super::cell::Cell;
+use percent_encoding::{percent_decode_str, percent_encode_byte};
+use tidemark_core::event::RecordedValue;
+
+/// The values of an operation. In a cell, `|` separates them, `…` ends one that was cut, and `(empty)` is one without bytes.
+///
+/// Text stays as it is. Percent-encoding, as in URLs, replaces what is not printable UTF-8, what would be taken for these marks, a space at
+/// either end, and a first character that could begin a spreadsheet's formula.
+pub struct Values<'a>(pub &'a [RecordedValue]);
+
+impl Values<'_> {
+    /// For people: each value in quotes, with escapes like `\n` and `\xff` for what is not printable.
+    #[must_use]
+    pub fn quoted(&self) -> String {
+        let quoted = self.0.iter().map(|value| {
+            let mut text = String::new();
+            for chunk in value.bytes.utf8_chunks() {
+                for letter in chunk.valid().chars() {
+                    match letter.is_control() || letter == '\\' {
+                        true => text.extend(letter.escape_default()),
+                        false => text.push(letter),
+                    }
+                }
+                text += &chunk.invalid().escape_ascii().to_string();
+            }
+            format!("“{text}”{}", if value.is_cut { CUT } else { "" })
+        });
+        quoted.collect::<Vec<_>>().join(", ")
+    }
+
+    fn text(&self) -> String {
+        self.0.iter().map(encode).collect::<Vec<_>>().join("|")
+    }
+}
+
+impl Cell for Values<'_> {
+    fn put(&self, row: &mut Vec<u8>) {
+        if !self.0.is_empty() {
+            self.text().put(row);
+        }
+    }
+}
+
+pub(super) fn parse(cell: &str) -> Vec<RecordedValue> {
+    let decode = |text: &str| {
+        let start = text.strip_suffix(CUT);
+        let encoded = start.unwrap_or(if text == EMPTY { "" } else { text });
+        RecordedValue {
+            bytes: percent_decode_str(encoded).collect(),
+            is_cut: start.is_some(),
+        }
+    };
+    cell.split_terminator('|').map(decode).collect()
+}
+
+fn encode(value: &RecordedValue) -> String {
+    let escaped =
+        |bytes: &[u8]| -> String { bytes.iter().copied().map(percent_encode_byte).collect() };
+    let mut text = String::new();
+    for chunk in value.bytes.utf8_chunks() {
+        for (at, letter) in chunk.valid().char_indices() {
+            let end = at + letter.len_utf8();
+            let is_unsafe = letter.is_control()
+                || matches!(letter, '%' | '|')
+                || text.is_empty()
+                    && (letter.is_whitespace() || SIGNS.contains(letter) || value.bytes == EMPTY)
+                || end == chunk.valid().len() && (letter.is_whitespace() || CUT.contains(letter));
+            match is_unsafe {
+                true => text += &escaped(&chunk.valid().as_bytes()[at..end]),
+                false => text.push(letter),
+            }
+        }
+        text += &escaped(chunk.invalid());
+    }
+    if value.is_cut {
+        text += CUT;
+    }
+    if text.is_empty() {
+        EMPTY.to_owned()
+    } else {
+        text
+    }
+}
+
+const CUT: &str = "…";
+const EMPTY: &str = "(empty)";
+/// The first characters of formulas, also in full width.
+const SIGNS: &str = "=+-@＝＋－＠";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    #[test]
+    fn plain_text_stays_readable() {
+        let values = ["Äpfel, 2 kg", "=1+1", "", "5%\n", "more than 12 bytes"].map(Bytes::from);
+        let values = RecordedValue::list(&values, 12);
+        assert_eq!(
+            Values(&values).text(),
+            "Äpfel, 2 kg|%3D1+1|(empty)|5%25%0A|more than 12…"
+        );
+        assert_eq!(
+            Values(&values[1..]).quoted(),
+            "“=1+1”, “”, “5%\\n”, “more than 12”…"
+        );
+    }
+
+    fn value() -> impl Strategy<Value = Bytes> {
+        let marks = r"(\(empty\)|%41|[-=+@…|% \ta]){0,3}".prop_map(Bytes::from);
+        prop_oneof![marks, vec(any::<u8>(), 0..9).prop_map(Bytes::from)]
+    }
+
+    proptest! {
+        #[test]
+        fn any_bytes_read_back_and_are_no_formula(values in vec(value(), 0..4), limit in 0..12_u32) {
+            let values = RecordedValue::list(&values, limit);
+            let text = Values(&values).text();
+            prop_assert!(!text.trim_start().starts_with(['=', '+', '-', '@']));
+            prop_assert_eq!(parse(&text), values);
+        }
+    }
+}

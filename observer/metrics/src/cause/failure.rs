@@ -1,0 +1,106 @@
+//! The causes of failed operations.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use tidemark_history::VariantName;
+
+/// Why an operation did not succeed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FailureCause {
+    /// The node that the client asked was down or paused.
+    NodeDown,
+    /// A partition lay between the client and that node.
+    NodeCutOff,
+    /// The node forwarded the request to a coordinator or leader that was down, paused or cut off.
+    NoCoordinator,
+    /// Too many replicas were down, paused or cut off.
+    NoQuorum,
+    /// The network lost one of its messages.
+    MessageLost,
+    /// A rule reset the call, or answered it with a status.
+    CallRejected,
+    /// The node refused it, for example because it was overloaded.
+    Refused,
+    /// Nothing was lost, but the client or the coordinator stopped waiting first.
+    TooSlow,
+    /// Replicas did not answer for different reasons.
+    Several,
+    /// No recorded event explains it.
+    Unexplained,
+}
+
+impl FailureCause {
+    /// Every cause.
+    pub const ALL: [Self; 10] = [
+        Self::NodeDown,
+        Self::NodeCutOff,
+        Self::NoCoordinator,
+        Self::NoQuorum,
+        Self::MessageLost,
+        Self::CallRejected,
+        Self::Refused,
+        Self::TooSlow,
+        Self::Several,
+        Self::Unexplained,
+    ];
+
+    /// The cause in words.
+    #[must_use]
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::NodeDown => "client's node down",
+            Self::NodeCutOff => "client cut off from its node",
+            Self::NoCoordinator => "coordinator out of reach",
+            Self::NoQuorum => "no quorum in reach",
+            Self::MessageLost => "message lost",
+            Self::CallRejected => "rejected by a fault",
+            Self::Refused => "refused by the node",
+            Self::TooSlow => "answer too slow",
+            Self::Several => "several causes",
+            Self::Unexplained => "unexplained",
+        }
+    }
+
+    /// The name of the figure that counts the operations with this cause.
+    #[must_use]
+    pub fn figure(self) -> String {
+        format!("failures_{}", VariantName(&self)).replace('-', "_")
+    }
+}
+
+/// A cause, and the plan's fault behind it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FailureReason {
+    /// The cause.
+    pub cause: FailureCause,
+    /// The plan's name for the fault, if one is to blame.
+    pub fault: Option<String>,
+    /// Whether the cause is inferred from the faults at that time, because the operation's own messages show none.
+    pub is_likely: bool,
+}
+
+impl FailureReason {
+    /// The figure that counts the operations whose cause is only likely.
+    pub const LIKELY: &str = "failures_inferred";
+
+    /// A cause that the operation's own events show.
+    #[must_use]
+    pub fn new(cause: FailureCause, fault: Option<String>) -> Self {
+        Self {
+            cause,
+            fault,
+            is_likely: false,
+        }
+    }
+}
+
+impl fmt::Display for FailureReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let likely = if self.is_likely { "likely " } else { "" };
+        write!(f, "{likely}{}", self.cause.words())?;
+        self.fault
+            .iter()
+            .try_for_each(|fault| write!(f, " (“{fault}”)"))
+    }
+}

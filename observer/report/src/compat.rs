@@ -1,0 +1,13 @@
+//! Released methods of types that the crate `tidemark-observer` shares with the working code.
+
+use crate::timeline::Timeline;
+use std::time::Duration;
+use tidemark_proto::compat::Released as _;
+use tidemark_proto::event::Operation;
+
+impl Timeline {
+    /// Counts an operation at a time.
+    pub fn add(&mut self, at: Duration, operation: &Operation, is_stale: bool) {
+        self.count(at, &operation.to_open(), is_stale);
+    }
+}

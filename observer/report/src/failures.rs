@@ -1,0 +1,123 @@
+//! Says why operations did not succeed, for a run and for a sweep.
+
+use crate::table::wordy;
+use maud::{Markup, html};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use tidemark_history::manifest::Manifest;
+use tidemark_metrics::cause::{FailureCause, FailureReason};
+use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figures::Figures;
+use tidemark_stats::rate::FEW;
+use tidemark_stats::words::{count, counted, percent};
+use tidemark_sweep::RunsByCell;
+
+/// One sentence about all runs of a sweep; `None` if every operation succeeded.
+#[must_use]
+pub fn of_sweep(samples: &RunsByCell) -> Option<String> {
+    let total = |name: &str| {
+        let figure = FigureDefinition::named(name).expect("every cause has a figure");
+        let runs = samples.iter().flat_map(|cell| cell.values());
+        runs.filter_map(|run| run.value(&figure).0).sum::<f64>() as u64
+    };
+    let causes = FailureCause::ALL.map(|cause| (total(&cause.figure()), cause.words().to_owned()));
+    let causes = sentence(causes.into(), " in all runs")?;
+    Some(match total(FailureReason::LIKELY) {
+        0 => causes,
+        likely => format!(
+            "{causes} For {} of them, the cause is only a likely one.",
+            count(likely)
+        ),
+    })
+}
+
+/// The same for a run.
+pub(crate) fn of_run(figures: &Figures) -> Option<String> {
+    let rows = figures.failures.as_ref()?;
+    let mut causes = BTreeMap::<String, u64>::new();
+    for row in rows {
+        let mut reason = row.reason.clone();
+        // With many faults, their names would hide the causes. The table has them.
+        reason.fault.take_if(|_| rows.len() > NAMED);
+        *causes.entry(reason.to_string()).or_default() += row.operations;
+    }
+    let scope = if figures.phases.len() > 1 {
+        " in the whole run"
+    } else {
+        ""
+    };
+    sentence(
+        causes
+            .into_iter()
+            .map(|(cause, operations)| (operations, cause))
+            .collect(),
+        scope,
+    )
+}
+
+/// Says that some operations may have failed unnoticed.
+pub(crate) fn timed_by_nodes(figures: &Figures) -> Option<String> {
+    let operations = counted(figures.timed_by_nodes?.get(), "operations");
+    Some(format!(
+        "For {operations}, the time and the outcome are the node's: the client may have waited longer, or got no answer."
+    ))
+}
+
+/// Empty if every operation succeeded.
+pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
+    let rows = figures.failures.as_deref().unwrap_or_default();
+    let all: u64 = rows.iter().map(|row| row.operations).sum();
+    let cells = rows.iter().map(|row| {
+        let examples: Vec<_> = row
+            .examples
+            .iter()
+            .take(2)
+            .map(ToString::to_string)
+            .collect();
+        [
+            row.reason.to_string(),
+            percent(row.operations as f64 / all as f64),
+            count(row.operations),
+            examples.join(" "),
+        ]
+    });
+    html! {
+        @if let Some(example) = rows.first().and_then(|row| row.examples.first()) {
+            (wordy(["cause", "share", "operations", "examples"], cells))
+            pre { code { (manifest.why(*example)) } }
+            p.note {
+                "These operations failed for their clients; a write among them may still have taken effect. The cause is that of the last attempt. \
+                 A paused node counts as down."
+                @if rows.iter().any(|row| row.reason.is_likely) {
+                    " A likely cause is inferred from the faults at that time, because the operation's own messages show none."
+                }
+            }
+        }
+    }
+}
+
+fn sentence(mut causes: Vec<(u64, String)>, scope: &str) -> Option<String> {
+    causes.retain(|(operations, _)| *operations > 0);
+    causes.sort_by_key(|(operations, _)| Reverse(*operations));
+    let all: u64 = causes.iter().map(|it| it.0).sum();
+    if causes.len() > NAMED {
+        let others = causes.drain(NAMED..).map(|it| it.0).sum();
+        causes.push((others, "others".to_owned()));
+    }
+    let part = |(operations, cause): &(u64, String)| match all {
+        _ if causes.len() == 1 => cause.clone(),
+        0..FEW => format!("{operations} × {cause}"),
+        _ => format!("{} {cause}", percent(*operations as f64 / all as f64)),
+    };
+    let parts: Vec<_> = causes.iter().map(part).collect();
+    (all > 0).then(|| {
+        format!(
+            "Why {} failed{scope}: {}.",
+            counted(all, "operations"),
+            parts.join(", ")
+        )
+    })
+}
+
+/// How many causes a sentence names.
+const NAMED: usize = 3;
