@@ -14,7 +14,7 @@ use super::network::{hinders_repairs, outlasts_sweeps};
 use super::recovery::recovery;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
-use super::{client_checks, consistency_levels, convergence, logs, placement};
+use super::{client_checks, consistency_levels, convergence, hints, logs, placement};
 use std::collections::BTreeMap;
 use tidemark_core::event::Event;
 use tidemark_core::registry::Promise;
@@ -140,13 +140,12 @@ impl CheckContext<'_> {
                     "no key's last operation was an undisturbed read that all replicas answered",
                     "end the faults earlier, or add reads",
                 ),
-            Promise::DeliversHints => convergence::hints(trial)
-                .unless(|| stays_split(trial).or_else(|| hinders_repairs(plan)))
-                .unless(|| convergence::slow_hints(trial))
-                .needing(
-                    "no node kept a hint",
-                    "make a replica unreachable for longer than it takes to notice that",
-                ),
+            Promise::DeliversHints => match hints::abandoned_hint(trial) {
+                Some(example) => CheckResult::broken(example),
+                None => hints::hints(trial)
+                    .unless(|| stays_split(trial).or_else(|| hinders_repairs(plan)))
+                    .unless(|| hints::slow_hints(trial)),
+            },
             Promise::Converges => convergence::convergence(trial, &self.replicas)
                 .unless(|| self.hinders_convergence()),
             Promise::DetectsCrashes => {

@@ -1,17 +1,19 @@
-//! Checks what must hold once all nodes have been up for a while without load: repairs, hints and beliefs.
+//! Checks what must hold once all nodes have been up for a while without load: repairs and beliefs.
 
 use super::check_result::{CheckResult, outside, unsettled};
 use super::damage::{DamagedCopies, undetected_damage};
-use super::features::{says, takes_hints, time};
+use super::features::{says, time};
+use super::hints::slow_hints;
 use super::network::{loses_messages, round_trip};
 use super::placement::{last_members, placements};
 use super::replica_checks::ReplicaContents;
+use super::tombstones;
 use super::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{
-    DeliveryOutcome, Event, MachineChange, Operation, OperationKind, Outcome,
+    DeliveryOutcome, Event, MachineChange, Operation, OperationKind, Outcome, StoreEvent,
 };
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::MaintenanceKind;
@@ -31,8 +33,13 @@ pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) 
     let mut hinted: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
     // Who was sent a key, and which one if it was a hint.
     let mut repairs: Vec<(NodeId, Option<&Bytes>)> = Vec::new();
+    let mut swept = 0;
     // Each state that a replica has had. While repairs lead to new ones, they are slow but not in vain.
     let mut states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
+    let state = |it: &StoreEvent| match it.method {
+        Method::Collect => it.operation.bits(),
+        _ => it.digest,
+    };
     for event in &trial.events {
         match event {
             // A write that was under way for so long makes replicas differ once more.
@@ -43,15 +50,20 @@ pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) 
             } if *at > self::quiet(trial.plan) => {
                 return CheckResult::not_judged(unsettled(LATE_WRITE));
             }
-            Event::Stored(it) if states.insert((it.node, &it.key, it.digest)) => {
+            Event::Stored(it) if states.insert((it.node, &it.key, state(it))) => {
                 let settled = it.at + end.saturating_sub(it.at) / 2;
                 if it.at > trial.plan.duration.0 && settled > quiet {
                     quiet = settled;
                     repairs.clear();
+                    swept = 0;
                 }
             }
             Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HintKept => {
                 hinted.insert(upkeep.operation, &upkeep.key);
+            }
+            // The node that answers a sweep sends its keys inside the sweep's messages.
+            Event::Upkeep(it) if it.kind == MaintenanceKind::SweepSent && it.at > quiet => {
+                swept += it.count;
             }
             Event::Sent {
                 at,
@@ -94,79 +106,14 @@ pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) 
     if !repairs.is_empty() && slow_hints(trial).is_some() {
         repairs.retain(|(_, hinted)| hinted.is_none());
     }
-    if !repairs.is_empty() && record.broken.is_none() {
-        let keys = counted(repairs.len() as u64, "keys");
+    let sent = swept.max(repairs.len() as u64);
+    if sent > 0 && record.broken.is_none() {
+        let keys = counted(sent, "keys");
         let evidence = format!("all replicas are equal, but repairs sent {keys} after {quiet:?}");
         record.broken = Some(evidence);
     }
     record.obstacle = record.obstacle.or_else(|| undetected_damage(trial));
-    record
-}
-
-/// Whether nodes deliver hints too slowly for the quiet phase.
-pub(super) fn slow_hints(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
-    let plan = trial.plan;
-    let repair = plan.repair.iter().find(|repair| repair.kind == "hint")?;
-    let rate = repair.options.get("rate")?.as_f64()?;
-    let kept = trial.events.iter().filter_map(|event| match event {
-        Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HintKept => Some(upkeep.count),
-        _ => None,
-    });
-    // Some hints are lost on their way and sent several times.
-    let is_slow = 4.0 * kept.max()? as f64 > rate * plan.settle.0.as_secs_f64();
-    is_slow
-        .then(|| unsettled("the `rate` of hints is too low to deliver them all in the quiet phase"))
-}
-
-/// Checks that every hint was delivered or has expired. A replica whose copy is damaged refuses hints, so those may be left.
-pub(super) fn hints(trial: &TrialRun<'_>) -> CheckResult {
-    let mut record = CheckResult::default();
-    // The hints that a machine fault may have taken, and how many hints each node has reported since its last fault.
-    let (mut doubtful, mut left) = (BTreeSet::new(), BTreeMap::new());
-    let mut kept: BTreeSet<(NodeId, Option<NodeId>, &Bytes)> = BTreeSet::new();
-    for event in &trial.events {
-        match event {
-            Event::Upkeep(upkeep) => {
-                let hint = (upkeep.node, upkeep.peer, &upkeep.key);
-                match upkeep.kind {
-                    MaintenanceKind::HintKept => {
-                        record.chances += 1;
-                        kept.insert(hint);
-                    }
-                    MaintenanceKind::HintDelivered | MaintenanceKind::HintExpired => {
-                        kept.remove(&hint);
-                    }
-                    MaintenanceKind::HintDropped => {}
-                    _ => continue,
-                }
-                doubtful.remove(&hint);
-                left.insert(upkeep.node, upkeep.count);
-            }
-            Event::Machine { node, change, .. } if takes_hints(trial.plan, *change) => {
-                doubtful.extend(kept.extract_if(.., |(keeper, ..)| keeper == node));
-                left.remove(node);
-            }
-            _ => {}
-        }
-    }
-    let damaged = DamagedCopies::at_end(trial);
-    for (keeper, replica, key) in kept.iter().chain(&doubtful) {
-        if replica.is_some_and(|replica| damaged.contains(replica, key))
-            && let Some(count) = left.get_mut(keeper)
-        {
-            *count = count.saturating_sub(1);
-        }
-    }
-    let left = left.into_iter().find(|(_, count)| *count > 0);
-    let left = left.map(|(node, count)| format!("{node} still keeps {}", counted(count, "hints")));
-    let undelivered = kept.into_iter().find_map(|(keeper, replica, key)| {
-        let replica = replica.filter(|replica| !damaged.contains(*replica, key))?;
-        let key = String::from_utf8_lossy(key);
-        Some(format!(
-            "{keeper} never delivered its hint for {key} to {replica}"
-        ))
-    });
-    record.broken = undelivered.or(left);
+    tombstones::qualify(&mut record, trial, end.saturating_sub(quiet));
     record
 }
 
@@ -404,10 +351,10 @@ const LATE_WRITE: &str = "a write was still under way in the second half of the 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::hints::hints;
     use crate::history::Ancestry;
     use crate::{PlanMutation, broken};
     use serde_json::{Value, json};
-    use tidemark_core::event::StoreEvent;
     use tidemark_core::maintenance::MaintenanceEvent;
     use tidemark_core::registry::Promise;
     use tidemark_replica::refusals::damaged_copy;

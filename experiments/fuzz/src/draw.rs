@@ -49,6 +49,7 @@ pub(super) fn draw(seed: u64, base: Option<&BasePlan>) -> Result<(CandidatePlan,
     }
     let mut attempt = |shares: &[f64]| {
         let (mut candidate, scene, beat) = whole(seed, dice, shares);
+        let load = scene.load;
         match (base, seed % 5) {
             (None, _) if plugins::exist() => plugins::convert(dice, &mut candidate.0, scene, beat),
             (Some(BasePlan::Log), _) | (None, 0) => {
@@ -59,6 +60,9 @@ pub(super) fn draw(seed: u64, base: Option<&BasePlan>) -> Result<(CandidatePlan,
         }
         meet_conditions(dice, &mut candidate.0);
         select_at_random(seed, &mut candidate.0);
+        let own_dice = &mut RandomChoices::new(!seed);
+        shorten_grace(own_dice, &mut candidate.0, load);
+        retire_node(own_dice, &mut candidate.0, load);
         candidate.accepted(dice)
     };
     // If the options do not fit together, none are drawn.
@@ -92,6 +96,43 @@ fn meet_conditions(dice: &mut RandomChoices, plan: &mut Value) {
     let mut repairs = plan["repair"].as_array().into_iter().flatten();
     if repairs.any(|repair| repair["kind"] == "hint") && dice.happens(0.7) {
         outage(dice, plan);
+    }
+}
+
+/// Lets most grace periods end within the run. The default is ten days.
+fn shorten_grace(dice: &mut RandomChoices, plan: &mut Value, load: Duration) {
+    let has_grace = plan
+        .pointer("/deletion/kind")
+        .is_some_and(|it| it == "grace");
+    if has_grace && plan["replication"].get("session").is_none() && dice.happens(0.8) {
+        plan["deletion"]["after"] = span(dice.within(load + SETTLE / 2)).into();
+    }
+}
+
+/// Lets a node leave in some plans with hints. In half of all plans with a leave, the node is later switched off and erased.
+fn retire_node(dice: &mut RandomChoices, plan: &mut Value, load: Duration) {
+    let number = |path| plan.pointer(path).and_then(Value::as_u64).unwrap_or(0) as usize;
+    let (nodes, n) = (number("/cluster/nodes"), number("/replication/n"));
+    let Value::Array(faults) = &mut plan[FAULT] else {
+        return;
+    };
+    let is_change = |fault: &Value| {
+        ["join", "leave", "replace"]
+            .iter()
+            .any(|it| fault.get(it).is_some())
+    };
+    let has_outage = faults.iter().any(|it| it["name"] == "outage");
+    if has_outage && nodes > n && !faults.iter().any(is_change) && dice.happens(0.4) {
+        let (node, at) = (
+            format!("n{}", dice.up_to(nodes)),
+            load.mul_f64(dice.between(0.4, 0.9)),
+        );
+        faults.push(json!({ "name": "retirement", "at": span(at), "leave": node }));
+    }
+    let leaver = faults.iter().find_map(|it| it.get("leave")).cloned();
+    if let Some(node) = leaver.filter(|_| dice.happens(0.5)) {
+        let at = load.mul_f64(dice.between(0.6, 0.9));
+        faults.push(json!({ "name": "erasure", "at": span(at), "wipe": node }));
     }
 }
 

@@ -4,13 +4,14 @@
 //! fault's, so the promise is not judged. Without a violation, the promise has held if the rest of the run could have broken it.
 
 use super::check_result::{CheckResult, outside};
-use super::features::{destructive_changes, says};
+use super::features::{departures, destructive_changes, says};
+use super::placement::last_members;
 use super::trial_run::TrialRun;
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{Direction, Event, MachineChange, Operation, OperationKind};
-use tidemark_core::id::Role;
+use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
@@ -100,13 +101,27 @@ pub(super) fn judge_outside(
     }
 }
 
-/// From when a node first lost writes that it had counted as durable.
+/// From when a node first lost writes that it had counted as durable. A node that has left for good may be erased. That
+/// counts only once it restarts, because it then takes itself for a member.
 pub(super) fn lost_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let destructive = destructive_changes(trial.plan);
+    let mut erased = BTreeSet::new();
     trial.events.iter().find_map(|event| match event {
-        Event::Machine { at, node, change } if destructive.contains(change) => {
+        Event::Machine {
+            at,
+            node,
+            change: MachineChange::Wiped,
+        } if has_left(trial, *node, *at) => {
+            erased.insert(*node);
+            None
+        }
+        Event::Machine { at, node, change }
+            if destructive.contains(change) || erased.contains(node) =>
+        {
             let remedy = match change {
-                MachineChange::Wiped => "use `crash` in place of `wipe`",
+                MachineChange::Wiped | MachineChange::RestartedEmpty => {
+                    "use `crash` in place of `wipe`"
+                }
                 _ => "set storage = { kind = \"lsm\", sync = \"batch\" }",
             };
             let obstacle = outside(format!("{node} lost its storage"), remedy);
@@ -259,6 +274,13 @@ pub(super) fn repeated_writes<'a>(trial: &'a TrialRun<'_>) -> impl Iterator<Item
         .operations()
         .filter(|it| it.kind != OperationKind::Get);
     writes.filter(move |it| it.attempts > 1 || from.is_some_and(|from| from <= it.returned))
+}
+
+/// Whether a node had left by this time, and never joined again.
+fn has_left(trial: &TrialRun<'_>, node: NodeId, at: Duration) -> bool {
+    let last = departures(trial).filter(|(it, _)| *it == node).last();
+    last.is_some_and(|(_, leave)| leave.until < at)
+        && !last_members(trial.plan).nodes().contains(&node)
 }
 
 fn first_fault(trial: &TrialRun<'_>, kind: &str, cause: &str) -> Option<Exclusion> {

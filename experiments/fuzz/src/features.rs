@@ -2,7 +2,8 @@
 
 use super::trial_run::TrialRun;
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, OperationKind};
+use tidemark_core::event::{Event, FaultSpan, MachineChange, OperationKind};
+use tidemark_core::id::NodeId;
 use tidemark_core::registry::Promise;
 use tidemark_core::span::Span;
 use tidemark_plan::{Fault, Plan, workload};
@@ -15,6 +16,19 @@ pub(super) fn deletes(trial: &TrialRun<'_>) -> bool {
     says(&trial.plan.replication, "failed_write", "roll-back")
         || workload::deletes(&trial.plan.workload)
         || trial.events.iter().any(is_delete)
+}
+
+/// The leaves that were completed, each with its node.
+pub(super) fn departures<'a>(
+    trial: &'a TrialRun<'_>,
+) -> impl Iterator<Item = (NodeId, &'a FaultSpan)> {
+    trial.events.iter().filter_map(|event| match event {
+        // If a leave fails, the reason follows the name of the node.
+        Event::Fault(span) if span.kind == "leave" && span.until != FaultSpan::OPEN => {
+            Some((span.about.parse().ok()?, &**span))
+        }
+        _ => None,
+    })
 }
 
 /// Whether a machine fault can take hints that a node had noted, because they had not reached its disk.

@@ -5,6 +5,7 @@ use super::applicable_promises::{Guarantee, promised, takes_time};
 use super::check_context::records;
 use super::check_result::{CheckResult, CheckResults, outside, unsettled};
 use super::quiescence::Quiescence;
+use super::tombstones::grace_cycle;
 use super::trial_run::TrialRun;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -69,7 +70,7 @@ pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 /// Checks a plan. What takes time counts as broken only if longer quiet phases do not mend it: one ten times as long, one of a minute,
-/// and, if replicas are still catching up then, one ten times as long again.
+/// and, if replicas are still catching up then, one ten times as long again. Each lasts several grace periods of tombstones.
 fn patiently(
     plan: &Plan,
     plant: PlanMutation,
@@ -90,7 +91,7 @@ fn patiently(
             break;
         }
         longer.settle = Span(match longer.settle.0 {
-            settle if attempt == 0 => settle * 10,
+            settle if attempt == 0 => (settle * 10).max(grace_cycle(plan).unwrap_or_default() * 5),
             settle if settle < MINUTE => MINUTE,
             settle if rest == Quiescence::CatchingUp => settle * 10,
             _ => break,

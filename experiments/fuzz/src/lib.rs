@@ -24,6 +24,7 @@ mod faults;
 mod features;
 mod findings;
 pub mod folder;
+mod hints;
 mod history;
 mod levels;
 mod logs;
@@ -40,6 +41,7 @@ mod replay;
 mod replica_checks;
 pub mod search;
 mod shrink;
+mod tombstones;
 mod trial_run;
 
 pub use corpus::Corpus;
