@@ -129,7 +129,7 @@ impl TieBreak {
 struct LastWriteWins {
     options: LastWriteOptions,
     node: NodeId,
-    /// The last reading of the hybrid clock.
+    /// The last reading of the clock.
     last: Stamp,
 }
 
@@ -250,13 +250,25 @@ impl LastWriteWins {
             let stamp = match self.options.clock {
                 Clock::Wall => Stamp {
                     time: planted!("coarse-timestamps", wall.0 >> 30 << 30, wall.0),
-                    count: 0,
+                    count: self.count_at(wall),
                 },
                 Clock::Hybrid => self.tick(wall, Stamp::default()),
             };
             version.clock = stamp.write(stamper);
         }
         stamped
+    }
+
+    /// Counts the writes that a coordinator stamps while its wall clock shows one time, so that the later one wins.
+    fn count_at(&mut self, Timestamp(time): Timestamp) -> u32 {
+        let is_tie = self.options.stamp == TimestampSource::Coordinator && self.last.time == time;
+        let count = if is_tie {
+            self.last.count.saturating_add(1)
+        } else {
+            0
+        };
+        self.last = Stamp { time, count };
+        count
     }
 
     /// Advances a hybrid clock past a received timestamp, unless that timestamp is too far ahead.
