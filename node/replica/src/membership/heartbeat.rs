@@ -205,9 +205,15 @@ impl HeartbeatTable {
         if planted!("return-not-noticed") && peer.state != PeerState::Up {
             return;
         }
-        // Downtime is not a heartbeat interval, so do not learn from it.
-        if let (PeerState::Up, FailureDetector::Phi(phi)) = (peer.state, &self.options.detector) {
-            peer.intervals.add(now - peer.last_heartbeat, phi);
+        // Downtime is not a heartbeat interval, so do not learn from it. But a burst of heartbeats can teach a detector to wait
+        // less than a period. It would then take every interval for downtime, and never learn again.
+        let period = self.options.period.0;
+        let interval = match peer.state {
+            PeerState::Up => Some(now - peer.last_heartbeat),
+            PeerState::Down | PeerState::Forgotten => (peer.patience <= period).then_some(period),
+        };
+        if let (Some(interval), FailureDetector::Phi(phi)) = (interval, &self.options.detector) {
+            peer.intervals.add(interval, phi);
             peer.patience = self.options.patience(&peer.intervals, self.deviations);
         }
         (peer.count, peer.last_heartbeat, peer.state) = (count, now, PeerState::Up);
