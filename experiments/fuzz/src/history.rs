@@ -33,8 +33,8 @@ struct WriteRecord {
     past: CausalPast,
     key: Bytes,
     invoked: Duration,
-    /// When its answer came; `Duration::MAX` if its outcome is unknown.
-    returned: Duration,
+    /// When its answer came, or a node last stored one of several attempts; `Duration::MAX` if its outcome is unknown.
+    ended: Duration,
     /// Whether its client sent it more than once.
     is_repeated: bool,
 }
@@ -76,7 +76,7 @@ impl Ancestry {
                         past: CausalPast::default(),
                         key: write.key.clone(),
                         invoked: write.invoked,
-                        returned: Duration::MAX,
+                        ended: Duration::MAX,
                         is_repeated: false,
                     });
                 }
@@ -85,8 +85,16 @@ impl Ancestry {
                         let write = &mut ancestry.writes[*index];
                         write.is_repeated = operation.attempts > 1;
                         if operation.outcome != Outcome::Unknown {
-                            write.returned = operation.returned;
+                            write.ended = operation.returned;
                         }
+                    }
+                }
+                Event::Stored(stored) => {
+                    if let Some(index) = ancestry.places.get(&stored.operation)
+                        && ancestry.writes[*index].is_repeated
+                    {
+                        let ended = &mut ancestry.writes[*index].ended;
+                        *ended = stored.at.max(*ended);
                     }
                 }
                 _ => {}
@@ -203,7 +211,7 @@ impl Ancestry {
         // An update, or a delete without a context, supersedes the versions that its coordinator finds.
         let is_update = write.context_from == Some(write.id);
         if is_update || write.kind == OperationKind::Delete && past.surely.is_empty() {
-            let until = self.writes[index].returned;
+            let until = self.writes[index].ended;
             let key = &self.writes[index].key;
             for (other, written) in self.writes.iter().enumerate() {
                 if other != index && written.key == *key && written.invoked <= until {

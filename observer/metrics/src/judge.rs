@@ -374,8 +374,7 @@ impl StalenessJudge {
             .versions
             .extend(others.filter(|version| *version != index));
         writes.end(index, operation.returned, operation.outcome);
-        self.has_unknown_delete |=
-            (operation.kind, operation.outcome) == (OperationKind::Delete, Outcome::Unknown);
+        self.has_unknown_delete |= writes.expect_late_delete(index, operation);
     }
 
     fn read(&mut self, operation: &Operation) -> Option<Verdict> {

@@ -188,6 +188,7 @@ impl KeyWrites {
             self.begin_delete(Delete {
                 index,
                 is_blind,
+                may_be_late: false,
                 deletes: ancestors.clone(),
             });
         }

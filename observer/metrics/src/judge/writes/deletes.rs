@@ -1,16 +1,17 @@
 //! The deletes of a key, and what they may have deleted.
 
 use super::{KeyWrites, Write};
-use crate::judge::WriteStatus;
 use crate::judge::order::{Moment, precedes};
 use std::time::Duration;
-use tidemark_core::event::Outcome;
+use tidemark_core::event::{Operation, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_stats::ranges::Ranges;
 
 pub(super) struct Delete {
     pub(super) index: u32,
     pub(super) is_blind: bool,
+    /// Whether it has no context, and an attempt may take effect after it has returned.
+    pub(super) may_be_late: bool,
     pub(super) deletes: Ranges,
 }
 
@@ -48,12 +49,21 @@ impl KeyWrites {
         }
     }
 
-    /// Takes in that a node has stored a write. A delete without a context that timed out may have found all that has begun since.
+    /// Takes in a write that has returned. Returns whether it is a delete without a context of which an attempt got no answer.
+    pub(in crate::judge) fn expect_late_delete(&mut self, index: u32, write: &Operation) -> bool {
+        let is_unanswered = write.outcome == Outcome::Unknown || write.attempts > 1;
+        self.place_of_delete(index).is_some_and(|place| {
+            let delete = &mut self.deletes[place];
+            delete.may_be_late = delete.is_blind && is_unanswered;
+            delete.may_be_late
+        })
+    }
+
+    /// Takes in that a node has stored a write. A late attempt of a delete without a context may have found all that has begun since.
     pub(in crate::judge) fn delete_late(&mut self, index: u32) {
         let before = self.next_index();
-        if self.get(index).map(Write::known) == Some(WriteStatus::Unknown)
-            && let Some(place) = self.place_of_delete(index)
-            && self.deletes[place].is_blind
+        if let Some(place) = self.place_of_delete(index)
+            && self.deletes[place].may_be_late
         {
             self.deletes[place].deletes = Ranges::below(before);
             self.deleted.extend(&self.deletes[place].deletes);
