@@ -182,8 +182,7 @@ impl Promise {
         match self {
             Self::FreshWhenQuorumsOverlap => PromiseConditions {
                 needs: &[Self::KeepsConcurrent],
-                // A tombstone does not hide a version beside it, even one that the delete had read.
-                with_deletes: &[Self::SupersedesWhatWasRead, Self::DeletesForGood],
+                with_deletes: &[Self::DeletesForGood],
                 broken_by: &[("failed_write", "roll-back")],
             },
             Self::KeepsAcknowledged => PromiseConditions {

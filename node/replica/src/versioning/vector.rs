@@ -3,7 +3,7 @@
 //! The clock is a set of dots ([`crate::versioning::object`]), which is a version vector as long as it has no gaps. A write whose context
 //! covers the coordinator's clock replaces the object. Any other write becomes a sibling, even of versions that its client had read. Two
 //! clients that take turns on one coordinator thus add one sibling per write (*sibling explosion*), as in Riak before dotted version
-//! vectors. A session's delete is the exception: it removes exactly the versions that its client had read.
+//! vectors. A delete is the exception: it removes exactly the versions that its client had read.
 //!
 //! Clocks grow with every node, life and epoch that ever wrote. They can be pruned, but pruning loses history. A superseded version can
 //! return as a sibling from a replica that still holds it. A replica whose own actor was pruned restarts its counter at 1, unless

@@ -116,8 +116,8 @@ pub(super) fn stamp(
         stamp,
         now,
     };
-    // A session must not read what it has deleted, and a tombstone does not hide the siblings beside it.
-    let mut updated = if session.is_some() && write.value.is_none() {
+    // A tombstone does not hide the siblings beside it, so a delete must remove those that it covers.
+    let mut updated = if write.value.is_none() {
         context.local_store.versioning.supersede(&held, write)
     } else {
         context.local_store.versioning.update(&held, write)
