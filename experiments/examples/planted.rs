@@ -117,6 +117,8 @@ fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan) -> Vec<Bug<'a>> {
         breaks: (format!("{:?}", bug.breaks), bug.breaks.text()),
         follows: bug.follows.iter().map(|promise| promise.text()).collect(),
         plans: match bug.breaks {
+            // No node can leave the watchful cluster.
+            _ if bug.name == "leave-abandons-hints" => (2, Plans::Any),
             Promise::DeliversHints | Promise::DetectsCrashes => (0, Plans::Like(watchful)),
             _ if bug.follows == OF_LOGS => (1, Plans::WithLog),
             _ => (2, Plans::Any),

@@ -14,7 +14,7 @@ use super::network::{hinders_repairs, outlasts_sweeps};
 use super::recovery::recovery;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
-use super::{client_checks, consistency_levels, convergence, hints, logs, placement};
+use super::{client_checks, consistency_levels, convergence, hints, logs, placement, tombstones};
 use std::collections::BTreeMap;
 use tidemark_core::event::Event;
 use tidemark_core::registry::Promise;
@@ -147,6 +147,7 @@ impl CheckContext<'_> {
                     .unless(|| hints::slow_hints(trial)),
             },
             Promise::Converges => convergence::convergence(trial, &self.replicas)
+                .unless(|| tombstones::forgets_tombstones(trial))
                 .unless(|| self.hinders_convergence()),
             Promise::DetectsCrashes => {
                 convergence::beliefs(trial).unless(|| convergence::misleads_detector(plan))

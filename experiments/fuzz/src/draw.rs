@@ -99,13 +99,29 @@ fn meet_conditions(dice: &mut RandomChoices, plan: &mut Value) {
     }
 }
 
-/// Lets most grace periods end within the run. The default is ten days.
+/// Lets most grace periods end within the run. The default is ten days. Some plans also get deletes that repair brings to one node late.
 fn shorten_grace(dice: &mut RandomChoices, plan: &mut Value, load: Duration) {
     let has_grace = plan
         .pointer("/deletion/kind")
         .is_some_and(|it| it == "grace");
-    if has_grace && plan["replication"].get("session").is_none() && dice.happens(0.8) {
-        plan["deletion"]["after"] = span(dice.within(load + SETTLE / 2)).into();
+    if !has_grace || plan["replication"].get("session").is_some() || dice.happens(0.2) {
+        return;
+    }
+    plan["deletion"]["after"] = span(dice.within(load + SETTLE / 2)).into();
+    if plan["replication"].get("w").is_none() || dice.happens(0.5) {
+        return;
+    }
+    plan["workload"] =
+        json!({ "kind": "uniform", "keys": 20, "reads": 0.2, "deletes": 0.5, "value_bytes": 1 });
+    if let Value::Array(repairs) = &mut plan["repair"]
+        && repairs.iter().all(|it| it["kind"] != "anti-entropy")
+    {
+        repairs.push(json!({ "kind": "anti-entropy", "period": "300ms" }));
+    }
+    if let Value::Array(faults) = &mut plan[FAULT] {
+        let (at, length) = (span(load / 10), span(load * 4 / 5));
+        let partition = json!({ "isolate": "n1" });
+        faults.push(json!({ "name": "cut", "at": at, "for": length, "partition": partition }));
     }
 }
 
@@ -303,7 +319,8 @@ fn strategies(
         choose("partitioner", habit, &tokens),
         choose("versioning", habit, &remembered),
         choose("membership", slow, &none),
-        choose("deletion", habit, &none),
+        // With a short memory, tombstones may circulate.
+        choose("deletion", habit, &json!({ "remember": null })),
         choose("storage", habit, &roomy),
     ];
     let replication = &mut strategies[0].1;

@@ -154,6 +154,10 @@ fn kept_after<'a>(
 }
 
 /// The ways in which a node gives up a hint.
-const ENDS: [MaintenanceKind; 2] = [MaintenanceKind::HintDelivered, MaintenanceKind::HintExpired];
+const ENDS: [MaintenanceKind; 3] = [
+    MaintenanceKind::HintDelivered,
+    MaintenanceKind::HintPassedOn,
+    MaintenanceKind::HintExpired,
+];
 /// By how much a membership change raises the number of the configuration.
 const STEPS_PER_CHANGE: u64 = 5;

@@ -1,13 +1,16 @@
 //! How long repair must be watched if tombstones have a grace period: equal replicas differ again when one of them collects.
 
-use super::check_result::{CheckResult, unsettled};
+use super::check_result::{CheckResult, outside, unsettled};
 use super::features::time;
 use super::trial_run::TrialRun;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{Event, MachineChange, OperationKind};
+use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 use tidemark_plan::Plan;
+use tidemark_verdict::NotJudgedReason;
 
 /// The grace period, with the two scans that begin and end it. `None` if there is none, or if it outlasts the run.
 pub(super) fn grace_cycle(plan: &Plan) -> Option<Duration> {
@@ -17,9 +20,13 @@ pub(super) fn grace_cycle(plan: &Plan) -> Option<Duration> {
     (grace <= plan.duration.0 + plan.settle.0).then(|| grace + 2 * scan)
 }
 
-/// Qualifies the finding that repair was quiet for the time `watched`, if tombstones still wait for their collection.
+/// Qualifies the finding that repair was quiet for the time `watched`, if tombstones circulate or still wait for collection.
 pub(super) fn qualify(record: &mut CheckResult, trial: &TrialRun<'_>, watched: Duration) {
-    if trial.plan.deletion.kind != "grace" || !has_tombstones_at_end(trial) {
+    if trial.plan.deletion.kind != "grace" {
+        return;
+    }
+    record.broken = circulation(trial).or(record.broken.take());
+    if !has_tombstones_at_end(trial) {
         return;
     }
     match grace_cycle(trial.plan) {
@@ -31,6 +38,50 @@ pub(super) fn qualify(record: &mut CheckResult, trial: &TrialRun<'_>, watched: D
         }
         None => record.caveat = Some("before the grace period of any tombstone ended".to_owned()),
     }
+}
+
+/// Whether more tombstones were collected than a node remembers.
+pub(super) fn forgets_tombstones(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
+    let limit = trial.plan.deletion.options.get("remember")?.as_u64()?;
+    let collected = trial.events.iter().filter_map(|event| match event {
+        Event::Upkeep(it) if it.kind == MaintenanceKind::Collected => Some(it.operation),
+        _ => None,
+    });
+    let cause = "nodes forget which tombstones they have collected, and take them back";
+    (collected.collect::<BTreeSet<_>>().len() as u64 > limit)
+        .then(|| outside(cause, "raise `deletion.remember`"))
+}
+
+/// Describes the first tombstone that repair brings back twice to a node that has collected it. Such a circle may end by chance, so a
+/// longer run would hide it.
+fn circulation(trial: &TrialRun<'_>) -> Option<String> {
+    // For each copy: its last digest, whether that was collected, and how often it came back.
+    let mut copies: BTreeMap<_, (u64, bool, u32)> = BTreeMap::new();
+    for event in &trial.events {
+        match event {
+            Event::Stored(it) => {
+                let copy = copies.entry((it.node, &it.key)).or_default();
+                *copy = match (it.method, *copy) {
+                    (Method::Collect, (digest, _, returns)) => (digest, true, returns),
+                    (Method::Repair, (digest, true, returns)) if digest == it.digest => {
+                        (digest, false, returns + 1)
+                    }
+                    _ => (it.digest, false, 0),
+                };
+                if copy.2 == 2 {
+                    let (node, key) = (it.node, String::from_utf8_lossy(&it.key));
+                    return Some(format!(
+                        "{node} collected the tombstone of {key} twice, and repair brought it back each time"
+                    ));
+                }
+            }
+            Event::Machine { node, change, .. } if change.is_death() => {
+                copies.retain(|(holder, _), _| holder != node)
+            }
+            _ => {}
+        }
+    }
+    None
 }
 
 fn has_tombstones_at_end(trial: &TrialRun<'_>) -> bool {

@@ -191,6 +191,7 @@ pub fn figures() -> Figures {
             after_heal_s: Some(0.83),
             after_partition_s: None,
         }),
+        other_hint_ends: Default::default(),
         repairs: MaybeMeasured::Known(Repairs {
             paths: vec![RepairPath {
                 name: "read".to_owned(),

@@ -191,7 +191,7 @@ fn figures(sets: &[&str]) -> impl Iterator<Item = Figures> {
     (1..=SEEDS).map(move |seed| figures_of(seed, events(&plan(seed, sets))))
 }
 
-fn events(plan: &Plan) -> Vec<Event> {
+pub(super) fn events(plan: &Plan) -> Vec<Event> {
     let run = RunContext {
         plan: plan.clone().scaled(),
         progress: Arc::new(Progress::default()),
@@ -204,7 +204,7 @@ fn events(plan: &Plan) -> Vec<Event> {
     events
 }
 
-fn figures_of(seed: u64, mut events: Vec<Event>) -> Figures {
+pub(super) fn figures_of(seed: u64, mut events: Vec<Event>) -> Figures {
     // The end of a change is noted when it happens, but the event has the time at which the change was asked for.
     events.sort_by_key(|event| (event.at(), !matches!(event, Event::Fault(_))));
     let facts = RunFacts {

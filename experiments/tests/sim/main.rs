@@ -11,6 +11,7 @@ mod fuzz;
 mod levels;
 mod logs;
 mod machines;
+mod maintenance;
 mod negative;
 mod overload;
 mod plots;

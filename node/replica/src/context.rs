@@ -23,6 +23,8 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::{Message, Method};
 use tidemark_core::time::Now;
+use tidemark_core::wire;
+use tidemark_core::wire::collect::Step;
 
 /// A node's components and outbox, borrowed while it handles one input.
 pub struct Context<'a> {
@@ -233,6 +235,11 @@ impl Context<'_> {
         is_after || self.view.preference(key, self.replicas).contains(&node)
     }
 
+    /// Whether this node must give up its hints, because it is about to leave the cluster.
+    pub(crate) fn is_departing(&self) -> bool {
+        self.view.members_config().departing() == Some(self.id) && !planted!("leave-abandons-hints")
+    }
+
     /// The versions that this node returns for a key: its own, joined with its hints if it is not a replica of the key.
     ///
     /// # Errors
@@ -326,6 +333,12 @@ impl Context<'_> {
         operation: OperationId,
         by: Method,
     ) -> Result<(), Refusal> {
+        if let Some(tombstone) = self.local_store.collected_before(key, versions) {
+            // The replicas that still hold it would offer it again and again.
+            let replicas = self.view.preference(key, self.replicas);
+            self.send_collect(&tombstone, &replicas, Step::Remove);
+            return Ok(());
+        }
         let joined = match self.local_store.join(self.now, key, versions, by) {
             Ok(Some(joined)) => joined,
             Ok(None) => return Ok(()),
@@ -395,6 +408,19 @@ impl Context<'_> {
             upkeep.count = 1;
         });
         Ok(())
+    }
+
+    /// Sends a step in the collection of a tombstone to these nodes, except this one.
+    pub(crate) fn send_collect(&mut self, tombstone: &Tombstone, nodes: &[NodeId], step: Step) {
+        let here = self.id;
+        for node in nodes.iter().filter(|node| **node != here) {
+            let collect = wire::Collect {
+                key: tombstone.key.clone(),
+                digest: tombstone.digest,
+                step: step.into(),
+            };
+            self.send(*node, Message::Collect(collect));
+        }
     }
 
     fn is_full(&self) -> String {

@@ -2,8 +2,8 @@
 //!
 //! A change proceeds in steps. Each step begins when all awaited nodes have confirmed the previous one. First, writes go to both
 //! the old *and* the new holders of a key and need a quorum of each, while reads are unchanged. Then keys move. Once all have
-//! moved, reads go to the new holders. The next step changes nothing. Finally, writes go only to the new holders, and nodes drop
-//! the keys that they no longer own.
+//! moved, reads go to the new holders. In the next step, a node that leaves gives up its hints. Finally, writes go only to the new
+//! holders, and nodes drop the keys that they no longer own.
 //!
 //! A change does not wait for nodes that are believed to be down, have left or have yet to join, although any of them may
 //! coordinate. A replica refuses requests whose configuration is more than one step behind its own, so such a request only takes effect
@@ -17,6 +17,7 @@
 
 use crate::partitioner::{MemberList, MembershipChange};
 use serde::{Deserialize, Serialize};
+use tidemark_core::id::NodeId;
 
 /// The members and the change in progress. A configuration with a higher number is newer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +73,11 @@ impl ChangePhase {
         matches!(self, Self::Settling | Self::Closing)
     }
 
+    /// Whether the step lasts until nodes have handed over their data.
+    pub(crate) const fn moves_data(self) -> bool {
+        matches!(self, Self::Moving | Self::Closing)
+    }
+
     const fn next(self) -> Option<Self> {
         match self {
             Self::Announced => Some(Self::Moving),
@@ -90,6 +96,18 @@ impl MembershipConfig {
             number: 0,
             roster,
             under_way: None,
+        }
+    }
+
+    /// The node that is in the last step of its leave or its replacement. No coordinator uses it as a fallback any more.
+    pub(crate) fn departing(&self) -> Option<NodeId> {
+        match self
+            .under_way
+            .filter(|it| it.step == ChangePhase::Closing)?
+            .change
+        {
+            MembershipChange::Leave(old) | MembershipChange::Replace { old, .. } => Some(old),
+            MembershipChange::Join(_) => None,
         }
     }
 

@@ -205,6 +205,18 @@ pub const BUGS: &[Bug] = &[
         follows: &[],
     },
     Bug {
+        name: "leave-abandons-hints",
+        about: "a leave is complete although the node still keeps hints",
+        breaks: Promise::DeliversHints,
+        follows: &[],
+    },
+    Bug {
+        name: "tombstones-circulate",
+        about: "a replica takes back a tombstone that it has collected, and begins its grace period again",
+        breaks: Promise::Converges,
+        follows: &[],
+    },
+    Bug {
         name: "hint-timer-lost",
         about: "a hint that was lost on its way is not sent again",
         breaks: Promise::DeliversHints,

@@ -68,10 +68,15 @@ pub(crate) fn message(
                 handover.came(context, &repair.key, 0);
             }
         }
+        Message::Handoff(hint) if hint.hint_for.is_some() => take_over(context, from, &hint),
         // The sender uses an old configuration. With the new one, it can find the nodes that hold the key.
         Message::Handoff(hint) if !context.is_holder(context.id, &hint.key) => {
             context.refuse(operation, MOVED);
             handover::send_progress(context, from);
+        }
+        // The sender keeps the hint, and readdresses it in the next step of the change.
+        Message::Handoff(hint) if handover.has_handed_over(context, &hint.key) => {
+            context.refuse(operation, HANDED_OVER)
         }
         Message::Handoff(hint) => {
             if context.accepts(&hint.versions, operation) {
@@ -84,12 +89,7 @@ pub(crate) fn message(
                 }
                 // On failure, `hold` records the reason and the sender keeps the hint.
                 if (context.hold(&hint.key, &hint.versions, operation, Method::Handoff)).is_ok() {
-                    let reply = wire::HandoffReply {
-                        key: hint.key.clone(),
-                        digest: digest(&hint.versions),
-                        operation: hint.operation,
-                    };
-                    context.send(from, Message::HandoffReply(reply));
+                    confirm(context, from, &hint);
                     // A refused hint comes again and again, and must not keep a hand-over from ending.
                     handover.missed(context, &hint.key);
                 }
@@ -101,6 +101,37 @@ pub(crate) fn message(
         }
         other => context.ignore(&other),
     }
+}
+
+/// Keeps a hint of a node that leaves. Without room it stays silent, whatever `overflow` says, so that the sender asks another member.
+fn take_over(context: &mut Context<'_>, from: NodeId, handoff: &wire::Handoff) {
+    let (key, versions) = (&handoff.key, &handoff.versions);
+    let operation = OperationId::from_bits(handoff.operation);
+    let Some(replica) = handoff.hint_for.and_then(|bits| node(context, bits)) else {
+        return context.refuse(operation, STRANGER);
+    };
+    if !context.accepts(versions, operation) {
+        return;
+    }
+    let store = &context.local_store;
+    let hint = store.hint(context.now.elapsed, replica, key, versions, operation);
+    if context.is_departing() || !store.hints.has_room(replica, key, &hint) {
+        return context.refuse(operation, NOT_TAKEN);
+    }
+    if context.stand_in(replica, key, versions, operation).is_ok() {
+        confirm(context, from, handoff);
+    }
+}
+
+/// Tells the sender of a hint that it may forget it.
+fn confirm(context: &mut Context<'_>, to: NodeId, hint: &wire::Handoff) {
+    let reply = wire::HandoffReply {
+        key: hint.key.clone(),
+        digest: digest(&hint.versions),
+        operation: hint.operation,
+        hint_for: hint.hint_for,
+    };
+    context.send(to, Message::HandoffReply(reply));
 }
 
 /// The node that waits for the reply to a write; `None` if the write names one that cannot be its coordinator.
@@ -208,6 +239,8 @@ fn up_to_date(context: &mut Context<'_>, from: NodeId, message: Message) -> Opti
 }
 
 const MOVED: &str = "received a hint for a key that this node does not hold";
+const HANDED_OVER: &str = "received a hint for a key that this node has handed over";
+const NOT_TAKEN: &str = "cannot take over a hint: this node has no room for it, or is leaving too";
 const NO_COORDINATOR: &str =
     "received a relayed write whose coordinator is not a peer of this node";
 const STRANGER: &str = "received a hint for a node that is not in this cluster";

@@ -165,6 +165,17 @@ impl ClusterView {
         self.belief(node) != PeerStatus::Down
     }
 
+    /// The nodes that can take a hint for `replica` from a node that leaves, best first: the replica itself, the fallbacks that reads
+    /// ask, then the other replicas. All are believed to be up.
+    pub(crate) fn hint_takers(&self, replica: NodeId, key: &[u8], n: usize) -> PreferenceList {
+        let mut takers = self.preference(key, self.coming.len());
+        let replicas = n.min(takers.len());
+        takers.rotate_left(replicas);
+        takers.sort_by_key(|node| *node != replica);
+        takers.retain(|node| self.is_up(*node));
+        takers
+    }
+
     /// Sets a belief. Returns `true` if it changed.
     pub(crate) fn believe(&mut self, node: NodeId, belief: PeerStatus) -> bool {
         let before = match belief {

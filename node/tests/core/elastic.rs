@@ -275,6 +275,7 @@ fn a_restarted_node_hands_over_hints_that_arrived_late() {
     }
     assert_eq!(story.members_config(n2).unwrap().moved_percent, Some(100));
     let keys: Vec<_> = (0..20).map(|key| format!("late{key}")).collect();
+    let mut taken = BTreeSet::new();
     for key in &keys {
         let hint = wire::Handoff {
             key: key.clone().into(),
@@ -282,6 +283,9 @@ fn a_restarted_node_hands_over_hints_that_arrived_late() {
             ..wire::Handoff::default()
         };
         let _ = (story.cluster).handle(n2, Input::Message(n1, Message::Handoff(hint)));
+        if !story.cluster.held(n2, key).is_empty() {
+            taken.insert(key);
+        }
     }
     story.cluster.crash(n2);
     story.cluster.restart(n2);
@@ -292,7 +296,10 @@ fn a_restarted_node_hands_over_hints_that_arrived_late() {
     assert!(roster.nodes().contains(&n4), "the change is not over");
     let partitioner = partitioner_of(&story.cluster.config, &roster).unwrap();
     for key in &keys {
-        let is_its_own = partitioner.preference(key.as_bytes(), 3).contains(&n4);
+        let holders = partitioner.preference(key.as_bytes(), 3);
+        // The change may go on at any moment, so n2 must refuse the keys that it gives up.
+        assert_eq!(taken.contains(key), holders.contains(&n2), "{key}");
+        let is_its_own = holders.contains(&n4) && taken.contains(key);
         assert_eq!(!story.cluster.held(n4, key).is_empty(), is_its_own, "{key}");
     }
 }
@@ -448,6 +455,7 @@ fn a_hint_for_a_key_that_has_moved_goes_to_the_nodes_that_hold_it_now() {
 
     // As if n2 did not know yet that the key has moved.
     let handoff = Message::Handoff(wire::Handoff {
+        hint_for: None,
         key: key.clone().into(),
         versions: versions.clone(),
         operation: versions[0].operation,

@@ -15,7 +15,9 @@ mod writes;
 pub use atomicity::Atomicity;
 pub use causes::{CauseRow, Causes, CureRow, FailureRow};
 pub use convergence::ReplicaComparison;
-pub use convergence::{Convergence, HintCounts, LostWrites, RepairPath, Repairs, ReplicationLag};
+pub use convergence::{
+    Convergence, HintCounts, LostWrites, OtherHintEnds, RepairPath, Repairs, ReplicationLag,
+};
 pub use freshness::{Arrivals, Freshness, TVisibility, ZERO_AGE_MS};
 pub use gaps::GapFigures;
 pub use members::MemberChange;
@@ -90,6 +92,9 @@ pub struct Figures {
     pub convergence: MaybeMeasured<Convergence>,
     /// What repair did, and what it cost.
     pub repairs: MaybeMeasured<Repairs>,
+    /// What became of the hints that `repairs` does not account for.
+    #[serde(default, skip_serializing_if = "OtherHintEnds::is_empty")]
+    pub other_hint_ends: OtherHintEnds,
     /// Repair messages sent while all replicas were equal and no operations were issued; 0 if all is well.
     pub repairs_at_idle: MaybeMeasured<u64>,
     /// Time from a write's completion until its first, second, … replica held it.

@@ -346,6 +346,7 @@ impl RunObserver {
             member_changes: self.members.report(&run),
             convergence,
             repairs: self.repair.report(&run),
+            other_hint_ends: self.repair.hints.totals().1,
             repairs_at_idle: self.repair.at_idle(&run, equal_after),
             replication_lag: self.lag.report(&run),
             detection: self.detection.report(&run),

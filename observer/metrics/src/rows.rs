@@ -194,6 +194,9 @@ impl Rows {
             ("hints_expired", hints.expired),
             ("hints_dropped", hints.dropped),
             ("hints_outstanding", hints.outstanding),
+            ("hints_merged", figures.other_hint_ends.merged),
+            ("hints_passed_on", figures.other_hint_ends.passed_on),
+            ("hints_lost", figures.other_hint_ends.lost),
         ];
         for (metric, count) in counts {
             self.value(metric, Some(count as f64), figures.whole.operations);

@@ -684,6 +684,9 @@ pub mod kv_client {
         }
         /// Deletes the versions that the context covers or, without a context, those that a read quorum holds now. Returns the
         /// same statuses as Put.
+        ///
+        /// Siblings that the context does not cover stay. A store without siblings orders a delete like a put, whatever its context:
+        /// by timestamp with `last-write`, by arrival with `vote`, and by position in a replicated log.
         pub async fn delete(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteRequest>,
@@ -814,6 +817,9 @@ pub mod kv_server {
         ) -> std::result::Result<tonic::Response<super::PutReply>, tonic::Status>;
         /// Deletes the versions that the context covers or, without a context, those that a read quorum holds now. Returns the
         /// same statuses as Put.
+        ///
+        /// Siblings that the context does not cover stay. A store without siblings orders a delete like a put, whatever its context:
+        /// by timestamp with `last-write`, by arrival with `vote`, and by position in a replicated log.
         async fn delete(
             &self,
             request: tonic::Request<super::DeleteRequest>,
@@ -1871,6 +1877,9 @@ pub struct Handoff {
     /// The write that the hint was kept for.
     #[prost(fixed64, tag = "3")]
     pub operation: u64,
+    /// Set by a node that leaves: the receiver keeps the versions as a hint for this replica.
+    #[prost(uint32, optional, tag = "4")]
+    pub hint_for: ::core::option::Option<u32>,
 }
 /// Confirms that the versions are stored. The sender deletes the hint, unless it has changed since.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1882,6 +1891,9 @@ pub struct HandoffReply {
     pub digest: u64,
     #[prost(fixed64, tag = "3")]
     pub operation: u64,
+    /// As in the `Handoff`.
+    #[prost(uint32, optional, tag = "4")]
+    pub hint_for: ::core::option::Option<u32>,
 }
 /// Tells another node which nodes are up. Only the membership strategy reads the body.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2046,7 +2058,7 @@ pub mod collect {
         Ask = 0,
         /// The sender holds exactly this.
         Held = 1,
-        /// All replicas hold it: remove it.
+        /// Remove it: all replicas hold it, or its grace period is over.
         Remove = 2,
     }
     impl Step {
@@ -2085,7 +2097,7 @@ pub struct MembersReply {
     /// The version of the member list that it uses.
     #[prost(uint64, tag = "1")]
     pub number: u64,
-    /// Whether it has handed over every key that belongs to another node now.
+    /// Whether it has handed over every key that belongs to another node now and, in the last step of its leave, every hint.
     #[prost(bool, tag = "2")]
     pub moved: bool,
 }

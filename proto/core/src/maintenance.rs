@@ -41,7 +41,7 @@ pub enum MaintenanceKind {
     ProbeFailed,
     /// It keeps a write of the key as a hint for the peer. For all maintenance tasks about hints, `count` is how many hints it keeps afterwards.
     HintKept,
-    /// A hint reached the peer or, if the peer has left the cluster, was readdressed to the key's current replicas.
+    /// A hint reached the peer.
     HintDelivered,
     /// A hint was dropped because it was too old.
     HintExpired,
@@ -69,11 +69,15 @@ pub enum MaintenanceKind {
     SnapshotSent,
     /// The peer, a leader, replaced the committed entry at index `count`. This happens only if hosts lose their storage.
     CommitUndone,
+    /// A hint for the peer was readdressed to the key's current replicas, or went to another member because this node leaves.
+    HintPassedOn,
+    /// It found `count` hints in its storage when it started.
+    HintsRestored,
 }
 
 impl MaintenanceKind {
     /// All maintenance tasks.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 21] = [
         Self::BelievesUp,
         Self::Suspects,
         Self::BelievesDown,
@@ -93,6 +97,8 @@ impl MaintenanceKind {
         Self::Reshaped,
         Self::SnapshotSent,
         Self::CommitUndone,
+        Self::HintPassedOn,
+        Self::HintsRestored,
     ];
 
     /// Returns the lowest level of detail at which the maintenance task is kept. Tasks about single writes or keys need [`DetailLevel::Arrivals`].
@@ -116,6 +122,8 @@ impl MaintenanceKind {
             | Self::HintDelivered
             | Self::HintExpired
             | Self::HintDropped
+            | Self::HintPassedOn
+            | Self::HintsRestored
             | Self::Collected => DetailLevel::Arrivals,
         }
     }

@@ -64,7 +64,7 @@ impl Deletion for AfterRepair {
         for tombstone in self.rounds.look(context) {
             let replicas = context.view.preference(&tombstone.key, context.replicas);
             if replicas.first() == Some(&context.id) {
-                tombstone.broadcast(context, &replicas, Step::Ask);
+                context.send_collect(&tombstone, &replicas, Step::Ask);
                 self.asked.insert(tombstone.clone(), BTreeSet::new());
                 self.held(context, context.id, tombstone);
             }

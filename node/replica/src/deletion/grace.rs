@@ -3,6 +3,9 @@
 //! If a replica is away for longer and no hint delivers the delete, repair brings the key back. So the grace period must exceed
 //! every outage, or every replica must be repaired within it.
 //!
+//! Replicas collect at different times, so repair offers a tombstone to those that have collected it. They refuse it, and tell the
+//! other replicas to remove it too. The grace period thus counts from the first replica that found the tombstone.
+//!
 //! Reference: Apache Cassandra, `gc_grace_seconds`. Departs from it: versions have no timestamp, so the period starts when a scan
 //! first finds the tombstone in the node's current life.
 
@@ -43,6 +46,10 @@ struct GraceOptions {
     /// Maximum number of tombstones in the queue for collection; others join it when there is room. Too few: tombstones stay longer; too
     /// many: more memory is used.
     waiting: u32,
+    /// How many collected tombstones a node remembers, so that it does not take them back. Absent: 1,000,000. Too few: repair passes
+    /// tombstones around; too many: more memory is used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remember: Option<u32>,
 }
 
 impl Default for GraceOptions {
@@ -51,6 +58,7 @@ impl Default for GraceOptions {
             after: Span(Duration::from_secs(10 * 24 * 60 * 60)),
             pace: ScanRate::default(),
             waiting: 1_000_000,
+            remember: None,
         }
     }
 }
@@ -63,6 +71,10 @@ struct GracePeriod {
 }
 
 impl Deletion for GracePeriod {
+    fn remembered_tombstones(&self) -> usize {
+        self.options.remember.unwrap_or(1_000_000) as usize
+    }
+
     fn timeout(&mut self, context: &mut Context<'_>) {
         let (now, round) = (context.now.elapsed, self.rounds.over);
         for tombstone in self.rounds.look(context) {

@@ -18,7 +18,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
-use tidemark_core::message::Message;
 use tidemark_core::registry::{Entry, OptionError, Options};
 use tidemark_core::span::Period;
 use tidemark_core::wire;
@@ -29,6 +28,11 @@ pub trait Deletion: Send {
     /// Whether a replica keeps a key whose versions are all tombstones.
     fn keeps_tombstones(&self) -> bool {
         true
+    }
+
+    /// How many collected tombstones a replica remembers, and refuses to take back.
+    fn remembered_tombstones(&self) -> usize {
+        0
     }
 
     /// Called when a read that this node coordinated expects no more answers.
@@ -47,19 +51,6 @@ pub trait Deletion: Send {
 }
 
 impl Tombstone {
-    /// Sends a collection step for this tombstone to the other replicas.
-    fn broadcast(&self, context: &mut Context<'_>, replicas: &[NodeId], step: Step) {
-        let here = context.id;
-        for node in replicas.iter().filter(|node| **node != here) {
-            let collect = wire::Collect {
-                key: self.key.clone(),
-                digest: self.digest,
-                step: step.into(),
-            };
-            context.send(*node, Message::Collect(collect));
-        }
-    }
-
     /// Removes the key if this node holds exactly this tombstone.
     fn collect(&self, context: &mut Context<'_>) {
         // A damaged copy cannot be recognized as a tombstone.
@@ -70,6 +61,7 @@ impl Tombstone {
             .unwrap_or_default();
         if Self::of(&self.key, &held).as_ref() == Some(self) {
             let deleted = held.last().map_or(0, |version| version.operation);
+            context.local_store.collected.insert(self);
             // Removing a key needs no disk space.
             let _ = context.collect(&self.key, OperationId::from_bits(deleted));
         }
@@ -77,7 +69,7 @@ impl Tombstone {
 
     /// Removes it from all replicas of its key.
     fn collect_everywhere(&self, context: &mut Context<'_>, replicas: &PreferenceList) {
-        self.broadcast(context, replicas, Step::Remove);
+        context.send_collect(self, replicas, Step::Remove);
         self.collect(context);
     }
 }
@@ -100,7 +92,7 @@ pub(crate) fn message(
                 .load(&tombstone.key)
                 .unwrap_or_default();
             if Tombstone::of(&tombstone.key, &held).as_ref() == Some(&tombstone) {
-                tombstone.broadcast(context, &[from], Step::Held);
+                context.send_collect(&tombstone, &[from], Step::Held);
             }
         }
         Step::Held => deletion.held(context, from, tombstone),

@@ -7,7 +7,7 @@
 
 use super::{ChangeRefusal, HandoverOptions, send_progress};
 use crate::context::Context;
-use crate::membership_config::{ChangePhase, MembershipConfig};
+use crate::membership_config::MembershipConfig;
 use crate::partitioner::MembershipChange;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,15 +15,24 @@ use tidemark_core::id::NodeId;
 use tidemark_core::wire;
 
 /// The registrar's record of the other nodes' progress. Other nodes use it only to announce a configuration.
-#[derive(Default)]
 pub(super) struct ChangeCoordinator {
     /// The nodes that have confirmed the current step, and whether each has handed over all its keys.
     taken: BTreeMap<NodeId, bool>,
     /// When to resend the configuration to nodes that have not confirmed it; `None` if there is nothing to send.
     due: Option<Duration>,
+    /// Whether a node that leaves is awaited even if it is believed to be down.
+    awaits_leaver: bool,
 }
 
 impl ChangeCoordinator {
+    pub(super) fn new(awaits_leaver: bool) -> Self {
+        Self {
+            taken: BTreeMap::new(),
+            due: None,
+            awaits_leaver,
+        }
+    }
+
     /// Clears the confirmations for a new step. The configuration is then announced by the node that took the step first, by the registrar,
     /// and by any node that has restarted.
     pub(super) fn restart(&mut self, context: &Context<'_>, took_it_first: bool) {
@@ -75,9 +84,10 @@ impl ChangeCoordinator {
     /// Whether the change can advance to its next step.
     pub(super) fn is_ready(&self, context: &Context<'_>, is_moved: bool) -> bool {
         let under_way = context.view.members_config().under_way;
-        let must_move = under_way.is_some_and(|it| it.step == ChangePhase::Moving);
+        let must_move = under_way.is_some_and(|it| it.step.moves_data());
         let is_known = self.due.is_some() && under_way.is_some();
         is_known
+            && leaver(context) != Some(context.id)
             && (is_moved || !must_move)
             && left_behind(context) <= context.may_leave_behind
             && self.have_taken(context, must_move)
@@ -85,7 +95,7 @@ impl ChangeCoordinator {
 
     /// Whether all awaited nodes have confirmed the current step and, if `must_move`, moved all their keys.
     fn have_taken(&self, context: &Context<'_>, must_move: bool) -> bool {
-        awaited(context).all(|node| self.has_taken(node, must_move))
+        awaited(context, self.awaits_leaver).all(|node| self.has_taken(node, must_move))
     }
 
     fn has_taken(&self, node: NodeId, must_move: bool) -> bool {
@@ -104,8 +114,8 @@ impl ChangeCoordinator {
         else {
             return Vec::new();
         };
-        let must_move = under_way.step == ChangePhase::Moving;
-        let awaited = awaited(context);
+        let must_move = under_way.step.moves_data();
+        let awaited = awaited(context, self.awaits_leaver);
         awaited
             .filter(|node| !self.has_taken(*node, must_move))
             .collect()
@@ -187,8 +197,16 @@ pub(super) fn first(context: &Context<'_>) -> Option<NodeId> {
     nodes
         .iter()
         .filter(up)
-        .find(|node| !is_gone(context, **node))
+        .find(|node| !is_gone(context, **node) && Some(**node) != leaver(context))
         .copied()
+}
+
+/// The node that is in the last step of its leave. Another member ends the change, because this one may be switched off before it has
+/// told the others.
+fn leaver(context: &Context<'_>) -> Option<NodeId> {
+    let members_config = context.view.members_config();
+    let is_leave = matches!(members_config.under_way?.change, MembershipChange::Leave(_));
+    members_config.departing().filter(|_| is_leave)
 }
 
 /// Whether a node counts as gone for good because it is being replaced. A sole member is exempt while it is up, because no other
@@ -219,10 +237,13 @@ fn participants(context: &Context<'_>) -> Vec<NodeId> {
 
 /// The nodes that must confirm before the next step. This excludes nodes believed to be down, which get the configuration when they return,
 /// and a node that is being replaced.
-fn awaited(context: &Context<'_>) -> impl Iterator<Item = NodeId> {
+fn awaited(context: &Context<'_>, awaits_leaver: bool) -> impl Iterator<Item = NodeId> {
+    let needed = leaver(context).filter(|_| awaits_leaver);
     let members = context.view.nodes();
     participants(context)
         .into_iter()
         .filter(|node| members.contains(node) || context.view.gateways().contains(node))
-        .filter(|node| context.view.is_up(*node) && !is_gone(context, *node))
+        .filter(move |node| {
+            Some(*node) == needed || context.view.is_up(*node) && !is_gone(context, *node)
+        })
 }

@@ -2,7 +2,7 @@
 //!
 //! The [`MembershipConfig`] holds the current step of a change. One member, the *registrar*, begins changes and advances to the next step once
 //! the others have confirmed the current one (`registrar`). Nodes send keys to their new holders (`moving`), and drop the keys that
-//! they no longer own when the change is over (`giving_up`).
+//! they no longer own when the change is over (`giving_up`). A node that leaves confirms the last step once it has no hints left.
 //!
 //! Reference: see [`crate::membership_config`].
 
@@ -11,7 +11,7 @@ mod coordinator;
 mod transfer;
 
 use crate::context::Context;
-use crate::membership_config::{ChangePhase, MembershipConfig, PendingChange};
+use crate::membership_config::{ChangePhase, MembershipConfig};
 use crate::partitioner::MembershipChange;
 use crate::request::MembershipStatus;
 use cleanup::KeyCleanup;
@@ -71,6 +71,19 @@ pub struct Handover {
     remind_at: Option<Duration>,
     /// Whether this life has checked for unfinished work from an earlier one.
     begun: bool,
+    /// Whether the registrar may have heard, in this life or an earlier one, that this node has moved its keys.
+    may_have_reported: bool,
+    /// Whether keys are offered again in the last step. A write that timed out may have reached only old holders, after they had moved
+    /// its key. A session that read it there needs it on the new holders.
+    moves_twice: bool,
+}
+
+/// The options of replication that demand more of a membership change.
+#[derive(Clone, Copy)]
+pub(crate) struct QuorumFeatures {
+    pub(crate) has_sessions: bool,
+    /// Whether one node may stand in for several replicas, and so be a write quorum by itself.
+    pub(crate) shares_fallbacks: bool,
 }
 
 /// The component that moves keys to their new holders.
@@ -105,14 +118,17 @@ impl Handover {
     /// The state of a node that starts its `life` with `roll`.
     pub(crate) fn new(
         options: HandoverOptions,
+        features: QuorumFeatures,
         members_config: &MembershipConfig,
         life: u32,
         mover: TransferOwner,
     ) -> Self {
         Self {
             options,
+            may_have_reported: true,
+            moves_twice: features.has_sessions,
             mover,
-            registrar: ChangeCoordinator::default(),
+            registrar: ChangeCoordinator::new(features.shares_fallbacks),
             moving: None,
             giving_up: None,
             answer_to: None,
@@ -193,6 +209,15 @@ impl Handover {
         }
     }
 
+    /// Whether this node gives up a key in the current change, and can no longer be sure to pass a new version on.
+    pub(crate) fn has_handed_over(&self, context: &Context<'_>, key: &[u8]) -> bool {
+        let step = context.view.members_config().under_way.map(|it| it.step);
+        let after = || context.view.other_side(key, context.replicas);
+        self.may_have_reported
+            && step == Some(ChangePhase::Moving)
+            && after().is_some_and(|after| !after.contains(&context.id))
+    }
+
     /// Called when a peer that uses `roll` has sent a key. If the message is so late that this node no longer owns the key, the
     /// cleanup runs again.
     pub(crate) fn came(&mut self, context: &Context<'_>, key: &[u8], members_version: u64) {
@@ -260,6 +285,7 @@ impl Handover {
     fn adopt(&mut self, context: &mut Context<'_>, members_config: MembershipConfig) -> bool {
         let is_taken = context.request_members(members_config);
         if is_taken {
+            self.may_have_reported = false;
             self.resume(context);
         }
         is_taken
@@ -272,11 +298,9 @@ impl Handover {
         if self.mover == TransferOwner::Strategy {
             return;
         }
-        self.moving = match context.view.members_config().under_way {
-            Some(PendingChange {
-                step: ChangePhase::Moving,
-                ..
-            }) => Some(KeyTransfer::new(context)),
+        self.moving = match context.view.members_config().under_way.map(|it| it.step) {
+            Some(ChangePhase::Moving) => Some(KeyTransfer::new(context)),
+            Some(ChangePhase::Closing) if self.moves_twice => Some(KeyTransfer::new(context)),
             Some(_) | None => None,
         };
         if context.view.members_config().under_way.is_none() {
@@ -301,8 +325,12 @@ impl Handover {
         under_way.map(|_| context.now.elapsed + self.options.retry.0 * RETRIES_A_REMINDER)
     }
 
-    /// Whether this node has no keys left to move in the current step.
+    /// Whether this node has no keys or hints left to move in the current step.
     fn is_moved(&self, context: &Context<'_>) -> bool {
+        let hints = &context.local_store.hints;
+        if context.is_departing() && hints.limits().is_some() && !hints.is_empty() {
+            return false;
+        }
         let step = context.view.members_config().under_way.map(|it| it.step);
         match self.mover {
             TransferOwner::Handover => self.moving.as_ref().is_none_or(KeyTransfer::is_over),
@@ -325,6 +353,7 @@ impl Handover {
     fn moved(&mut self, context: &mut Context<'_>) {
         let moving = self.moving.as_mut();
         if moving.is_some_and(|moving| moving.is_newly_over(context)) {
+            self.may_have_reported = true;
             self.answer(context);
             self.step(context);
         }

@@ -223,6 +223,7 @@ fn encode(key: &Bytes, hint: &Hint) -> Bytes {
         key: key.clone(),
         versions: hint.versions.clone(),
         operation: hint.operation.bits(),
+        hint_for: None,
     };
     let mut record = nanoseconds(hint.since).to_be_bytes().to_vec();
     record.extend(Message::Handoff(handoff).seal().body);

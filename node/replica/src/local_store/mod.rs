@@ -2,6 +2,7 @@
 //!
 //! Every write goes through [`LocalStore`], so the trees always agree with the storage. It sends nothing and records no events.
 
+pub(crate) mod collected;
 pub mod forest;
 pub mod hints;
 mod index;
@@ -9,9 +10,10 @@ pub mod merkle;
 pub(crate) mod scrubber;
 
 use crate::storage::{CorruptData, DiskFull, Storage};
-use crate::versioning::{Versioning, Versions};
+use crate::versioning::{Tombstone, Versioning, Versions};
 use crate::view::ClusterView;
 use bytes::Bytes;
+use collected::CollectedTombstones;
 use forest::MerkleForest;
 use hints::{Hint, HintStore};
 use index::KeyIndex;
@@ -26,6 +28,7 @@ pub struct LocalStore {
     pub(crate) storage: Box<dyn Storage>,
     pub(crate) versioning: Box<dyn Versioning>,
     pub(crate) hints: HintStore,
+    pub(crate) collected: CollectedTombstones,
     /// `None` if no repair compares hash trees.
     pub(crate) forest: Option<MerkleForest>,
     pub(crate) index: KeyIndex,
@@ -64,6 +67,15 @@ impl LocalStore {
         let held = self.load(key)?;
         let joined = self.versioning.receive(now, &held, versions, by);
         Ok((joined != held).then_some(joined))
+    }
+
+    /// These versions as a tombstone, if this node has collected it and holds nothing that it could delete.
+    pub(crate) fn collected_before(&self, key: &Bytes, versions: &Versions) -> Option<Tombstone> {
+        let tombstone = Tombstone::of(key, versions).filter(|it| self.collected.contains(it))?;
+        self.storage
+            .load(key)
+            .is_ok_and(|held| held.is_empty())
+            .then_some(tombstone)
     }
 
     /// Overwrites the versions of a key.

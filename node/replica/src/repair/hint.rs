@@ -3,6 +3,7 @@
 //!
 //! Delivery yields to queued client requests. Hints for a node that is believed to be down wait; if the membership strategy never
 //! suspects a node, they are resent repeatedly. If a node no longer holds a key, its hint goes to the nodes that do.
+//! A node that leaves cannot wait: if a replica is down or does not answer, another member takes the hint over.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Departs from it: hints for the same key are joined, so that a returning
 //! node receives each key only once.
@@ -125,7 +126,25 @@ impl Repair for HintedHandoff {
         let Message::HandoffReply(reply) = message else {
             return Some(message);
         };
-        let wire::HandoffReply { key, digest, .. } = reply;
+        let wire::HandoffReply {
+            key,
+            digest,
+            hint_for,
+            ..
+        } = reply;
+        if let Some(bits) = hint_for {
+            let replica = NodeId::from_bits(u16::try_from(bits).ok()?);
+            self.sent.remove(&(replica, key.clone()));
+            acknowledged(
+                context,
+                replica,
+                &key,
+                digest,
+                MaintenanceKind::HintPassedOn,
+            );
+            self.set_alarm(context);
+            return None;
+        }
         let retry = self.options.retry.0;
         if let Some(sent) = self.sent.remove(&(from, key.clone()))
             && context.now.elapsed <= sent.at + retry
@@ -133,7 +152,7 @@ impl Repair for HintedHandoff {
             self.late.remove(&from);
         }
         // Even a late acknowledgement proves that the node holds these versions.
-        delivered(context, from, &key, digest);
+        acknowledged(context, from, &key, digest, MaintenanceKind::HintDelivered);
         self.set_alarm(context);
         None
     }
@@ -208,12 +227,14 @@ impl HintedHandoff {
         let until = now + backoff(self.options.retry.0, tries);
         for (key, hint) in waiting {
             if context.is_holder(to, &key) {
+                let taker = taker(context, to, &key, tries);
                 let handoff = wire::Handoff {
                     key: key.clone(),
                     versions: hint.versions,
                     operation: hint.operation.bits(),
+                    hint_for: (taker != to).then(|| to.bits().into()),
                 };
-                context.send(to, Message::Handoff(handoff));
+                context.send(taker, Message::Handoff(handoff));
             } else if readdress(context, to, &key, &hint) {
                 continue;
             }
@@ -226,10 +247,10 @@ impl HintedHandoff {
         let (nodes, gateways) = (context.view.nodes(), context.view.gateways());
         // Only members and gateways learn which nodes are up. Any other node has to try sending.
         let tracks_peers = nodes.contains(&context.id) || gateways.contains(&context.id);
+        let may_wait = tracks_peers && !context.is_departing();
         let is_ready = |(replica, hints): &(NodeId, usize)| {
             let sent = self.on_their_way(*replica);
-            let must_wait =
-                tracks_peers && nodes.contains(replica) && !context.view.is_up(*replica);
+            let must_wait = may_wait && nodes.contains(replica) && !context.view.is_up(*replica);
             !must_wait && sent < *hints && sent < self.options.batch as usize
         };
         let ready = || {
@@ -265,26 +286,43 @@ impl HintedHandoff {
     }
 }
 
-/// Readdresses a hint to the current replicas of its key, as space allows. Returns `false` if no copy could be kept.
+/// The node that a hint for `replica` is sent to. A node that leaves turns to the next member after each try without an answer.
+fn taker(context: &Context<'_>, replica: NodeId, key: &[u8], tries: u32) -> NodeId {
+    if !context.is_departing() {
+        return replica;
+    }
+    let takers = context.view.hint_takers(replica, key, context.replicas);
+    let turn = (tries as usize).checked_rem(takers.len());
+    turn.map_or(replica, |turn| takers[turn])
+}
+
+/// Readdresses a hint to the newest replicas of its key, as space allows. Returns `false` if no copy could be kept.
 fn readdress(context: &mut Context<'_>, former: NodeId, key: &Bytes, hint: &Hint) -> bool {
     let mut is_kept = false;
     context.local_store.hints.leaving = Some(bytes_of(key, &hint.versions));
-    for replica in context.view.preference(key, context.replicas) {
+    let (before, after) = context.view.holders(key, context.replicas);
+    for replica in after.unwrap_or(before) {
         let kept = context.stand_in(replica, key, &hint.versions, hint.operation);
         is_kept |= kept.is_ok();
     }
     context.local_store.hints.leaving = None;
     if is_kept {
-        forget(context, former, key, MaintenanceKind::HintDelivered);
+        forget(context, former, key, MaintenanceKind::HintPassedOn);
     }
     is_kept
 }
 
 /// Forgets an acknowledged hint, unless it has changed since it was sent.
-fn delivered(context: &mut Context<'_>, to: NodeId, key: &Bytes, sent: u64) {
+fn acknowledged(
+    context: &mut Context<'_>,
+    to: NodeId,
+    key: &Bytes,
+    sent: u64,
+    end: MaintenanceKind,
+) {
     let hint = context.local_store.hints.get(to, key);
     if hint.is_some_and(|hint| digest(&hint.versions) == sent) {
-        forget(context, to, key, MaintenanceKind::HintDelivered);
+        forget(context, to, key, end);
     }
 }
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use std::time::Duration;
 use tidemark_core::event::{Event, StoreEvent};
 use tidemark_core::id::OperationId;
+use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_core::wire::{RollReply, WaitingHints};
 
@@ -26,7 +27,7 @@ impl Replica {
         }
     }
 
-    /// One event per stored key. At startup, these tell the history which versions actually survived.
+    /// One event per stored key, and one that counts the hints. At startup, these tell the history what actually survived.
     pub fn inventory(&self, at: Duration) -> impl Iterator<Item = Event> + '_ {
         let mut page = Vec::new().into_iter();
         let mut last: Option<Bytes> = None;
@@ -41,7 +42,7 @@ impl Replica {
             last = page.next();
             last.clone()
         });
-        keys.filter_map(move |key| {
+        let stored = keys.filter_map(move |key| {
             let versions = self.local_store.storage.load(&key).ok()?;
             let (node, operation, method) = (self.id, OperationId::NONE, Method::FetchReply);
             Some(Event::Stored(Box::new(StoreEvent {
@@ -53,7 +54,19 @@ impl Replica {
                 versions: operations(&versions),
                 key,
             })))
-        })
+        });
+        let hints = &self.local_store.hints;
+        let restored = (hints.limits().is_some() && self.life > 1).then(|| MaintenanceEvent {
+            at,
+            node: self.id,
+            kind: MaintenanceKind::HintsRestored,
+            peer: None,
+            operation: OperationId::NONE,
+            key: Bytes::new(),
+            count: hints.len() as u64,
+            bytes: 0,
+        });
+        stored.chain(restored.map(|it| Event::Upkeep(Box::new(it))))
     }
 }
 

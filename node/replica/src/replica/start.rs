@@ -6,9 +6,10 @@ use crate::config::{
     Config, ConfigError, PlacementConfig, StrategyChoice, build, check_sessions, partitioner,
 };
 use crate::feed::Feed;
-use crate::handover::{Handover, TransferOwner};
+use crate::handover::{Handover, QuorumFeatures, TransferOwner};
 use crate::identity::NodeIdentity;
 use crate::local_store::LocalStore;
+use crate::local_store::collected::CollectedTombstones;
 use crate::local_store::forest::MerkleForest;
 use crate::local_store::hints::HintStore;
 use crate::membership_config::{MembershipConfig, ROLL};
@@ -93,6 +94,7 @@ impl Replica {
         let trees = repairs.iter().find_map(|repair| repair.trees());
         let local_store = LocalStore {
             hints: HintStore::new(hint_limits, &*storage),
+            collected: CollectedTombstones::new(deletion.remembered_tombstones()),
             forest: trees
                 .map(|(shape, leaf_hash)| MerkleForest::new(id, replicas, shape, leaf_hash)),
             storage,
@@ -111,7 +113,13 @@ impl Replica {
             limits: config.limits.clone(),
             admission: AdmissionControl::new(config.admission.clone()),
             detail: config.detail,
-            handover: Handover::new(config.handover.clone(), view.members_config(), life, mover),
+            handover: Handover::new(
+                config.handover.clone(),
+                quorum_features(config),
+                view.members_config(),
+                life,
+                mover,
+            ),
             feed: Feed::new(identity),
             view,
             membership,
@@ -134,6 +142,14 @@ impl Replica {
         };
         replica.alarm = replica.next_alarm();
         Ok(replica)
+    }
+}
+
+fn quorum_features(config: &Config) -> QuorumFeatures {
+    let options = config.replication.quorums();
+    QuorumFeatures {
+        has_sessions: config.replication.has_sessions(),
+        shares_fallbacks: options.is_some_and(|it| it.quorums.share_fallbacks),
     }
 }
 

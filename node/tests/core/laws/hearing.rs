@@ -222,11 +222,13 @@ fn message() -> impl Strategy<Value = Message> {
                     request,
                 }),
                 7 => Message::Handoff(wire::Handoff {
+                    hint_for: (request % 2 == 1).then_some(request as u32),
                     key,
                     versions,
                     operation,
                 }),
                 8 => Message::HandoffReply(wire::HandoffReply {
+                    hint_for: (request % 2 == 1).then_some(request as u32),
                     key,
                     digest: request,
                     operation,

@@ -241,7 +241,7 @@ const REPAIRS: [(&str, &str); 4] = [
 ];
 
 #[rustfmt::skip]
-const SINGLES: [(&str, &str, Unit); 39] = [
+const SINGLES: [(&str, &str, Unit); 42] = [
     ("stale_single_value", "stale reads (single-value check)", SHARE),
     ("concurrent_reads", "reads that overlapped a write", COUNT),
     ("fresh_by_reads_at_0ms", "fresh at 0, by reads", SHARE),
@@ -254,6 +254,9 @@ const SINGLES: [(&str, &str, Unit); 39] = [
     ("sweep_keys_compared", "keys compared by anti-entropy, whole run", COUNT),
     ("hints_expired", "hints expired", COUNT),
     ("hints_outstanding", "hints left at the end", COUNT),
+    ("hints_merged", "hints merged into earlier ones", COUNT),
+    ("hints_passed_on", "hints passed on or readdressed", COUNT),
+    ("hints_lost", "hints lost with a node's storage", COUNT),
     ("side_N_available", "available on side N", SHARE),
     ("side_N_undetected_available", "available before detection on side N", SHARE),
     ("side_N_detected_available", "available after detection on side N", SHARE),

@@ -125,6 +125,24 @@ pub struct HintCounts {
     pub outstanding: u64,
 }
 
+/// The ends of hints that [`HintCounts`] lacks. Every hint that was kept has one of these, or is delivered, expired or outstanding.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OtherHintEnds {
+    /// Writes that were joined with an earlier hint for the same key and node.
+    pub merged: u64,
+    /// Hints that got another keeper or other addressees. They count as kept again.
+    pub passed_on: u64,
+    /// Hints that were lost with a node's storage.
+    pub lost: u64,
+}
+
+impl OtherHintEnds {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 /// Time from a write's completion until one more replica held it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReplicationLag {

@@ -176,6 +176,8 @@ impl Detection {
                 | MaintenanceKind::HintDelivered
                 | MaintenanceKind::HintExpired
                 | MaintenanceKind::HintDropped
+                | MaintenanceKind::HintPassedOn
+                | MaintenanceKind::HintsRestored
                 | MaintenanceKind::Swept
                 | MaintenanceKind::SweepSent
                 | MaintenanceKind::HandedOver

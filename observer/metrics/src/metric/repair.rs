@@ -3,12 +3,14 @@
 //! A replica is mended when a repair changes what it holds of a key. Idle time begins a second after the last client operation
 //! has returned and the last difference between replicas has disappeared, so that earlier reads and exchanges can finish.
 
+mod hints;
+
 use super::{MOST_KEPT, Metric, ObservedEvent, RunContext};
-use crate::figures::{HintCounts, MaybeMeasured, RepairPath, Repairs};
-use std::collections::BTreeMap;
+use crate::figures::{MaybeMeasured, RepairPath, Repairs};
+use hints::HintLedger;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, MachineChange};
-use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::event::{DetailLevel, Event};
+use tidemark_core::id::OperationId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 
@@ -21,9 +23,7 @@ pub(crate) struct RepairTraffic {
     returned: Duration,
     compared: u64,
     compared_after_heal: u64,
-    hints: HintCounts,
-    /// The number of hints that each node keeps.
-    kept: BTreeMap<NodeId, u64>,
+    pub(crate) hints: HintLedger,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -89,29 +89,12 @@ impl Metric for RepairTraffic {
                 self.returned = self.returned.max(seen.event.at());
                 self.since_heal.clear();
             }
-            Event::Upkeep(upkeep) => {
-                let hints = match upkeep.kind {
-                    MaintenanceKind::HintKept => &mut self.hints.kept,
-                    MaintenanceKind::HintDelivered => &mut self.hints.delivered,
-                    MaintenanceKind::HintExpired => &mut self.hints.expired,
-                    MaintenanceKind::HintDropped => &mut self.hints.dropped,
-                    MaintenanceKind::Swept => {
-                        self.compared += upkeep.count;
-                        self.compared_after_heal += u64::from(self.is_healed) * upkeep.count;
-                        return;
-                    }
-                    _ => return,
-                };
-                *hints += 1;
-                self.kept.insert(upkeep.node, upkeep.count);
+            Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::Swept => {
+                self.compared += upkeep.count;
+                self.compared_after_heal += u64::from(self.is_healed) * upkeep.count;
             }
-            Event::Machine {
-                node,
-                change: MachineChange::RestartedEmpty,
-                ..
-            } => {
-                self.kept.remove(node);
-            }
+            Event::Upkeep(upkeep) => self.hints.on_upkeep(upkeep),
+            Event::Machine { node, change, .. } => self.hints.on_machine(*node, *change),
             Event::Milestone { .. } => self.is_healed |= seen.phases.healed().is_some(),
             _ => {}
         }
@@ -138,10 +121,7 @@ impl Metric for RepairTraffic {
             paths: paths.collect(),
             compared: self.compared,
             compared_after_heal: self.compared_after_heal,
-            hints: HintCounts {
-                outstanding: self.kept.values().sum(),
-                ..self.hints
-            },
+            hints: self.hints.totals().0,
         })
     }
 }

@@ -227,6 +227,7 @@ impl<'a> TimelineBuilder<'a> {
                 let what = match upkeep.kind {
                     MaintenanceKind::HintKept => "keeps a hint",
                     MaintenanceKind::HintDelivered => "delivers the hint",
+                    MaintenanceKind::HintPassedOn => "passes on the hint",
                     MaintenanceKind::HintExpired => "drops the expired hint",
                     MaintenanceKind::HintDropped => "has no room for a hint",
                     MaintenanceKind::Collected => "collects the tombstone",

@@ -215,7 +215,7 @@ pub(super) fn repairs(figures: &Figures) -> Markup {
                 "Repaired: how often the repair changed what a replica held. Anti-entropy compared " (count(repairs.compared)) " keys one by \
                  one. Repair messages while all replicas were equal and no client was active: " (describe(&at_idle)) "."
             }
-            @if repairs.hints != HintCounts::default() { p { (sentence(&wording::hints(&repairs.hints))) } }
+            @if repairs.hints != HintCounts::default() { p { (sentence(&wording::hints(&repairs.hints, figures))) } }
         }
         @if !lags.is_empty() {
             (table(["replica", "writes held", "mean", "p50", "p90", "p99", "max"], lag_rows))

@@ -57,7 +57,7 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     sentences.extend(after(figures));
     let kept = figures.repairs.known().map(|repairs| repairs.hints);
     let kept = kept.filter(|kept| *kept != HintCounts::default());
-    sentences.extend(kept.map(|kept| sentence(&hints(&kept))));
+    sentences.extend(kept.map(|kept| sentence(&hints(&kept, figures))));
     sentences.extend(lost);
     sentences.extend(overwritten(figures));
     sentences.extend(wrong(figures));
@@ -317,13 +317,24 @@ fn after(figures: &Figures) -> Option<String> {
     (!parts.is_empty()).then(|| sentence(&parts.join("; ")))
 }
 
-pub(super) fn hints(hints: &HintCounts) -> String {
+pub(super) fn hints(hints: &HintCounts, figures: &Figures) -> String {
+    let ends = figures.other_hint_ends;
+    let others = [
+        ("merged into earlier ones", ends.merged),
+        ("passed on", ends.passed_on),
+        ("lost with a node's storage", ends.lost),
+    ];
+    let others = others.into_iter().filter(|(_, number)| *number > 0);
     let counts = [
         ("delivered", hints.delivered),
         ("expired", hints.expired),
         ("still kept at the end", hints.outstanding),
     ];
-    let fates = counts.map(|(fate, number)| format!("{} {fate}", count(number)));
+    let fates: Vec<_> = counts
+        .into_iter()
+        .chain(others)
+        .map(|(fate, number)| format!("{} {fate}", count(number)))
+        .collect();
     let dropped = match hints.dropped {
         0 => String::new(),
         dropped => format!("; {} more were dropped", count(dropped)),

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::MaintenanceKind;
-use tidemark_core::message::Method;
+use tidemark_core::message::{Message, Method};
+use tidemark_core::wire;
 
 /// For each replica that does not answer, when the first write began that it missed.
 #[derive(Default)]
@@ -59,8 +60,7 @@ impl PendingWrite {
         let is_done = self.is_done(context);
         for replica in silent.chain(header.unserved().filter(|_| is_done)) {
             if outages.is_recent(context, replica, self.began) {
-                // A hint over the limit is reported and dropped.
-                let _ = context.keep_hint(replica, &header.key, &self.sent, header.operation);
+                self.keep_hint(context, replica);
                 continue;
             }
             let count = context.local_store.hints.len() as u64;
@@ -69,6 +69,27 @@ impl PendingWrite {
                     (header.operation, header.key.clone(), count);
             });
         }
+    }
+
+    /// Keeps one hint. In the last step of its leave, a node sends new hints to another member at once, or its clients could keep it
+    /// from ever leaving. The quorum of the write does not depend on them.
+    fn keep_hint(&self, context: &mut Context<'_>, replica: NodeId) {
+        let (key, operation) = (&self.header.key, self.header.operation);
+        if !context.is_departing() || self.members_version() < context.view.members_config().number
+        {
+            // A hint over the limit is reported and dropped.
+            let _ = context.keep_hint(replica, key, &self.sent, operation);
+            return;
+        }
+        let takers = context.view.hint_takers(replica, key, context.replicas);
+        let taker = takers.into_iter().find(|node| *node != replica);
+        let handoff = wire::Handoff {
+            key: key.clone(),
+            versions: self.sent.clone(),
+            operation: operation.bits(),
+            hint_for: taker.map(|_| replica.bits().into()),
+        };
+        context.send(taker.unwrap_or(replica), Message::Handoff(handoff));
     }
 
     /// Supersedes the write with a tombstone on the targets that acknowledged it. The rollback is a separate operation.

@@ -1,0 +1,73 @@
+//! Accounts for every hint: kept = merged + delivered + passed on + expired + lost + outstanding.
+//!
+//! Each event says how many hints its node keeps afterwards. If there are fewer than its events explain, the rest were lost. If there
+//! are more, they count as kept: a power loss can bring back a hint that was delivered, and a killed process loses its last events.
+
+use crate::figures::{HintCounts, OtherHintEnds};
+use std::collections::{BTreeMap, BTreeSet};
+use tidemark_core::event::MachineChange;
+use tidemark_core::id::NodeId;
+use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
+
+#[derive(Default)]
+pub(crate) struct HintLedger {
+    counts: HintCounts,
+    ends: OtherHintEnds,
+    /// The number of hints that each node keeps.
+    held: BTreeMap<NodeId, u64>,
+    /// Nodes that were wiped and have not restarted. A real process may report events until it has died.
+    wiped: BTreeSet<NodeId>,
+}
+
+impl HintLedger {
+    pub(super) fn on_upkeep(&mut self, upkeep: &MaintenanceEvent) {
+        let (node, count) = (upkeep.node, upkeep.count);
+        let held = self.held.get(&node).copied().unwrap_or(0);
+        let (total, before) = match upkeep.kind {
+            MaintenanceKind::HintKept if count == held || count == 0 => {
+                self.ends.merged += 1;
+                (&mut self.counts.kept, count)
+            }
+            MaintenanceKind::HintKept => (&mut self.counts.kept, count - 1),
+            MaintenanceKind::HintDelivered => (&mut self.counts.delivered, count.saturating_add(1)),
+            MaintenanceKind::HintExpired => (&mut self.counts.expired, count.saturating_add(1)),
+            MaintenanceKind::HintPassedOn => (&mut self.ends.passed_on, count.saturating_add(1)),
+            MaintenanceKind::HintDropped => (&mut self.counts.dropped, count),
+            MaintenanceKind::HintsRestored => return self.reconcile(node, count),
+            _ => return,
+        };
+        *total = total.saturating_add(1);
+        self.reconcile(node, before);
+        self.held.insert(node, count);
+    }
+
+    pub(super) fn on_machine(&mut self, node: NodeId, change: MachineChange) {
+        if change == MachineChange::Wiped {
+            self.wiped.insert(node);
+        } else if change == MachineChange::RestartedEmpty {
+            self.wiped.remove(&node);
+            self.reconcile(node, 0);
+        }
+    }
+
+    pub(crate) fn totals(&self) -> (HintCounts, OtherHintEnds) {
+        let (mut counts, mut ends) = (self.counts, self.ends);
+        for (node, held) in &self.held {
+            let total = if self.wiped.contains(node) {
+                &mut ends.lost
+            } else {
+                &mut counts.outstanding
+            };
+            *total = total.saturating_add(*held);
+        }
+        (counts, ends)
+    }
+
+    /// Books the difference between the hints that a node should keep and those that it does keep.
+    fn reconcile(&mut self, node: NodeId, actual: u64) {
+        let expected = self.held.insert(node, actual).unwrap_or(0);
+        let (lost, kept) = (&mut self.ends.lost, &mut self.counts.kept);
+        *lost = lost.saturating_add(expected.saturating_sub(actual));
+        *kept = kept.saturating_add(actual.saturating_sub(expected));
+    }
+}
