@@ -125,8 +125,11 @@ fn shorten_grace(dice: &mut RandomChoices, plan: &mut Value, load: Duration) {
     }
 }
 
-/// Lets a node leave in some plans with hints. In half of all plans with a leave, the node is later switched off and erased.
+/// Lets a node leave in some plans with hints. In half of all plans with quorums and a leave, the node is later switched off and erased.
 fn retire_node(dice: &mut RandomChoices, plan: &mut Value, load: Duration) {
+    if plan["replication"].get("w").is_none() {
+        return;
+    }
     let number = |path| plan.pointer(path).and_then(Value::as_u64).unwrap_or(0) as usize;
     let (nodes, n) = (number("/cluster/nodes"), number("/replication/n"));
     let Value::Array(faults) = &mut plan[FAULT] else {
