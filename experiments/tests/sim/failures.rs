@@ -63,7 +63,7 @@ fn run(faults: &[&str], sets: &[&str]) -> (Figures, Vec<Operation>) {
 #[test]
 fn every_failure_is_blamed_on_what_the_plan_did() {
     #[rustfmt::skip]
-    let cases: [(&[&str], &[&str], &str); 14] = [
+    let cases: [(&[&str], &[&str], &str); 15] = [
         (&["crash = 'n1'"], &[], "client's node down (“a”)"),
         (&["pause = 'n1'"], &[], "client's node down (“a”)"),
         (&["partition = { groups = [['n1', 'n2', 'n3'], ['c1']], clients = true }"], &[], "client cut off from its node (“a”)"),
@@ -77,6 +77,7 @@ fn every_failure_is_blamed_on_what_the_plan_did() {
         (&["crash = 'n3'", "latency = { constant = '3s' }, links = 'clients'"], &[], "answer too slow (“b”)"),
         (&["latency = { constant = '3s' }, links = 'peers'"], &[], "answer too slow (“a”)"),
         (&["crash = 'n3'"], &["client.update='blind'", "limits.siblings=2"], "refused by the node"),
+        (&["crash = 'n3'", "latency = { constant = '3s' }, links = 'clients'"], &["events='faults'"], "likely answer too slow (“b”)"),
         (&["crash = ['n2', 'n3']"], &["events='faults'"], "likely no quorum in reach (“a”)"),
     ];
     let mut wrong = Vec::new();

@@ -112,6 +112,26 @@ fn the_slot_ring_keeps_its_results_and_its_reports_say_that_it_is_uneven() {
     }
 }
 
+/// If this fails, a reader of the report cannot tell how much trouble the store was in, or why operations failed.
+#[test]
+fn the_flagship_opens_with_its_latency_crashes_and_loss() {
+    let folder = tidemark_testing::released::TestFolder::empty();
+    let said = folder.said("run dynamo --seeds 1 --set client.rate=10 --set client.failover=false --set vary.keys.clustered=false");
+    let said = said.replace('\n', " ");
+    let report = fs::read_to_string(folder.path("results/latest/report.html")).unwrap();
+    for part in [
+        "exponential(40ms) between nodes",
+        "2 crashes of 2.5s",
+        "lost with probability 0.1",
+        "client's node down",
+    ] {
+        assert!(
+            said.contains(part) && report.contains(part),
+            "{part}: {said}"
+        );
+    }
+}
+
 /// If this fails, a plan that gives `dynamo` another partitioner is refused for an option of the token ring.
 #[test]
 fn the_flagship_takes_another_partitioner() {

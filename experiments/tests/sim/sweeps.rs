@@ -484,6 +484,13 @@ fn the_dynamo_shows_what_hints_and_anti_entropy_contribute() {
     assert!(without("no hints", "crashes") > 2.0);
     assert!(without("no anti-entropy", "dropped messages") > 1.1);
     assert!(figures.has("clock_distance_l1_mean"));
+    for cell in 0..dynamo.cells.len() {
+        assert!(
+            figures.figure(cell, "availability").unwrap().value > Some(0.99),
+            "{}",
+            dynamo.cells[cell].label
+        );
+    }
 }
 
 /// If this fails, a cell of the matrix no longer does what the plan's comments say. The margins are wide, so few seeds are enough.

@@ -120,5 +120,5 @@ impl SharedTap {
 }
 
 /// How long a client may take from connecting to sending.
-const SENT_WITHIN: Duration = Duration::from_secs(1);
+const SENT_WITHIN: Duration = Duration::from_millis(300);
 const FIRST_BYTES: usize = 1 << 16;

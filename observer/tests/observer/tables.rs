@@ -7,8 +7,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use std::time::Duration;
 use tidemark_core::event::{
-    DeliveryOutcome, Direction, Event, EventGap, FaultSpan, Invocation, MachineChange,
-    MessageRecord, Milestone, Operation, OperationKind, Outcome, Purpose, StoreEvent,
+    DeliveryOutcome, Direction, Event, EventGap, FaultSpan, Invocation, MachineChange, ManualCall,
+    MessageRecord, Milestone, Operation, OperationKind, Outcome, Purpose, RecordedValue,
+    StoreEvent, VantagePoint,
 };
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
@@ -79,6 +80,7 @@ prop_compose! {
         outcome in select(vec![Outcome::Ok, Outcome::Failed, Outcome::Unknown]), status in text(),
         answered in vec(node(), 0..3), versions in vec(id(), 0..3), sizes in any::<[u32; 3]>(),
         clock in vec((node(), 1_u32..9, 1_u32..9, any::<u64>()), 0..3),
+        values in option::of(vec(prop_oneof![key(), text().prop_map(Bytes::from)], 0..3)),
     ) -> Operation {
         let entry = |(node, life, epoch, counter)| (Actor::new(node, life, epoch), counter);
         Operation {
@@ -87,6 +89,7 @@ prop_compose! {
             versions, context_from: begin.context_from, clock: clock.into_iter().map(entry).collect(),
             context_bytes: sizes[0], value_bytes: sizes[1], attempts: sizes[2],
             count: (sizes[2] % 2 == 0).then_some(i64::from(sizes[1]) - 9),
+            manual: values.map(|it| Box::new(ManualCall { timed_by: VantagePoint::Proxy, values: RecordedValue::list(&it, 6) })),
         }
     }
 }
@@ -330,14 +333,17 @@ fn a_file_that_is_no_table_of_a_run_is_refused() {
 proptest! {
     /// If this fails, the results of earlier versions cannot be read.
     #[test]
-    fn operations_without_the_last_column_have_no_count(operation in operation()) {
-        let operation = Operation { count: None, key: "k".into(), status: "OK".into(), ..operation };
+    fn operations_of_earlier_formats_lack_the_last_columns(operation in operation()) {
+        let operation = Operation { count: None, manual: None, key: "k".into(), status: "OK".into(), ..operation };
         let events = vec![Event::Returned(Box::new(operation))];
         let mut files = written(&events);
         let text = String::from_utf8(files[0].clone()).unwrap();
-        files[0] = text.replace(",count\n", "\n").replace(",\n", "\n").into_bytes();
-        prop_assert!(files[0].len() < text.len() - ",count".len());
-        prop_assert_eq!(read(&files), Ok((events, 0, 0)));
+        // The last is a history that was resumed after an upgrade.
+        for (columns, cells) in [(",count,timed_by,values\n", ",,,\n"), (",timed_by,values\n", ",,\n"), (",timed_by,values\n", "\n")] {
+            prop_assert!(text.contains(columns));
+            files[0] = text.replace(columns, "\n").replace(cells, "\n").into_bytes();
+            prop_assert_eq!(read(&files), Ok((events.clone(), 0, 0)));
+        }
     }
 }
 

@@ -1,9 +1,10 @@
-//! Keeps the command that repeats a result right when a built-in plan gives its name to another.
+//! Keeps the command that repeats a result right when a built-in plan changes, or gives its name to another.
 
 use tidemark_history::manifest::Manifest;
 use tidemark_support::program::program;
 
 /// Puts `dynamo-slot-ring` into the command of a result that this plan made under the name `dynamo`.
+/// A result of `dynamo` from before clients could fail over is repeated without failover.
 pub(super) fn follow(manifest: &mut Manifest) {
     let command = &manifest.replay;
     let Some(start) = [" run dynamo ", " deploy "]
@@ -23,8 +24,15 @@ pub(super) fn follow(manifest: &mut Manifest) {
         || !has("read") && !arguments.replace(' ', "").contains("repair=");
     if is_earlier && arguments.contains(" dynamo ") {
         manifest.replay = program() + &arguments.replacen(" dynamo ", " dynamo-slot-ring ", 1);
+    } else if manifest.format < 2
+        && arguments.contains(" dynamo ")
+        && !arguments.contains(NO_FAILOVER)
+    {
+        manifest.replay += NO_FAILOVER;
     }
 }
+
+const NO_FAILOVER: &str = " --set client.failover=false";
 
 #[cfg(test)]
 mod tests {
@@ -59,7 +67,8 @@ mod tests {
                     ..tidemark_testing::figures::manifest()
                 };
                 follow(&mut manifest);
-                let expected = format!(" run {name} --backend sim --set {set}");
+                let restored = if name == "dynamo" { NO_FAILOVER } else { "" };
+                let expected = format!(" run {name} --backend sim --set {set}{restored}");
                 assert!(manifest.replay.ends_with(&expected), "{}", manifest.replay);
             }
         }

@@ -118,6 +118,24 @@ fn calls_are_recorded_with_their_values_and_the_delay_of_their_link() {
     assert!(report(&cluster).contains("For 1 operation, the time and the outcome are the node's"));
 }
 
+/// If this fails, a write counts as acknowledged although its client got only an error.
+#[test]
+fn no_part_of_a_command_that_failed_has_succeeded() {
+    let cluster = Cluster::start(&["limits.value_bytes=40", "limits.recorded_value_bytes=2"]);
+    let mut client = Client::connect(cluster.address(Protocol::Redis, 1));
+    assert!(
+        client
+            .ask(&format!("MSET a 1 b {}", "2".repeat(50)))
+            .starts_with('-')
+    );
+    let calls = calls(&cluster);
+    assert_eq!(calls[0], "put a unknown ABORTED proxy 1");
+    assert!(
+        calls.len() == 2 && calls[1].starts_with("put b failed"),
+        "{calls:?}"
+    );
+}
+
 /// Ends the cluster, and returns its operations in the order of their starts.
 fn calls(cluster: &Cluster) -> Vec<String> {
     cluster.order(&["down"]);

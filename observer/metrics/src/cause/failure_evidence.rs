@@ -134,8 +134,13 @@ impl FailureEvidence {
         match self.attempts.get_mut(&operation) {
             Some(attempt) if is_reply => attempt.awaited.retain(|it| *it != (from, hop)),
             Some(attempt) if hop != Hop::FromClient => {
+                if hop == Hop::ToCoordinator {
+                    // Replicas that were asked before only served to find a coordinator.
+                    attempt.awaited.clear();
+                    attempt.disturbances.retain(|it| it.hop != Hop::ToReplica);
+                }
                 attempt.awaited.push((to, hop));
-                attempt.has_asked_replicas |= hop == Hop::ToReplica;
+                attempt.has_asked_replicas = hop == Hop::ToReplica;
             }
             Some(_) | None => {}
         }
@@ -178,52 +183,46 @@ impl FailureEvidence {
         reason
     }
 
+    /// The operation's own events come first, then what else happened at that time.
     fn explain(&self, operation: &Operation, attempt: &Attempt) -> FailureReason {
         let period = (
             attempt.sent.unwrap_or(operation.invoked),
             operation.returned,
         );
-        let plain = |cause| FailureReason::new(cause, None);
-        let is_refusal = REFUSALS.contains(&&*operation.status);
+        let only_if = |holds: bool, cause| holds.then(|| FailureReason::new(cause, None));
+        // This status means too few replicas, or an update that does not fit the value.
+        let is_unfit = operation.status == "FAILED_PRECONDITION";
+        let is_update = operation.context_from == Some(operation.id);
+        let is_refusal = REFUSALS.contains(&&*operation.status) || is_unfit && is_update;
         let is_timeout = TIMEOUTS.contains(&&*operation.status);
         let client = Some(operation.id.issuer()).filter(|it| it.role() == Role::Client);
         let link = Some((client.unwrap_or(NodeId::client(1)), operation.asked));
-        let is_traced = attempt.sent.is_some() || attempt.has_asked_replicas;
-        let delay = attempt.disturbances.iter().rfind(|it| !it.fate.is_lost());
-        let last_hop = if attempt.has_asked_replicas {
-            Hop::ToReplica
-        } else {
-            Hop::ToCoordinator
+        let is_traced =
+            attempt.sent.is_some() || attempt.has_asked_replicas || operation.manual.is_some();
+        let own_delay = attempt
+            .disturbances
+            .iter()
+            .rfind(|it| is_timeout && !it.fate.is_lost() && it.matters(period));
+        let between_nodes = |is_lost| {
+            self.stray(None, is_lost, period)
+                .filter(|_| !attempt.has_asked_replicas && !is_unfit)
         };
+        let half = self.cluster.machines.len().div_ceil(2);
         (self.stopped(operation.asked, Hop::FromClient, period))
             .or_else(|| self.on_hop(Hop::FromClient, attempt, period))
-            .or_else(|| is_refusal.then(|| plain(FailureCause::Refused)))
+            .or_else(|| only_if(is_refusal, FailureCause::Refused))
             .or_else(|| self.stray(link, true, period))
-            .or_else(|| self.on_hop(last_hop, attempt, period))
+            .or_else(|| self.stray(link, false, period).filter(|_| !is_unfit))
+            .or_else(|| self.on_hop(Hop::ToReplica, attempt, period))
             .or_else(|| self.on_hop(Hop::ToCoordinator, attempt, period))
-            .or_else(|| {
-                delay
-                    .filter(|_| is_timeout && attempt.has_asked_replicas)
-                    .map(|it| self.reason(it))
-            })
-            .or_else(|| self.any_out_of_reach(period))
-            .or_else(|| {
-                self.stray(None, true, period)
-                    .filter(|_| !attempt.has_asked_replicas)
-            })
-            .or_else(|| {
-                (operation.status == "FAILED_PRECONDITION").then(|| plain(FailureCause::Refused))
-            })
-            .or_else(|| {
-                [link, None]
-                    .into_iter()
-                    .find_map(|link| self.stray(link, false, period))
-                    .filter(|_| is_timeout)
-            })
-            .unwrap_or_else(|| match is_timeout && is_traced {
-                true => plain(FailureCause::TooSlow),
-                false => plain(FailureCause::Unexplained),
-            })
+            .or_else(|| own_delay.map(|it| self.reason(it)))
+            .or_else(|| self.out_of_reach(half, period))
+            .or_else(|| between_nodes(true))
+            .or_else(|| between_nodes(false))
+            .or_else(|| self.out_of_reach(1, period))
+            .or_else(|| only_if(is_unfit, FailureCause::Refused))
+            .or_else(|| only_if(is_timeout && is_traced, FailureCause::TooSlow))
+            .unwrap_or(FailureReason::new(FailureCause::Unexplained, None))
     }
 
     /// What kept the requests or replies of one hop from arriving in time.
@@ -272,30 +271,28 @@ impl FailureEvidence {
         &self,
         link: Option<(NodeId, NodeId)>,
         is_lost: bool,
-        (from, _): Period,
+        period: Period,
     ) -> Option<FailureReason> {
         let message = self
             .strays
             .get(&(link, is_lost))
-            .filter(|it| it.at >= from)?;
+            .filter(|it| it.matters(period))?;
         Some(FailureReason {
             is_likely: true,
             ..self.reason(message)
         })
     }
 
-    fn any_out_of_reach(&self, period: Period) -> Option<FailureReason> {
-        let mut nodes = self.cluster.machines.keys();
+    /// Blames a partition, or at least this many nodes that were down or paused.
+    fn out_of_reach(&self, least: usize, period: Period) -> Option<FailureReason> {
+        let nodes = self.cluster.machines.keys();
+        let mut stopped = nodes.filter_map(|node| self.cluster.stopped(*node, period));
         let fault = match self
             .cluster
             .partition(period.0)
             .or_else(|| self.cluster.partition(period.1))
         {
-            None => {
-                nodes
-                    .find_map(|node| self.cluster.stopped(*node, period))?
-                    .fault
-            }
+            None => stopped.nth(least.saturating_sub(1))?.fault,
             cut => cut,
         };
         Some(FailureReason {
@@ -303,6 +300,16 @@ impl FailureEvidence {
             fault,
             is_likely: true,
         })
+    }
+}
+
+impl Disturbance {
+    /// Whether it was lost in the period, or delayed for so long that four such messages would fill it: two round trips.
+    fn matters(&self, (from, until): Period) -> bool {
+        self.at >= from
+            && self
+                .fate
+                .is_missing(self.at + until.saturating_sub(from) / 4)
     }
 }
 
@@ -331,5 +338,10 @@ impl Hop {
 type Period = (Duration, Duration);
 
 /// The statuses that a node gives whatever the state of the others.
-const REFUSALS: [&str; 3] = ["RESOURCE_EXHAUSTED", "DATA_LOSS", "INVALID_ARGUMENT"];
+const REFUSALS: [&str; 4] = [
+    "ABORTED",
+    "RESOURCE_EXHAUSTED",
+    "DATA_LOSS",
+    "INVALID_ARGUMENT",
+];
 const TIMEOUTS: [&str; 2] = ["DEADLINE_EXCEEDED", "CANCELLED"];

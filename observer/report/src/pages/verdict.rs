@@ -400,6 +400,7 @@ pub(super) fn lost(writes: &LostWrites) -> String {
     let all = counted(of, "acknowledged writes");
     let were = if lost == 1 { "was" } else { "were" };
     let text = match lost {
+        0 if of == 0 => "No write was acknowledged.".to_owned(),
         0 => format!("None of {all} was lost."),
         _ if overwritten == 0 => format!("{} of {all} {were} lost.", count(lost)),
         _ => format!(

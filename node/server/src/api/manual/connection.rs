@@ -173,7 +173,10 @@ impl<C: FrontCodec> ConnectionTap for FrontTap<C> {
 impl ReplyInFlight {
     fn record(self) {
         let (records, otherwise) = self.result;
-        let mut records = decode_records(&records).into_iter().peekable();
+        let records = decode_records(&records);
+        // If one operation of a command fails, the client learns nothing of the others.
+        let is_error = !records.iter().all(Operation::is_served);
+        let mut records = records.into_iter().peekable();
         for mut call in self.calls {
             let Operation {
                 id,
@@ -182,6 +185,9 @@ impl ReplyInFlight {
                 ..
             } = call.record.operation;
             match records.next_if(|record| record.id == id) {
+                Some(record) if is_error && record.is_served() => {
+                    call.record.on_error(Code::Aborted)
+                }
                 Some(record) => {
                     call.record.values = record.values().to_vec();
                     call.record.operation = Operation {
