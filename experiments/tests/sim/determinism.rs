@@ -164,4 +164,4 @@ const GOLDEN_PLAN: &[&str] = &[
     "fault=[{ at = '2s', for = '3s', partition = { isolate = 'n3' } }, \
      { at = '3s', crash = 'n1', restart_after = '2s' }]",
 ];
-const GOLDEN: u64 = 0xfafe_ab56_91b7_0f7e;
+const GOLDEN: u64 = 0xb1b5_9327_102c_dfb7;

@@ -1,13 +1,12 @@
 //! Tells a [tap](tidemark_core::tap) how calls end for their clients.
 
 use super::body::OutgoingBody;
-use super::link::Link;
 use crate::timer;
 use bytes::Bytes;
 use h2::Reason;
 use http::HeaderMap;
 use std::borrow::Cow;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tidemark_core::event::Direction;
 use tidemark_core::frames::PREFIX;
@@ -77,10 +76,7 @@ impl TappedCall {
 pub(super) struct SharedTap(Option<Mutex<Box<dyn ConnectionTap>>>);
 
 impl SharedTap {
-    pub(super) fn of(link: &Link) -> Self {
-        let tap = link
-            .tap()
-            .and_then(|tap| Arc::clone(tap).on_connection(link.to, &link.service));
+    pub(super) fn new(tap: Option<Box<dyn ConnectionTap>>) -> Self {
         Self(tap.map(Mutex::new))
     }
 

@@ -51,7 +51,8 @@ pub(super) async fn forward(link: Arc<Link>, mut near: TcpStream) -> io::Result<
         () = &mut closed => near.set_zero_linger().and(Err(io::ErrorKind::ConnectionReset.into())),
         far = TcpStream::connect(&*target) => far,
     };
-    let tap = SharedTap::of(&link);
+    let tap = link.tap().cloned();
+    let tap = SharedTap::new(tap.and_then(|tap| tap.on_connection(link.to, &link.service)));
     if far.is_err() {
         tap.refuse(&mut near).await;
     }
