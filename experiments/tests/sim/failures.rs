@@ -49,6 +49,7 @@ fn run(faults: &[&str], sets: &[&str]) -> (Figures, Vec<Operation>) {
         events.push(event)
     })
     .expect("it runs");
+    events.sort_by_key(|event| (event.at(), tidemark_history::rank(event)));
     let operations = events.iter().filter_map(|event| match event {
         Event::Returned(operation) => Some((**operation).clone()),
         _ => None,
@@ -63,8 +64,9 @@ fn run(faults: &[&str], sets: &[&str]) -> (Figures, Vec<Operation>) {
 #[test]
 fn every_failure_is_blamed_on_what_the_plan_did() {
     #[rustfmt::skip]
-    let cases: [(&[&str], &[&str], &str); 15] = [
+    let cases: [(&[&str], &[&str], &str); 16] = [
         (&["crash = 'n1'"], &[], "client's node down (“a”)"),
+        (&["crash = 'n1'"], &["network=[{ latency = { constant = '50ms' } }]"], "client's node down (“a”)"),
         (&["pause = 'n1'"], &[], "client's node down (“a”)"),
         (&["partition = { groups = [['n1', 'n2', 'n3'], ['c1']], clients = true }"], &[], "client cut off from its node (“a”)"),
         (&["crash = ['n2', 'n3']"], &[], "no quorum in reach (“a”)"),

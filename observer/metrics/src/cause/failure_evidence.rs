@@ -9,7 +9,7 @@ use crate::messages::InFlightMessages;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{DeliveryOutcome, Event, MessageRecord, Operation};
+use tidemark_core::event::{DeliveryOutcome, Event, MachineChange, MessageRecord, Operation};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::ExpiringMap;
@@ -210,6 +210,10 @@ impl FailureEvidence {
         let half = self.cluster.machines.len().div_ceil(2);
         (self.stopped(operation.asked, Hop::FromClient, period))
             .or_else(|| self.on_hop(Hop::FromClient, attempt, period))
+            .or_else(|| {
+                self.crashing(period)
+                    .filter(|_| operation.status == "UNAVAILABLE")
+            })
             .or_else(|| only_if(is_refusal, FailureCause::Refused))
             .or_else(|| self.stray(link, true, period))
             .or_else(|| self.stray(link, false, period).filter(|_| !is_unfit))
@@ -251,6 +255,20 @@ impl FailureEvidence {
             cause,
             self.cluster.stopped(node, period)?.fault,
         ))
+    }
+
+    /// A crash breaks the node's connections at once, so its calls may end before the machine's change is recorded.
+    fn crashing(&self, (from, until): Period) -> Option<FailureReason> {
+        let kills = |kind: &str| {
+            MachineChange::ALL
+                .iter()
+                .any(|it| it.is_death() && it.fault() == Some(kind))
+        };
+        let mut faults = self.cluster.faults.iter();
+        let fault = faults.rfind(|it| (from..=until).contains(&it.from) && kills(&it.kind))?;
+        let mut changes = self.cluster.machines.values().filter_map(|it| it.last());
+        let is_recorded = changes.any(|(at, change)| change.is_death() && *at >= fault.from);
+        (!is_recorded).then(|| FailureReason::new(FailureCause::NodeDown, Some(fault.name.clone())))
     }
 
     fn reason(&self, message: &Disturbance) -> FailureReason {
