@@ -121,13 +121,12 @@ fn unreported(
     operation: Option<OperationId>,
     mut events: impl Iterator<Item = anyhow::Result<Event>>,
 ) -> anyhow::Result<Option<Duration>> {
-    // The cluster's record is in the results folder, two folders up.
+    // The cluster's record is in the results folder. A plan's name, like `systems/riak`, may add several folders below that.
     let out = folder.path().canonicalize()?;
-    let up = out
+    let mut records = out
         .ancestors()
-        .nth(2)
-        .and_then(|out| ClusterRecord::read(out).ok());
-    let Some(up) = up.filter(|up| up.folder.canonicalize().is_ok_and(|up| up == out)) else {
+        .filter_map(|out| ClusterRecord::read(out).ok());
+    let Some(up) = records.find(|up| up.folder.canonicalize().is_ok_and(|up| up == out)) else {
         return Ok(None);
     };
     let returned = events.find_map(|event| match event {
