@@ -55,9 +55,10 @@ impl Disk {
             let mount = format!("/proc/{server}/root{}", self.data.display());
             // Another process asks: if this one were killed while it waited for its own threads, it would never end. That fails if
             // the server has just ended, which is noticed elsewhere.
-            let _ = Command::new("sync")
-                .args(["--file-system", &mount])
-                .output();
+            // `sync` only queues the pages. The request of `stat` is answered after them.
+            for program in ["sync", "stat"] {
+                let _ = Command::new(program).args(["-f", &mount]).output();
+            }
         }
     }
 
