@@ -399,7 +399,7 @@ fn each_once(numbers: &mut [u64]) -> anyhow::Result<()> {
 fn ended_by(signal: Signal, out: &Arc<tempfile::TempDir>) -> anyhow::Result<()> {
     let mut run = Run::start_in(out, &["cluster", "up", "quickstart"], &[])?;
     let folder = out.path();
-    run.wait_for("the cluster", |_| ClusterRecord::read(folder).is_ok())?;
+    run.wait_for("the cluster", |_| control::status(folder).is_ok())?;
     run.kill(Victim::Node)?;
     run.wait_for("the loss of a node", |_| {
         let status = control::status(folder);

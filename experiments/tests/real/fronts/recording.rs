@@ -121,11 +121,11 @@ fn calls_are_recorded_with_their_values_and_the_delay_of_their_link() {
 /// If this fails, a write counts as acknowledged although its client got only an error.
 #[test]
 fn no_part_of_a_command_that_failed_has_succeeded() {
-    let cluster = Cluster::start(&["limits.value_bytes=40", "limits.recorded_value_bytes=2"]);
+    let cluster = Cluster::start(&["limits.value_bytes=200", "limits.recorded_value_bytes=2"]);
     let mut client = Client::connect(cluster.address(Protocol::Redis, 1));
     assert!(
         client
-            .ask(&format!("MSET a 1 b {}", "2".repeat(50)))
+            .ask(&format!("MSET a 1 b {}", "2".repeat(250)))
             .starts_with('-')
     );
     let calls = calls(&cluster);
