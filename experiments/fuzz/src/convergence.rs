@@ -34,7 +34,6 @@ pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) 
     // Who was sent a key, and which one if it was a hint.
     let mut repairs: Vec<(NodeId, Option<&Bytes>)> = Vec::new();
     let mut swept = 0;
-    let mut last_progress = None;
     // Each state that a replica has had. While repairs lead to new ones, they are slow but not in vain.
     let mut states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
     let state = |it: &StoreEvent| match it.method {
@@ -52,7 +51,6 @@ pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) 
                 return CheckResult::not_judged(unsettled(LATE_WRITE));
             }
             Event::Stored(it) if states.insert((it.node, &it.key, state(it))) => {
-                last_progress = Some(it.at);
                 let settled = it.at + end.saturating_sub(it.at) / 2;
                 if it.at > trial.plan.duration.0 && settled > quiet {
                     quiet = settled;
@@ -101,12 +99,6 @@ pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) 
             let key = String::from_utf8_lossy(key);
             (digests.len() > 1).then(|| format!("the replicas of {key} still differ at the end"))
         });
-    }
-    // A stream sends one batch in a round trip, so a backlog can outlast the quiet phase.
-    let has_streams = matches!(trial.plan.replication.kind.as_str(), "causal" | "bounded");
-    let is_recent = |at: Duration| end.saturating_sub(at) <= round_trip(trial.plan, 0.9);
-    if record.broken.is_some() && has_streams && last_progress.is_some_and(is_recent) {
-        return CheckResult::not_judged(unsettled(STREAM_BACKLOG));
     }
     // A replica whose copy is damaged refuses hints, so they are sent again and again.
     repairs.retain(|(to, hinted)| !hinted.is_some_and(|key| damaged.contains(*to, key)));
@@ -354,7 +346,6 @@ pub(super) fn quiet(plan: &Plan) -> Duration {
     plan.duration.0 + plan.settle.0 / 2
 }
 
-const STREAM_BACKLOG: &str = "a stream was still delivering writes when the run ended";
 const LATE_WRITE: &str = "a write was still under way in the second half of the quiet phase";
 
 #[cfg(test)]

@@ -49,19 +49,24 @@ where
         None,
     );
     let (mut first_pass, mut ahead) = (events()?, Lookahead::default());
-    let mut failures = FailureEvidence::new(time_scale);
+    let (mut failures, mut failure) = (FailureEvidence::new(time_scale), None);
+    let own = |all: Vec<(OperationId, FailureReason)>| {
+        all.into_iter()
+            .find_map(|(id, reason)| (id == operation).then_some(reason))
+    };
     while let Some(event) = ahead.try_next(&mut inquiry.judge, &mut first_pass)? {
         let verdict = inquiry.observe(&event, case.as_mut_slice());
-        let failure = failures.observe(&event);
+        failure = failure.or_else(|| own(failures.observe(&event)));
         if let Event::Returned(returned) = &event
             && returned.id == operation
         {
-            case.insert(inquiry.open(returned, verdict)).subject.failure = failure;
+            case = Some(inquiry.open(returned, verdict));
         }
     }
-    let Some(case) = case else {
+    let Some(mut case) = case else {
         return Ok(None);
     };
+    case.subject.failure = failure.or_else(|| own(failures.pending()));
     let mut account = ExplanationBuilder::new(&case.subject);
     for event in events()? {
         account.observe(&event?);

@@ -22,8 +22,8 @@ pub struct FailureEvidence {
     attempts: ExpiringMap<OperationId, Attempt>,
     /// The last disturbed message of no known operation, by its link from a client (`None` between nodes) and whether it was lost.
     strays: BTreeMap<(Option<(NodeId, NodeId)>, bool), Disturbance>,
-    /// The last failure: who issued the operation, when it returned, and why it failed.
-    last: Option<(NodeId, Duration, FailureReason)>,
+    /// The operations that failed at the latest instant. A history has what ended them, such as a reset, after them.
+    latest: Vec<Operation>,
 }
 
 #[derive(Default)]
@@ -62,12 +62,12 @@ impl FailureEvidence {
             messages: InFlightMessages::default(),
             attempts: ExpiringMap::default(),
             strays: BTreeMap::new(),
-            last: None,
+            latest: Vec::new(),
         }
     }
 
-    /// Takes in the next event. If that is an operation that did not succeed, returns why.
-    pub fn observe(&mut self, event: &Event) -> Option<FailureReason> {
+    /// Takes in the next event. Once time has moved on, returns the failures of the instant before, with their reasons.
+    pub fn observe(&mut self, event: &Event) -> Vec<(OperationId, FailureReason)> {
         let message = self.messages.observe(event, self.cluster.memory);
         self.observe_of(event, message.operation)
     }
@@ -77,7 +77,18 @@ impl FailureEvidence {
         &mut self,
         event: &Event,
         of: Option<OperationId>,
-    ) -> Option<FailureReason> {
+    ) -> Vec<(OperationId, FailureReason)> {
+        let mut failures = Vec::new();
+        if self
+            .latest
+            .last()
+            .is_some_and(|it| it.returned < event.at())
+        {
+            failures = self.pending();
+            for operation in self.latest.drain(..) {
+                self.attempts.remove(&operation.id);
+            }
+        }
         match event {
             Event::Sent {
                 at,
@@ -93,13 +104,13 @@ impl FailureEvidence {
                 self.on_disturbance(record, of)
             }
             Event::Fault(_) | Event::Machine { .. } => self.cluster.observe(event),
-            Event::Returned(operation) => {
-                let attempt = self.attempts.remove(&operation.id);
-                return (!operation.is_served()).then(|| self.on_failure(operation, attempt));
+            Event::Returned(operation) if operation.is_served() => {
+                self.attempts.remove(&operation.id);
             }
+            Event::Returned(operation) => self.latest.push((**operation).clone()),
             _ => {}
         }
-        None
+        failures
     }
 
     fn on_sent(
@@ -168,19 +179,22 @@ impl FailureEvidence {
         }
     }
 
-    fn on_failure(&mut self, operation: &Operation, attempt: Option<Attempt>) -> FailureReason {
-        let (issuer, returned) = (operation.id.issuer(), operation.returned);
-        // A write that was never sent fails with the read before it, and the reads of a scan fail together.
-        let last = self
-            .last
-            .take()
-            .filter(|last| attempt.is_none() && (last.0, last.1) == (issuer, returned));
-        let reason = last.map_or_else(
-            || self.explain(operation, &attempt.unwrap_or_default()),
-            |last| last.2,
-        );
-        self.last = Some((issuer, returned, reason.clone()));
-        reason
+    /// The failures that [`Self::observe`] has not returned yet.
+    #[must_use]
+    pub fn pending(&self) -> Vec<(OperationId, FailureReason)> {
+        let mut failures: Vec<(OperationId, FailureReason)> = Vec::new();
+        for operation in &self.latest {
+            let reason = match (self.attempts.get(&operation.id), failures.last()) {
+                (Some(attempt), _) => self.explain(operation, attempt),
+                // A write that was never sent fails with the read before it, and the reads of a scan fail together.
+                (None, Some((id, reason))) if id.issuer() == operation.id.issuer() => {
+                    reason.clone()
+                }
+                (None, _) => self.explain(operation, &Attempt::default()),
+            };
+            failures.push((operation.id, reason));
+        }
+        failures
     }
 
     /// The operation's own events come first, then what else happened at that time.

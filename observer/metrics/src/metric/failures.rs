@@ -5,10 +5,18 @@ use super::{Metric, ObservedEvent, RunContext};
 use crate::cause::{FailureEvidence, FailureReason};
 use crate::figures::{EXAMPLES, FailureRow};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use tidemark_core::id::OperationId;
 
 pub(crate) struct Failures {
     evidence: FailureEvidence,
+    table: FailureTable,
+}
+
+#[derive(Clone, Default)]
+struct FailureTable {
+    /// The failures that count, and whose reason is not known yet.
+    pending: BTreeSet<OperationId>,
     rows: BTreeMap<FailureReason, FailureRow>,
 }
 
@@ -16,7 +24,26 @@ impl Failures {
     pub(crate) fn new(time_scale: f64) -> Self {
         Self {
             evidence: FailureEvidence::new(time_scale),
-            rows: BTreeMap::new(),
+            table: FailureTable::default(),
+        }
+    }
+}
+
+impl FailureTable {
+    fn add(&mut self, failures: Vec<(OperationId, FailureReason)>) {
+        for (operation, reason) in failures {
+            if !self.pending.remove(&operation) {
+                continue;
+            }
+            let row = self.rows.entry(reason.clone()).or_insert(FailureRow {
+                reason,
+                operations: 0,
+                examples: Vec::new(),
+            });
+            row.operations += 1;
+            if row.examples.len() < EXAMPLES {
+                row.examples.push(operation);
+            }
         }
     }
 }
@@ -25,23 +52,20 @@ impl Metric for Failures {
     type Figures = Vec<FailureRow>;
 
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
-        if let Some(reason) = self.evidence.observe_of(seen.event, seen.message.operation)
-            && let Some((operation, _)) = seen.load().filter(|(it, _)| is_valid(it))
+        let failures = self.evidence.observe_of(seen.event, seen.message.operation);
+        self.table.add(failures);
+        if let Some((operation, _)) = seen
+            .load()
+            .filter(|(it, _)| !it.is_served() && is_valid(it))
         {
-            let row = self.rows.entry(reason.clone()).or_insert(FailureRow {
-                reason,
-                operations: 0,
-                examples: Vec::new(),
-            });
-            row.operations += 1;
-            if row.examples.len() < EXAMPLES {
-                row.examples.push(operation.id);
-            }
+            self.table.pending.insert(operation.id);
         }
     }
 
     fn report(&self, _: &RunContext<'_>) -> Vec<FailureRow> {
-        let mut rows: Vec<_> = self.rows.values().cloned().collect();
+        let mut table = self.table.clone();
+        table.add(self.evidence.pending());
+        let mut rows: Vec<_> = table.rows.into_values().collect();
         rows.sort_by_key(|row| Reverse(row.operations));
         rows
     }
