@@ -11,9 +11,11 @@ use std::future::{Ready, ready};
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 use tidemark_replica::request::{Refusal, StatusCode};
 use tidemark_store::{Address, LoginError, Socket, TlsMode, end_point};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
+use tokio::time::timeout;
 use tokio_postgres::config::{SslMode, SslNegotiation};
 use tokio_postgres::error::{DbError, Severity, SqlState};
 use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
@@ -70,7 +72,12 @@ impl Connection {
         })?;
         let is_encrypted = matches!(socket, Socket::Right(_));
         let config = config(address, password, is_encrypted);
-        let dialled = config.connect_raw(socket, EncryptedConnector).await;
+        let dialled = config
+            .connect_raw(
+                PostgresStream(socket, FirstToClose::Client),
+                EncryptedConnector,
+            )
+            .await;
         let (client, connection) = dialled.map_err(|error| {
             let why = said(&error);
             // The second is how PgBouncer says it, which has one code for all its errors.
@@ -199,7 +206,12 @@ impl Drop for PendingStatement<'_> {
         tokio::spawn(async move {
             if let Ok(socket) = dial(&address, is_encrypted).await {
                 // Without it, the server only waits for longer.
-                let _ = token.cancel_query_raw(socket, EncryptedConnector).await;
+                let stream = PostgresStream(socket, FirstToClose::Server);
+                let _ = timeout(
+                    CANCELLED_WITHIN,
+                    token.cancel_query_raw(stream, EncryptedConnector),
+                )
+                .await;
             }
         });
     }
@@ -231,25 +243,31 @@ fn said(error: &Error) -> String {
 /// Hands a connection that is encrypted already to the library, which binds the login to it.
 struct EncryptedConnector;
 
-struct EncryptedStream(Socket);
+struct PostgresStream(Socket, FirstToClose);
 
-impl TlsConnect<Socket> for EncryptedConnector {
-    type Stream = EncryptedStream;
+enum FirstToClose {
+    Client,
+    /// For a cancel request, as in libpq. PgBouncer 1.18 can crash if the client closes first.
+    Server,
+}
+
+impl TlsConnect<PostgresStream> for EncryptedConnector {
+    type Stream = PostgresStream;
     type Error = io::Error;
-    type Future = Ready<io::Result<EncryptedStream>>;
+    type Future = Ready<io::Result<PostgresStream>>;
 
-    fn connect(self, socket: Socket) -> Self::Future {
-        ready(Ok(EncryptedStream(socket)))
+    fn connect(self, stream: PostgresStream) -> Self::Future {
+        ready(Ok(stream))
     }
 }
 
-impl TlsStream for EncryptedStream {
+impl TlsStream for PostgresStream {
     fn channel_binding(&self) -> ChannelBinding {
         end_point(&self.0).map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
     }
 }
 
-impl AsyncRead for EncryptedStream {
+impl AsyncRead for PostgresStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -259,7 +277,7 @@ impl AsyncRead for EncryptedStream {
     }
 }
 
-impl AsyncWrite for EncryptedStream {
+impl AsyncWrite for PostgresStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -273,12 +291,16 @@ impl AsyncWrite for EncryptedStream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
+        match self.1 {
+            FirstToClose::Client => Pin::new(&mut self.0).poll_shutdown(cx),
+            FirstToClose::Server => self.poll_read(cx, &mut ReadBuf::new(&mut [0])),
+        }
     }
 }
 
 /// The message that asks the server to encrypt the connection: its length and a code.
 const ENCRYPT: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+const CANCELLED_WITHIN: Duration = Duration::from_secs(30);
 const NO_PASSWORD: &str =
     "the server asks for a password; give it in the address, in PGPASSWORD or in ~/.pgpass";
 const OTHER_LOGIN: &str = "the server asks for a login by GSSAPI, Kerberos, SSPI or OAuth, which is not supported; use a password or a certificate";
