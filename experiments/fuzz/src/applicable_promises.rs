@@ -11,7 +11,7 @@ use tidemark_plan::members::MemberChange;
 use tidemark_plan::{Fault, Plan};
 use tidemark_replica::promises::{LevelPromise, REPLICAS_AGREE, level_promises, promises};
 use tidemark_replica::replication::quorum::ReadSet;
-use tidemark_verdict::ClaimKind;
+use tidemark_verdict::{Chance, ClaimKind};
 
 /// A promise of any origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +46,30 @@ impl Guarantee {
             Self::NoFailedValue => {
                 "no read returns a write that failed, unless a copy of it reaches a coordinator that has restarted, or a host of a log loses its storage"
             }
+        }
+    }
+
+    /// What gives the promise a chance to break. Those about the insides of nodes count their own checks.
+    pub(super) fn chance(self) -> Chance {
+        match self {
+            Self::OfLevel(LevelPromise::Recovers) => Chance::Event,
+            Self::OfLevel(LevelPromise::StaysAvailable) => Chance::Request,
+            Self::OfLevel(_)
+            | Self::OfStrategy(Promise::Linearizable | Promise::FreshWhenQuorumsOverlap) => {
+                Chance::ReadAfterWrite
+            }
+            Self::OfStrategy(Promise::NoDeposedReads) => Chance::AnsweredRead,
+            Self::OfStrategy(Promise::KeepsAcknowledged) => Chance::ReadBackWrite,
+            Self::OfStrategy(Promise::Converges) | Self::ReplicasAgree => Chance::StoredKey,
+            Self::NoInventedValue | Self::NoFutureValue | Self::NoFailedValue => {
+                Chance::ReturnedValue
+            }
+            Self::OfStrategy(_)
+            | Self::RunEnds
+            | Self::NoPanic
+            | Self::Deterministic
+            | Self::ReturnsOnce
+            | Self::ChangesComplete => Chance::Event,
         }
     }
 

@@ -6,7 +6,6 @@ use super::network::round_trip;
 use super::trial_run::TrialRun;
 use std::collections::BTreeSet;
 use tidemark_core::event::{Event, FaultSpan, MachineChange};
-use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_verdict::NotJudgedReason;
 
@@ -23,9 +22,7 @@ pub(super) fn changes(trial: &TrialRun<'_>) -> CheckResult {
     }
     let mut record = CheckResult::default();
     for (index, change) in changes.into_iter().enumerate() {
-        // If it fails, the reason follows the names of the nodes.
-        let mut names = change.about.split(", ");
-        let is_complete = names.all(|name| name.parse::<NodeId>().is_ok());
+        let is_complete = !change.targets.has_failed;
         if !is_complete && let Some(obstacle) = hindrance(trial, index) {
             record.obstacle = Some(obstacle);
             continue;

@@ -39,7 +39,10 @@ pub(super) fn records(trial: &TrialRun<'_>) -> CheckResults {
         if !applies && guarantee == Guarantee::OfLevel(LevelPromise::StaysAvailable) {
             return None;
         }
-        let record = checks.check(guarantee);
+        let record = CheckResult {
+            kind: guarantee.chance(),
+            ..checks.check(guarantee)
+        };
         (applies || record.broken.is_some()).then(|| (guarantee.text(), record))
     });
     records.collect()

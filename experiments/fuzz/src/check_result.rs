@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use tidemark_stats::words::counted;
-use tidemark_verdict::{NotJudgedReason, ReasonKind, Status};
+use tidemark_verdict::{Chance, Chances, NotJudgedReason, ReasonKind, Status};
 
 /// The record of every promise that applies to a run, by the promise in words.
 pub(super) type CheckResults = BTreeMap<&'static str, CheckResult>;
@@ -11,6 +11,8 @@ pub(super) type CheckResults = BTreeMap<&'static str, CheckResult>;
 #[derive(Clone, Default)]
 pub(super) struct CheckResult {
     pub(super) chances: u64,
+    /// What the run must have had for these to count.
+    pub(super) kind: Chance,
     pub(super) broken: Option<String>,
     /// Why the promise is not judged, unless it is broken.
     pub(super) obstacle: Option<NotJudgedReason>,
@@ -70,7 +72,7 @@ impl CheckResult {
         self
     }
 
-    pub(super) fn status(&self) -> Status {
+    pub(super) fn status(&self, chances: Chances) -> Status {
         if let Some(example) = &self.broken {
             return Status::broken(example);
         }
@@ -84,8 +86,8 @@ impl CheckResult {
         }
         let checks = counted(self.chances, "checks");
         match &self.caveat {
-            Some(caveat) => Status::held(format!("{checks}, {caveat}")),
-            None => Status::held(checks),
+            Some(caveat) => Status::held(format!("{checks}, {caveat}"), chances),
+            None => Status::held(checks, chances),
         }
     }
 }

@@ -13,7 +13,9 @@ use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_report::style::ColourMode;
 use tidemark_report::table::table;
 use tidemark_stats::words::{count, counted};
-use tidemark_verdict::{Claim, ClaimKind, ClaimSource, Outcome, ReasonKind, Status, Verdict};
+use tidemark_verdict::{
+    Chances, Claim, ClaimKind, ClaimSource, Outcome, ReasonKind, Status, Verdict,
+};
 
 /// The seeds that were tried, and what they reached.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -118,12 +120,12 @@ impl Corpus {
                 .iter()
                 .map(|kind| (state(*kind), 1)),
         );
-        let shares = PromiseTallies::of(seed, &findings.promises);
+        let shares = PromiseTallies::of(seed, findings);
         self.shares.add(&shares);
         self.recent.add(&shares);
-        let tested = findings.promises.iter();
-        let tested = tested.filter(|(_, it)| !matches!(it.status(), Status::NotJudged(_)));
-        let tested = tested.map(|(promise, record)| ((*promise).to_owned(), record.chances));
+        let tested = shares.iter().filter(|(_, it)| it.judged() > 0);
+        let tested =
+            tested.map(|(promise, _)| (promise.to_owned(), findings.promises[promise].chances));
         note(&mut self.reached, seed, times);
         note(&mut self.tested, seed, tested);
     }
@@ -154,7 +156,7 @@ impl Corpus {
     }
 
     /// The verdict on the plans of this call, or of the shards that were absorbed, of which `found` broke a promise. Not every search
-    /// reaches every promise, so one claim sums them up: it is not judged only if none of them is.
+    /// reaches every promise, so one claim sums them up.
     #[doc(hidden)]
     #[must_use]
     pub fn verdict(&self, found: u64) -> Verdict {
@@ -175,7 +177,14 @@ impl Corpus {
                 "no promise was judged",
                 "try more seeds",
             ),
-            (0, _) => Status::held(format!("{judged} of the {all} that applied were judged")),
+            (0, _) if self.lacks_shares() => Status::held("", Chances::new(self.plans, "plans")),
+            (0, _) => match self.recent.chances().gap() {
+                Some(gap) => Status::NotJudged(gap),
+                None => Status::held(
+                    format!("{judged} of the {all} that applied were judged"),
+                    self.recent.chances(),
+                ),
+            },
         };
         verdict.sum_up(
             ClaimSource::Check,
@@ -190,8 +199,8 @@ impl Corpus {
             return self.recent.claims();
         }
         let claim = |(promise, reached): (&String, &CoverageCount)| {
-            let evidence = format!("judged in {}", counted(reached.plans, "plans"));
-            Claim::new(promise, property(promise), Status::held(evidence))
+            let chances = Chances::new(reached.plans, "plans");
+            Claim::new(promise, property(promise), Status::held("", chances))
         };
         self.tested.iter().map(claim).collect()
     }

@@ -23,9 +23,8 @@ pub(super) fn departures<'a>(
     trial: &'a TrialRun<'_>,
 ) -> impl Iterator<Item = (NodeId, &'a FaultSpan)> {
     trial.events.iter().filter_map(|event| match event {
-        // If a leave fails, the reason follows the name of the node.
         Event::Fault(span) if span.kind == "leave" && span.until != FaultSpan::OPEN => {
-            Some((span.about.parse().ok()?, &**span))
+            (!span.targets.has_failed).then_some((*span.targets.nodes.first()?, &**span))
         }
         _ => None,
     })

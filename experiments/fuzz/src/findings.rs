@@ -16,12 +16,13 @@ use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 use tidemark_replica::invariants::panic_message;
 use tidemark_replica::promises::LevelPromise;
-use tidemark_verdict::{NotJudgedReason, ReasonKind};
+use tidemark_verdict::{Coverage, NotJudgedReason, ReasonKind};
 
 /// What a run showed.
 #[derive(Default)]
 pub(super) struct Findings {
     pub(super) promises: CheckResults,
+    pub(super) coverage: Coverage,
     /// What nodes did for the cluster, such as suspecting a peer or dropping a hint.
     pub(super) maintenance_kinds: BTreeSet<MaintenanceKind>,
 }
@@ -45,7 +46,7 @@ pub(super) fn find(plan: &Plan, plant: PlanMutation, repeat: DeterminismCheck) -
     promises.insert(guarantee.text(), CheckResult::broken(example));
     Findings {
         promises,
-        maintenance_kinds: BTreeSet::new(),
+        ..Findings::default()
     }
 }
 
@@ -172,6 +173,7 @@ fn once(
         Findings {
             promises,
             maintenance_kinds,
+            coverage: tidemark_metrics::coverage::of_events(&trial.events),
         },
         Quiescence::of(&trial),
     ))

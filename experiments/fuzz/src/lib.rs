@@ -45,7 +45,7 @@ mod tombstones;
 mod trial_run;
 
 pub use corpus::Corpus;
-pub use replay::claims;
+pub use replay::{claims, pending_claims};
 pub use search::{FailingSeed, FuzzOptions, fuzz};
 
 use candidate::CandidatePlan;

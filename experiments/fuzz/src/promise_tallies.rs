@@ -1,11 +1,12 @@
 //! For each promise, the share of plans in which it was judged, of those to which it applies.
 
 use super::applicable_promises::{Guarantee, property};
-use super::check_result::CheckResults;
+use super::check_result::CheckResult;
+use super::findings::Findings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tidemark_stats::words::{count, counted, percent};
-use tidemark_verdict::{Claim, NotJudgedReason, ReasonKind, Status};
+use tidemark_verdict::{Chance, Chances, Claim, NotJudgedReason, ReasonKind, Status};
 
 /// The tally of each promise, by the promise in words.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -21,38 +22,66 @@ pub(super) struct PromiseTally {
     example: Option<String>,
     /// The first obstacle.
     obstacle: Option<NotJudgedReason>,
+    #[serde(default)]
+    kind: Chance,
+    /// Of the plans in which it held. Empty in the shards of earlier releases.
+    #[serde(default)]
+    chances: Chances,
 }
 
 impl PromiseTallies {
     /// The shares of one plan.
-    pub(super) fn of(seed: u64, records: &CheckResults) -> Self {
-        let tally = |status| match status {
-            Status::Held { .. } => PromiseTally {
-                held: 1,
+    pub(super) fn of(seed: u64, findings: &Findings) -> Self {
+        let tally = |record: &CheckResult| {
+            let chances = findings.coverage.of(record.kind);
+            let mut tally = PromiseTally {
+                kind: record.kind,
                 ..PromiseTally::default()
-            },
-            Status::Broken { evidence } => PromiseTally {
-                broken: 1,
-                example: Some(format!("seed {seed}: {evidence}")),
-                ..PromiseTally::default()
-            },
-            Status::NotJudged(obstacle) => PromiseTally {
-                not_judged: [(obstacle.reason, 1)].into(),
-                obstacle: Some(obstacle),
-                ..PromiseTally::default()
-            },
+            };
+            // Nodes need their chances over all plans together.
+            match record.status(Chances::new(chances.count, &chances.unit)) {
+                Status::Held { .. } => (tally.held, tally.chances) = (1, chances),
+                Status::Broken { evidence } => {
+                    (tally.broken, tally.example) = (1, Some(format!("seed {seed}: {evidence}")))
+                }
+                Status::NotJudged(obstacle) => {
+                    tally.not_judged.insert(obstacle.reason, 1);
+                    tally.obstacle = Some(obstacle);
+                }
+            }
+            tally
         };
-        let all = records.iter();
+        let all = findings.promises.iter();
         Self(
-            all.map(|(promise, it)| ((*promise).to_owned(), tally(it.status())))
+            all.map(|(promise, it)| ((*promise).to_owned(), tally(it)))
                 .collect(),
         )
+    }
+
+    /// The evidence of a search: its plans, unless a promise to clients was never judged although it applied to all of them, or to many.
+    pub(super) fn chances(&self) -> Chances {
+        let plans = self.0.values().map(PromiseTally::plans).max().unwrap_or(0);
+        let mut chances = Chances::new(plans, "plans");
+        for (promise, tally) in self.0.iter().rev() {
+            if tally.kind != Chance::Event
+                && tally.plans() >= plans.min(MANY_PLANS)
+                && let Status::NotJudged(mut obstacle) = tally.status()
+                // A single plan may well leave the conditions of a promise.
+                && (plans > 1 || obstacle.reason != ReasonKind::OutsideConditions)
+            {
+                obstacle.cause = format!("“{promise}” was not judged: {}", obstacle.cause);
+                chances.withdraw(None, obstacle);
+            }
+        }
+        chances
     }
 
     pub(super) fn add(&mut self, more: &Self) {
         for (promise, more) in &more.0 {
             let tally = self.0.entry(promise.clone()).or_default();
             tally.held += more.held;
+            tally.kind = tally.kind.max(more.kind);
+            tally.chances.add(&more.chances);
             tally.broken += more.broken;
             for (reason, plans) in &more.not_judged {
                 *tally.not_judged.entry(*reason).or_default() += plans;
@@ -104,7 +133,15 @@ impl PromiseTally {
                 Status::broken(format!("in {} of {plans}; {example}", count(self.broken)))
             }
             (None, Some(obstacle)) if self.held == 0 => Status::NotJudged(obstacle.clone()),
-            (None, _) => Status::held(format!("judged in {} of {plans}", self.share())),
+            (None, _) => {
+                let counted = Some(self.chances.clone()).filter(|it| it.count > 0);
+                Status::held(
+                    format!("judged in {} of {plans}", self.share()),
+                    counted.unwrap_or_else(|| Chances::new(self.held, "plans")),
+                )
+            }
         }
     }
 }
+
+const MANY_PLANS: u64 = 20;

@@ -9,17 +9,22 @@ use tidemark_core::event::{DetailLevel, Event, Milestone};
 use tidemark_core::registry::Promise;
 use tidemark_plan::Plan;
 use tidemark_replica::promises::REPLICAS_AGREE;
-use tidemark_verdict::{Claim, NotJudgedReason, ReasonKind};
+use tidemark_verdict::{Claim, Coverage, NotJudgedReason, ReasonKind};
 
 /// Returns a claim for every promise that applies to the run, with how often it was checked. A simulated run is repeated for it.
 pub fn claims<E>(
     plan: &Plan,
     backend: &str,
+    coverage: &Coverage,
     history: impl Iterator<Item = Result<Event, E>>,
 ) -> Result<Vec<(Claim, u64)>, E> {
     let claim = |(promise, record): (&str, CheckResult)| {
         (
-            Claim::new(promise, property(promise), record.status()),
+            Claim::new(
+                promise,
+                property(promise),
+                record.status(coverage.of(record.kind)),
+            ),
             record.chances,
         )
     };
@@ -27,6 +32,18 @@ pub fn claims<E>(
         .into_iter()
         .map(claim)
         .collect())
+}
+
+/// The promises of a plan whose run has not ended yet.
+pub fn pending_claims(plan: &Plan) -> impl Iterator<Item = Claim> {
+    let records = cut_short(plan, &[]).into_iter();
+    records.map(|(promise, record)| {
+        Claim::new(
+            promise,
+            property(promise),
+            record.status(Default::default()),
+        )
+    })
 }
 
 fn replay<E>(

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 use std::time::Duration;
-use tidemark_core::event::FaultSpan;
+use tidemark_core::event::{FaultSpan, FaultTargets};
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
 use tidemark_plan::Plan;
@@ -105,7 +105,7 @@ impl MembershipAdmin {
                 refused: String::new(),
             });
             let begun = self.current.as_ref();
-            let begun = begun.map(|current| span(&current.step, (now, FaultSpan::OPEN), ""));
+            let begun = begun.map(|current| span(&current.step, (now, FaultSpan::OPEN), None));
             self.news.extend(begun);
         }
         let current = self.current.as_mut().filter(|current| current.due <= now)?;
@@ -190,7 +190,7 @@ impl MembershipAdmin {
         let wanted = std::mem::take(&mut self.waiting).into_iter();
         let wanted = wanted.filter(|step| step.at <= now);
         self.news.extend(wanted.map(|step| {
-            let why = ", not begun when the run ended";
+            let why = Some("not begun when the run ended");
             span(&step, (step.at, now), why)
         }));
     }
@@ -233,27 +233,39 @@ impl MembershipAdmin {
             return;
         };
         let why = failed.map(|what| match &refused[..] {
-            "" => format!(", {what}"),
-            reason => format!(", {what}: {reason}"),
+            "" => what.to_owned(),
+            reason => format!("{what}: {reason}"),
         });
-        let over = span(&step, (since, now), &why.unwrap_or_default());
+        let over = span(&step, (since, now), why.as_deref());
         self.news.push(over);
     }
 }
 
-fn span(step: &ScheduledChange, (from, until): (Duration, Duration), why: &str) -> FaultSpan {
-    let (kind, targets) = match step.change {
-        MembershipChange::Join(node) => ("join", node.to_string()),
-        MembershipChange::Leave(node) => ("leave", node.to_string()),
-        MembershipChange::Replace { old, new } => ("replace", format!("{old}, {new}")),
+fn span(
+    step: &ScheduledChange,
+    (from, until): (Duration, Duration),
+    failure: Option<&str>,
+) -> FaultSpan {
+    let (kind, nodes) = match step.change {
+        MembershipChange::Join(node) => ("join", vec![node]),
+        MembershipChange::Leave(node) => ("leave", vec![node]),
+        MembershipChange::Replace { old, new } => ("replace", vec![old, new]),
     };
+    let words = nodes
+        .iter()
+        .map(NodeId::to_string)
+        .chain(failure.map(str::to_owned));
     FaultSpan {
         name: step.name.clone(),
         kind: kind.to_owned(),
         from,
         until,
-        about: targets + why,
+        about: Vec::from_iter(words).join(", "),
         series: None,
+        targets: FaultTargets {
+            nodes,
+            has_failed: failure.is_some(),
+        },
     }
 }
 

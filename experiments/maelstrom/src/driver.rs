@@ -11,7 +11,7 @@ use tidemark_results::exit;
 use tidemark_stats::words::none;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::{escaped, print};
-use tidemark_verdict::{Claim, ClaimKind, Outcome, Status, Verdict};
+use tidemark_verdict::{Chances, Claim, ClaimKind, Outcome, Status, Verdict};
 
 /// What is tested: promises under several conditions, or a workload of Maelstrom.
 pub trait TestSuite {
@@ -109,11 +109,11 @@ pub fn drive(
 /// A finding as a claim. `explain` tells a failure, or the operations behind a doubt, in the terms of the nodes.
 pub fn claim<O>(
     statement: &str,
-    finding: CheckResult<O>,
+    (finding, chances): (CheckResult<O>, Chances),
     explain: impl FnOnce(Violation<O>) -> anyhow::Result<String>,
 ) -> anyhow::Result<Claim> {
     let (property, status) = match finding {
-        CheckResult::Right => (ClaimKind::Safety, Status::held("")),
+        CheckResult::Right => (ClaimKind::Safety, Status::held("", chances)),
         CheckResult::Wrong(failure) => (failure.property, Status::broken(explain(failure)?)),
         CheckResult::Unknown(obstacle) => (ClaimKind::Safety, Status::NotJudged(obstacle)),
     };

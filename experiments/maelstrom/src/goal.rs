@@ -3,14 +3,14 @@
 use crate::figures::{FIGURES, MetricDefinition, TestMetrics, Unit};
 use crate::history::STOPPED;
 use std::str::FromStr;
-use tidemark_core::span::Span;
-use tidemark_verdict::{Claim, ClaimKind, ReasonKind, Status};
+use tidemark_stats::inequality::{Inequality, Sign, milliseconds, share};
+use tidemark_verdict::{Chances, Claim, ClaimKind, ReasonKind, Status};
 
 #[derive(Clone)]
 pub struct Goal {
     given: String,
     subject: GoalMetric,
-    holds: Comparison,
+    sign: Sign,
     bound: f64,
 }
 
@@ -21,16 +21,14 @@ enum GoalMetric {
     FreshAt(f64),
 }
 
-type Comparison = fn(&f64, &f64) -> bool;
-
 impl Goal {
     /// `figures` is `None` if the test stopped at a wrong answer.
-    pub(crate) fn claim(&self, figures: Option<&TestMetrics>) -> Claim {
+    pub(crate) fn claim(&self, figures: Option<&TestMetrics>, chances: Chances) -> Claim {
         let stopped = || Status::not_judged(ReasonKind::CutShort, STOPPED, "mend that answer");
         Claim::new(
             &self.given,
             ClaimKind::Bound,
-            figures.map_or_else(stopped, |it| self.judge(it)),
+            figures.map_or_else(stopped, |it| self.judge(it, chances)),
         )
     }
 
@@ -38,7 +36,7 @@ impl Goal {
         matches!(self.subject, GoalMetric::Figure(figure) if figure.name == "converged")
     }
 
-    fn judge(&self, figures: &TestMetrics) -> Status {
+    fn judge(&self, figures: &TestMetrics, chances: Chances) -> Status {
         let (range, unit) = match self.subject {
             GoalMetric::Figure(figure) => (figure.of(figures).map(|it| [it, it]), figure.unit),
             GoalMetric::FreshAt(age) => (between(figures.curve(), age), Unit::Share),
@@ -56,8 +54,8 @@ impl Goal {
             [low, high] if low == high => low,
             [low, high] => format!("between {low} and {high}"),
         };
-        match range.map(|value| (self.holds)(&value, &self.bound)) {
-            [true, true] => Status::held(measured),
+        match range.map(|value| self.sign.holds(value, self.bound)) {
+            [true, true] => Status::held(measured, chances),
             [false, false] => Status::broken(measured),
             _ => Status::not_judged(
                 ReasonKind::TooUncertain,
@@ -82,20 +80,24 @@ impl FromStr for Goal {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let split = SIGNS
-            .iter()
-            .find_map(|(sign, holds)| Some((text.split_once(sign)?, *holds)));
-        let Some(((name, bound), holds)) = split else {
+        let Some(Inequality {
+            figure: name,
+            sign,
+            bound,
+        }) = Inequality::parse(text)
+        else {
             return Err(
                 "a goal is a figure, one of < <= > >=, and a value, like 'msgs-per-op < 30'"
                     .to_owned(),
             );
         };
-        let (name, bound) = (name.trim(), bound.trim());
         let figure = FIGURES
             .iter()
             .find(|it| it.name == name.replace([' ', '_'], "-"));
-        let (subject, unit) = match (figure, name.strip_prefix("fresh at ").and_then(time)) {
+        let (subject, unit) = match (
+            figure,
+            name.strip_prefix("fresh at ").and_then(milliseconds),
+        ) {
             (Some(figure), _) => (GoalMetric::Figure(figure), figure.unit),
             (None, Some(age)) => (GoalMetric::FreshAt(age), Unit::Share),
             (None, None) => {
@@ -108,43 +110,20 @@ impl FromStr for Goal {
         };
         let (value, like) = match unit {
             Unit::Number => (bound.parse().ok(), "30"),
-            Unit::Milliseconds => (time(bound), "400ms"),
-            // 99.9 divided by 100 would not be exactly 0.999.
-            Unit::Share => (
-                bound
-                    .replace(' ', "")
-                    .replace('%', "e-2")
-                    .parse()
-                    .ok()
-                    .filter(|it| *it <= 1.0),
-                "99%",
-            ),
+            Unit::Milliseconds => (milliseconds(bound), "400ms"),
+            Unit::Share => (share(bound).filter(|it| *it <= 1.0), "99%"),
         };
         let value = value.filter(|it: &f64| it.is_finite() && *it >= 0.0);
         Ok(Self {
             given: text.to_owned(),
             subject,
-            holds,
+            sign,
             bound: value.ok_or_else(|| {
                 format!("{bound:?} is not a value of {name}; write one like {like}")
             })?,
         })
     }
 }
-
-/// In milliseconds.
-fn time(text: &str) -> Option<f64> {
-    Some(text.trim().parse::<Span>().ok()?.as_f64() / 1e6)
-}
-
-const SIGNS: [(&str, Comparison); 6] = [
-    ("<=", f64::le),
-    (">=", f64::ge),
-    ("≤", f64::le),
-    ("≥", f64::ge),
-    ("<", f64::lt),
-    (">", f64::gt),
-];
 
 #[cfg(test)]
 mod tests {
@@ -171,7 +150,11 @@ mod tests {
             ("fresh at 1ms >= 10%", None),
             ("fresh at 1m >= 100%", Some(true)),
         ] {
-            let judged = match goal.parse::<Goal>().unwrap().judge(&figures) {
+            let judged = match goal
+                .parse::<Goal>()
+                .unwrap()
+                .judge(&figures, Chances::new(1, "answers"))
+            {
                 Status::NotJudged(_) => None,
                 status => Some(matches!(status, Status::Held { .. })),
             };

@@ -168,7 +168,7 @@ fn rows(figures: &TestMetrics) -> Vec<[String; 3]> {
 
 fn goal(entry: &ClaimEntry) -> Value {
     let (met, measured) = match &entry.claim.status {
-        Status::Held { evidence } => (Some(true), evidence),
+        Status::Held { evidence, .. } => (Some(true), evidence),
         Status::Broken { evidence } => (Some(false), evidence),
         Status::NotJudged(obstacle) => (None, &obstacle.cause),
     };

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::time::Duration;
 use tidemark_real::programs::journal::Journal;
 use tidemark_stats::words::number;
-use tidemark_verdict::{ClaimSource, Incident, Overload, ReasonKind, Status, Verdict};
+use tidemark_verdict::{Chances, ClaimSource, Incident, Overload, ReasonKind, Status, Verdict};
 
 pub(crate) struct Analysis {
     pub(crate) verdict: Verdict,
@@ -40,7 +40,7 @@ impl Analysis {
         });
         let idle = (settings.partitions.is_some() && world.network.is_idle()).then(|| {
             Incident::IdleFault {
-                fault: "partition".to_owned(),
+                fault: PARTITION.to_owned(),
             }
         });
         let incidents = silent.chain(idle).filter(|_| is_whole);
@@ -64,6 +64,7 @@ impl Analysis {
                 (workload.judge(history).given(&served), served)
             }
         };
+        let chances = chances(world, suite);
         let mut failure = None;
         for (statement, finding) in [(suite.workload.about, answers), (SERVED, served)] {
             let mut found = None;
@@ -72,14 +73,18 @@ impl Analysis {
                     .insert(evidence(failure, history, &world.network.cuts(), folder)?)
                     .to_string())
             };
-            if let Status::Broken { .. } =
-                verdict.judge(ClaimSource::Promise, claim(statement, finding, explain)?)
-            {
+            if let Status::Broken { .. } = verdict.judge(
+                ClaimSource::Promise,
+                claim(statement, (finding, chances.clone()), explain)?,
+            ) {
                 failure = failure.or(found);
             }
         }
         for goal in &suite.goals {
-            verdict.judge(ClaimSource::Goal, goal.claim(figures.as_ref()));
+            verdict.judge(
+                ClaimSource::Goal,
+                goal.claim(figures.as_ref(), chances.clone()),
+            );
         }
         let mut notes = figures
             .as_ref()
@@ -112,6 +117,33 @@ pub(crate) fn figures(world: &World<'_>) -> Option<TestMetrics> {
         world.between_servers,
         staleness,
     ))
+}
+
+/// The requests that were served: by each node that is meant to, and since the first partition that lost a message.
+fn chances(world: &World<'_>, suite: &WorkloadSuite<'_>) -> Chances {
+    let (history, network) = (&world.clients.history, &world.network);
+    let name = |node: usize| suite.settings.nodes[node].clone();
+    let served = availability::counted(history)
+        .map(|it| it.1)
+        .filter(|it| it.is_served());
+    let mut chances = Chances::new(served.clone().count() as u64, "answers");
+    for operation in served.clone() {
+        *chances.nodes.entry(name(operation.node)).or_default() += 1;
+    }
+    let silent = availability::silent_nodes(history, &network.partitions);
+    chances
+        .nodes
+        .extend(silent.into_iter().map(|node| (name(node), 0)));
+    if let Some(first) = network.cuts().first() {
+        let later = served.filter(|it| it.start.at >= first.from);
+        chances
+            .faults
+            .insert(PARTITION.to_owned(), later.count() as u64);
+    } else if suite.settings.partitions.is_some() && !network.is_unused() {
+        let fault = PARTITION.to_owned();
+        chances.withdraw(Some(PARTITION), Incident::IdleFault { fault }.obstacle());
+    }
+    chances
 }
 
 /// `partitions` are those that lost a message.
@@ -194,6 +226,7 @@ fn notes(world: &World<'_>, suite: &WorkloadSuite<'_>, figures: &TestMetrics) ->
     notes
 }
 
+const PARTITION: &str = "partition";
 const SERVED: &str = "requests are served";
 /// Below this share of the rate, and with this many operations, chance does not explain it.
 const BEHIND: f64 = 0.8;

@@ -62,10 +62,14 @@ impl UnresolvedPlan {
                     name => format!("{name}{by}{}", carrier.name),
                 };
                 let label = joined(&cell.label, " · ");
-                if !carrier.predicts() {
+                // A prediction is judged by the goals only where nothing is measured.
+                let is_measured = parts
+                    .iter()
+                    .any(|(it, sweep)| !it.predicts() && sweep.has(cell));
+                if !carrier.predicts() || !is_measured {
                     let of_cell = |oracle: &&Oracle| {
                         let of = oracle.cell.as_ref();
-                        of.is_none_or(|of| *of == cell.label)
+                        of.is_none_or(|of| *of == cell.label) && (is_measured || oracle.goal)
                     };
                     oracles.extend(all.oracles.iter().filter(of_cell).map(|oracle| Oracle {
                         cell: Some(label.clone()),

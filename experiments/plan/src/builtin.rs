@@ -81,7 +81,17 @@ fn recorded(manifest: &Path) -> std::io::Result<(String, String)> {
     };
     let backend = manifest.get("backend").and_then(Value::as_str);
     let backend = backend.map_or_else(String::new, |name| format!("backend = {name:?}\n"));
-    Ok((name.to_owned(), backend + &mended(text)))
+    // A single run keeps its goals beside its plan.
+    let oracles = manifest["oracles"].as_array().into_iter().flatten();
+    let goals = oracles.filter(|it| it["goal"] == true).map(|goal| {
+        let keys = ["metric", "at_least", "at_most"].into_iter();
+        let keys = keys.filter_map(|key| Some(format!("{key} = {}", goal.get(key)?)));
+        format!("\n[[goal]]\n{}\n", Vec::from_iter(keys).join("\n"))
+    });
+    Ok((
+        name.to_owned(),
+        backend + &mended(text) + &String::from_iter(goals),
+    ))
 }
 
 /// The name of the folder for the plan's results: always a valid one, whatever the file is called.

@@ -28,6 +28,8 @@ pub struct UnresolvedPlan {
     pub(super) changes: Vec<PlanOverride>,
     /// The files with the changes applied.
     pub(super) whole: Layers,
+    /// Whether it was read from a result. The goals of a cell may be about the faults of other cells.
+    pub(super) is_stored: bool,
 }
 
 impl UnresolvedPlan {
@@ -64,6 +66,7 @@ impl UnresolvedPlan {
             files,
             changes,
             whole,
+            is_stored: !is_built_in(plan) && FilePath::new(plan).is_dir(),
         };
         // A count on the command line takes the place of the plan's precision.
         let sets_seed = |key: &str| draft.sets(&format!("{VARY}.{SEED}.{key}"));

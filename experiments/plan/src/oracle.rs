@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tidemark_metrics::figure::{DURING, FAULTS, FigureDefinition, IN, THE_FAULT, Unit};
+use tidemark_metrics::figures::WHOLE;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_support::diagnostic::error::{PlanError, meant};
 use tidemark_support::diagnostic::path::Path;
@@ -173,7 +174,13 @@ fn no_metric(path: Path, name: &str) -> PlanError {
 /// Refuses a metric of a phase that no run can have.
 pub(super) fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Option<PlanError> {
     let (_, phase) = metric.split_once(DURING)?;
-    if [FAULTS, THE_FAULT].contains(&phase) && !faults.is_empty() {
+    if phase == WHOLE && faults.contains(phase) {
+        let reason = format!(
+            "{path} is about {phase:?}, which also means the whole run; give the fault another name"
+        );
+        return Some(PlanError::new(path, reason));
+    }
+    if faults.contains(phase) || [FAULTS, THE_FAULT].contains(&phase) && !faults.is_empty() {
         return None;
     }
     let phase = phase.strip_prefix("after ").unwrap_or(phase);
@@ -184,7 +191,7 @@ pub(super) fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Opti
         Ok(_) => bare,
         Err(_) => phase,
     };
-    if bare.split(" + ").all(is_known) {
+    if is_known(phase) || bare.split(" + ").all(is_known) {
         return None;
     }
     let names: Vec<_> = faults.iter().map(String::as_str).collect();

@@ -4,6 +4,7 @@ use std::str::FromStr;
 use tidemark_core::span::Span;
 use tidemark_metrics::figure;
 use tidemark_metrics::figure::{DURING, FRESH_AFTER, IN, OF_SITES, Unit, Visibility};
+use tidemark_stats::inequality::{Inequality, share};
 use tidemark_support::diagnostic::error;
 use tidemark_support::program::program;
 use tidemark_sweep::precision::Tolerance;
@@ -164,6 +165,7 @@ impl FromStr for SweepAxis {
 pub struct Goal {
     given: String,
     element: String,
+    may_mislead: bool,
 }
 
 impl Goal {
@@ -172,6 +174,12 @@ impl Goal {
     pub fn set(goals: &[Self]) -> String {
         let goals: Vec<_> = goals.iter().map(|goal| goal.element.as_str()).collect();
         format!("goal=[{}]", goals.join(", "))
+    }
+
+    /// Says that `<` and `>` allow equality, if the figure may well equal this goal's bound.
+    #[doc(hidden)]
+    pub fn warning(&self) -> Option<String> {
+        self.may_mislead.then(|| format!("the goal “{}” is also met if the figure equals its bound, because < means ≤ here, and > means ≥", self.given))
     }
 
     /// The goal as it was given.
@@ -185,19 +193,12 @@ impl FromStr for Goal {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let signs = [
-            ("<=", "at_most"),
-            (">=", "at_least"),
-            ("≤", "at_most"),
-            ("≥", "at_least"),
-            // Measured figures hardly ever equal a bound, so that < and <= mean the same.
-            ("<", "at_most"),
-            (">", "at_least"),
-        ];
-        let split = signs
-            .into_iter()
-            .find_map(|(sign, key)| Some((text.split_once(sign)?, key)));
-        let Some(((name, bound), key)) = split else {
+        let Some(Inequality {
+            figure: name,
+            sign,
+            bound,
+        }) = Inequality::parse(text)
+        else {
             return Err(format!(
                 "{text:?} has neither <= nor >=; write a goal like 'stale <= 1%'"
             ));
@@ -224,8 +225,15 @@ impl FromStr for Goal {
             };
             format!("{bound:?} is not a value of {name}; write one like {like}")
         })?;
+        let key = if sign.is_upper { "at_most" } else { "at_least" };
+        // Other figures hardly ever equal their bound.
+        let may_mislead = sign.is_strict && (unit == Unit::Count || [least, most].contains(&bound));
         let element = format!("{{ metric = {name:?}, {key} = {bound:?}{cell} }}");
-        Ok(Self { given, element })
+        Ok(Self {
+            given,
+            element,
+            may_mislead,
+        })
     }
 }
 
@@ -248,10 +256,7 @@ pub fn change(text: &str, unit: Unit) -> Option<Tolerance> {
 pub fn value(text: &str, unit: Unit) -> Option<f64> {
     let time = || Some(text.parse::<Span>().ok()?.as_f64());
     let value = match (unit, text.strip_suffix('%')) {
-        // 99.9 divided by 100 would not be exactly 0.999.
-        (Unit::Share | Unit::Points, Some(percent)) => {
-            format!("{}e-2", percent.trim()).parse().ok()?
-        }
+        (Unit::Share | Unit::Points, _) => share(text)?,
         (Unit::Milliseconds, None) => time()? / 1e6,
         (Unit::Seconds, None) => time()? / 1e9,
         (_, None) => text.parse().ok()?,

@@ -65,7 +65,7 @@ pub(super) fn values_and_tables(table: &Table) -> anyhow::Result<(String, String
 }
 
 /// The names of a plan's faults and membership changes.
-pub(super) fn faults(plan: &Plan) -> Vec<String> {
+pub fn faults(plan: &Plan) -> Vec<String> {
     let plan = &*plan.with_stand_ins();
     let injections = injections(plan)
         .into_iter()

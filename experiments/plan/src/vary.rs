@@ -197,7 +197,13 @@ impl UnresolvedPlan {
         let labels: Vec<_> = named().map(|name| name.label.as_str()).collect();
         let faults = cells.iter().flat_map(|cell| text::faults(&cell.plan));
         let faults = Some(faults.collect()).filter(|_| cells.len() == names.len());
-        let oracles = oracle::read(whole, &labels, faults.as_ref());
+        let oracles = oracle::read(
+            whole,
+            &labels,
+            faults
+                .as_ref()
+                .filter(|_| !self.is_stored || self.sets(GOAL)),
+        );
         let oracles = oracles.map_err(|errors| whole.locate(errors))?;
         let slugs: Vec<_> = named().map(|name| name.slug.as_str()).collect();
         backend_choice::check(whole, &slugs).map_err(|error| whole.locate(vec![error]))?;

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail};
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_core::event::FaultSpan;
+use tidemark_core::event::{FaultSpan, FaultTargets};
 use tidemark_core::id::NodeId;
 use tidemark_core::time::nanoseconds;
 use tidemark_network::{Network, RuleSpec};
@@ -135,6 +135,7 @@ impl RoleOccurrence {
                     from: now,
                     until,
                     about,
+                    targets: FaultTargets::of(&nodes),
                     ..injection.span
                 };
                 Ok(BoundFault::Machine(Injection { nodes, ..injection }))
@@ -168,7 +169,7 @@ fn span_of(plan: &Plan, rule: &RuleSpec) -> anyhow::Result<FaultSpan> {
     let mut spec = plan.spec();
     spec.fault = vec![rule.clone()];
     Network::new(plan.seed, &spec)?
-        .spans()
+        .fault_spans()
         .pop()
         .context("the fault has no time")
 }

@@ -48,7 +48,7 @@ impl<'a> Schedule<'a> {
         };
         for span in Network::new(plan.seed, &plan.spec())
             .context("the network")?
-            .spans()
+            .fault_spans()
         {
             schedule.add(span.from, Step::Begin(span));
         }

@@ -17,7 +17,7 @@ use tidemark_plan::MetricName;
 use tidemark_plan::setting::is_setting;
 use tidemark_sweep::words::seeds;
 use tidemark_sweep::{Axis, Cell, RunSummary, RunsByCell, SweepFacts, SweepFigures};
-use tidemark_verdict::{Incident, Verdict};
+use tidemark_verdict::Verdict;
 use toml::{Table, Value};
 
 /// Several results side by side.
@@ -48,7 +48,7 @@ struct StoredResult {
     /// Each cell with its runs by seed. A run has one cell without a name.
     cells: Vec<(String, BTreeMap<u64, RunSummary>)>,
     /// Of each cell.
-    incidents: Vec<Vec<Incident>>,
+    verdicts: Vec<Verdict>,
 }
 
 impl Comparison {
@@ -129,7 +129,7 @@ impl StoredResult {
             let cells = record.sweep.cells.iter().map(|cell| cell.label.clone());
             return Ok(Self {
                 about: asked(&record),
-                incidents: sweep.incidents(&record.sweep)?,
+                verdicts: sweep.blank_verdicts(&record, true)?,
                 cells: cells.zip(samples).collect(),
                 name: record.sweep.plan,
                 backend: record.sweep.backend,
@@ -140,6 +140,7 @@ impl StoredResult {
         }
         let (run, record) = RunFolder::open(path)?;
         let sample = run.sample(&record)?;
+        let verdicts = vec![run.blank_verdict(&record)?];
         // Only a sweep knows its plan's `report`. Its runs are in `runs/` in its folder.
         let place = folder.canonicalize()?;
         let sweep = place.ancestors().nth(2).and_then(SweepFolder::open);
@@ -149,7 +150,7 @@ impl StoredResult {
                 Some((_, sweep)) => asked(&sweep),
                 None => oracles.map(|oracle| oracle.metric).collect(),
             },
-            incidents: vec![run.incidents()?],
+            verdicts,
             cells: vec![(String::new(), BTreeMap::from([(record.plan.seed, sample)]))],
             name: record.name,
             backend: record.backend,
@@ -397,7 +398,7 @@ mod tests {
             commit: "abc".to_owned(),
             plan: keys(plan).unwrap(),
             about: Vec::new(),
-            incidents: vec![Vec::new()],
+            verdicts: vec![Verdict::default()],
             cells: vec![(String::new(), runs.collect())],
         }
     }

@@ -2,6 +2,7 @@
 
 pub mod analysis;
 mod cluster;
+mod completeness;
 mod deaths;
 mod history_writer;
 mod notes;
@@ -21,6 +22,7 @@ mod unversioned;
 mod verdict;
 
 pub use cluster::{ClusterLock, ClusterRecord};
+pub use notes::unrecorded;
 pub use plots::sweep_plots;
 pub use shards::{ShardLock, ShardedWork, ShardsFolder, ShardsManifest};
 pub use showdown::ShowdownFolder;
@@ -44,7 +46,7 @@ use tidemark_metrics::oracle::Oracle;
 use tidemark_plan::{Plan, to_toml};
 use tidemark_support::bundle;
 use tidemark_support::program::{program, quoted};
-use tidemark_sweep::overlay::OperationLatencies;
+use tidemark_sweep::overlay::{OperationLatencies, PREDICT};
 
 /// The folder of one run.
 #[derive(Clone, Debug)]
@@ -91,6 +93,9 @@ impl RunFolder {
     fn begin(path: PathBuf, record: &RunManifest) -> anyhow::Result<Self> {
         let folder = Self::at(path);
         folder.write_json("manifest.json", record)?;
+        if record.backend != PREDICT {
+            folder.list_claims(&record.oracles, Some(&record.plan))?;
+        }
         Ok(folder)
     }
 

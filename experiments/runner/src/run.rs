@@ -4,22 +4,22 @@ mod observe;
 mod output;
 mod progress;
 mod shards;
+mod whole_sweep;
 
 pub use observe::judge;
 pub use observe::observe;
 pub use progress::{ctrlc, stopped_by_ctrlc};
 pub use shards::{merge, sharded};
+pub use whole_sweep::resume;
 
 use crate::backends::{ENTRIES, RunOutcome};
-use tidemark_harness::backend::{RunContext, jobs};
+use tidemark_harness::backend::RunContext;
 use tidemark_metrics::oracle::Oracle;
-use tidemark_plan::backends::{PLANNED_FOR, REAL};
 use tidemark_results::record::simulated::{NeededResults, OnlineResults};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::escaped;
 
-use crate::sweep::{Parallelism, carry_out_to_precision};
 use anyhow::{Context as _, anyhow, bail};
 use indicatif::MultiProgress;
 use observe::say_sweep;
@@ -32,6 +32,7 @@ use std::sync::Arc;
 use tidemark_core::event::Milestone;
 use tidemark_core::registry::{Options, find};
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
+use tidemark_plan::backends::PLANNED_FOR;
 use tidemark_plan::workload::unhonoured;
 use tidemark_plan::{BackendChoice, Cell, Plan, Sweep, UnresolvedPlan};
 use tidemark_report::style::ColourMode;
@@ -39,9 +40,10 @@ use tidemark_report::summary::Verbosity;
 use tidemark_results::exit;
 use tidemark_results::fit::warn_of;
 use tidemark_results::prediction::quorums;
-use tidemark_results::record::{RunFolder, SweepFolder, SweepManifest, point_latest};
+use tidemark_results::record::{RunFolder, SweepManifest, point_latest};
 use tidemark_support::shard::Shard;
 use tidemark_sweep::overlay::PREDICT;
+use tidemark_sweep::words::expected;
 
 /// Options of `tidemark run`.
 #[derive(Clone, Debug)]
@@ -113,7 +115,7 @@ pub fn run(
             Err(anyhow!("{plan} is a sweep, but only a single run can be watched or deployed; choose one with --cell")).class(ErrorClass::Usage)
         }
         RunOrSweep::Sweep(sweep, backends) => {
-            run_sweep(request, &backends, (&sweep, single), length)
+            whole_sweep::run(request, &backends, (&sweep, single), length)
         }
     }
 }
@@ -137,6 +139,10 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
         .collect();
     if carriers.is_empty() {
         carriers = draft.carriers()?;
+    }
+    if let Some(cell) = &request.cell {
+        let measured = carriers.iter().find(|it| !it.predicts());
+        say_other_goals(&draft, measured.map_or(PLANNED_FOR, |it| it.name), cell);
     }
     let carrier = match carriers.as_slice() {
         [] => DEFAULT_BACKEND,
@@ -352,36 +358,22 @@ fn checked(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<RunOrSweep> {
     Ok(RunOrSweep::Sweep(Box::new(sweep), backends))
 }
 
-/// Carries out a sweep and prints its figures.
-fn run_sweep(
-    request: &RunOptions,
-    backends: &[String],
-    (sweep, single): (&Sweep, HistoryRetention),
-    length: Verbosity,
-) -> anyhow::Result<Milestone> {
-    say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
-    let mut record = request.record(backends, sweep)?;
-    if single == HistoryRetention::Removed {
-        record.history = single;
+/// Names the goals that are only about other cells than this one. Errors are left to the run.
+fn say_other_goals(draft: &UnresolvedPlan, backend: &str, cell: &str) {
+    if draft.aside().contains_key("goal")
+        && let Ok(sweep) = draft.sweep(backend)
+        && let Ok(cell) = sweep.cell(cell)
+    {
+        let goals =
+            |all: &[Oracle]| BTreeSet::from_iter(all.iter().filter(|it| it.goal).map(expected));
+        for goal in goals(&sweep.oracles).difference(&goals(&sweep.facts().oracles_of(&cell.label)))
+        {
+            eprintln!(
+                "tidemark: this goal is left out, because it is about other cells: {}",
+                escaped(goal)
+            );
+        }
     }
-    let (folder, mut record) = SweepFolder::anew(&request.out, record).class(ErrorClass::File)?;
-    point_latest(&request.out, folder.path());
-    let progress = stopped_by_ctrlc()?;
-    let mut jobs = Parallelism::simulated(jobs(PLANNED_FOR, request.jobs));
-    if sweep.cells.iter().all(|cell| cell.backend != REAL.0) {
-        jobs.real = request.jobs.map_or(1, NonZeroUsize::get);
-    }
-    let own = |cell: &Cell, seed| request.replay_of(cell, seed);
-    let (samples, ended) =
-        carry_out_to_precision(sweep, (&folder, &mut record), jobs, &progress, &own);
-    let said = say_sweep(&folder, &record, &samples, (request.say, length));
-    let cut = || {
-        format!(
-            "the sweep was cut short; {} has the runs that were complete",
-            folder.path().display()
-        )
-    };
-    self::ended(ended.with_context(cut), said)
 }
 
 fn say_unhonoured<'a>(plans: impl IntoIterator<Item = &'a Plan>) {

@@ -49,8 +49,9 @@ pub fn execute(
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
 ) -> (RunsByCell, anyhow::Result<Milestone>) {
+    // Seeds that a precision has added are left to its rounds, so that a resumed sweep ends like any other.
     let mut samples = vec![BTreeMap::new(); sweep.cells.len()];
-    let all: Vec<_> = (0..runs(&record.sweep)).collect();
+    let all: Vec<_> = (0..(sweep.cells.len() * sweep.seeds.len()) as u64).collect();
     let ended = collect(
         sweep,
         (folder, record),
@@ -99,7 +100,7 @@ pub(crate) fn carry_out_to_precision(
     (samples, ended)
 }
 
-/// Carries out the runs with these numbers, and adds them to the samples.
+/// Carries out the runs with these numbers, unless the folder has them, and adds them to the samples.
 fn collect(
     sweep: &Sweep,
     (folder, record): (&SweepFolder, &SweepManifest),
@@ -108,6 +109,14 @@ fn collect(
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
 ) -> anyhow::Result<Milestone> {
+    let mut missing = Vec::new();
+    for number in numbers {
+        let (cell, seed) = run_of(&record.sweep, *number);
+        match folder.reusable(&sweep.cells[cell], seed) {
+            Some(sample) => _ = samples[cell].insert(seed, sample),
+            None => missing.push(*number),
+        }
+    }
     let samples = Mutex::new(samples);
     let keep = |number, sample| {
         let (cell, seed) = run_of(&record.sweep, number);
@@ -118,7 +127,7 @@ fn collect(
     carry_out_some(
         sweep,
         (folder, record),
-        (numbers, &keep),
+        (&missing, &keep),
         jobs,
         progress,
         replay,

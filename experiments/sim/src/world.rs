@@ -92,7 +92,7 @@ impl World {
             let node = self.machines.len() - 1;
             self.arm(node, self.machines[node].next_timeout());
         }
-        for span in self.network.spans() {
+        for span in self.network.fault_spans() {
             self.queue.push(span.from, SimEvent::begin(span));
         }
         for at in self.network.closings() {

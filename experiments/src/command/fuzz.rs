@@ -10,7 +10,7 @@ use tidemark_core::span::Span;
 use tidemark_fuzz::search::fuzz_levels;
 use tidemark_fuzz::{Corpus, FailingSeed, FuzzOptions, fuzz};
 use tidemark_plan::backends::SIM;
-use tidemark_plan::load;
+use tidemark_plan::{UnresolvedPlan, load};
 use tidemark_results::exit;
 use tidemark_runner::fault_search::{FAMILIES, SearchedPlan, search};
 use tidemark_runner::fuzz_shards::hunt_shard;
@@ -116,6 +116,14 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             true => Ok(ErrorClass::Interrupted.into()),
             false => exit::of(&verdict).map(|()| ExitCode::SUCCESS),
         };
+    }
+    if let Some(plan) = &arguments.plan
+        && let Some(goals) = UnresolvedPlan::read(plan, &[])?.aside().get("goal")
+        && goals.as_array().is_some_and(|it| !it.is_empty())
+    {
+        eprintln!(
+            "tidemark: the search judges promises, and leaves out the plan's goals; `run` judges those"
+        );
     }
     // A panic in a run is reported with its plan. Only the search's own threads have no name.
     let report = std::panic::take_hook();

@@ -120,7 +120,10 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let goals = goals
         .iter()
         .map(|goal| goal.parse().map_err(|why| anyhow!("--goal: {why}")));
-    let goals = goals.collect::<Result<_, _>>().class(ErrorClass::Usage)?;
+    let goals = goals
+        .collect::<Result<Vec<_>, _>>()
+        .class(ErrorClass::Usage)?;
+    super::run::warn_of(&goals);
     if let Some(client) = &arguments.client {
         let words = shlex::split(client).filter(|words| !words.is_empty());
         let wrong =

@@ -47,7 +47,10 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Verbosity::Screen
     };
     match up(&run) {
-        _ if !goals.is_empty() || !report.is_empty() => judge(&run, goals, report, (how, length))?,
+        _ if !goals.is_empty() || !report.is_empty() => {
+            super::run::warn_of(goals);
+            judge(&run, goals, report, (how, length))?;
+        }
         Some(out) => so_far(&run, &out, how)?,
         None => observe(&run, (how, length))?,
     }

@@ -166,6 +166,26 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         }
     } else if quorum.is_some() {
         let cell = cells.next().expect("one R and one W were asked for");
+        let goals = arguments.goals();
+        if !goals.is_empty() {
+            let is_met = cell
+                .prediction
+                .as_ref()
+                .is_some_and(|it| QuorumChoice::new(it, &goals).meets_all());
+            eprintln!(
+                "tidemark: this R and W {}",
+                if is_met {
+                    "meet all goals"
+                } else {
+                    "miss a goal; --cheapest shows which do not"
+                }
+            );
+            code = if is_met {
+                code
+            } else {
+                ErrorClass::Missed.into()
+            };
+        }
         if arguments.json {
             written(&told.json(&cell))?
         } else {

@@ -11,9 +11,10 @@ use tidemark_harness::run_dir::HistoryRetention;
 use tidemark_plan::{Goal, MetricName, SweepAxis, precision};
 use tidemark_report::summary::Verbosity;
 use tidemark_runner::backends;
-use tidemark_runner::run::{DEFAULT_BACKEND, OutputFormat, RunOptions, run};
+use tidemark_runner::run::{DEFAULT_BACKEND, OutputFormat, RunOptions, resume, run};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::shard::Shard;
+use tidemark_support::terminal::escaped;
 use tidemark_sweep::overlay::PREDICT;
 
 #[derive(clap::Args)]
@@ -67,6 +68,9 @@ pub(super) struct Arguments {
     /// Run only this part of a sweep, like 2/8; repeat the command to resume it. `tidemark merge` joins the parts.
     #[arg(long, value_name = "I/N", conflicts_with = "json")]
     shard: Option<Shard>,
+    /// Go on with the newest unfinished sweep that the same command began, and keep its complete runs.
+    #[arg(long, conflicts_with_all = ["shard", "live"])]
+    resume: bool,
     /// Show the run in a browser, with buttons to break the cluster. It runs on real processes.
     #[arg(long, conflicts_with_all = ["backend", "shard"])]
     live: bool,
@@ -123,6 +127,7 @@ impl Arguments {
             goals,
             ..
         } = self;
+        warn_of(goals);
         let sets = [
             (!axes.is_empty()).then(|| SweepAxis::set(axes)),
             seeds.map(|count| format!("vary.seed.count={count}")),
@@ -148,12 +153,22 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     } else {
         Verbosity::Screen
     };
+    if arguments.resume {
+        return resume(&arguments.request()?, (single, length)).map(code);
+    }
     run(
         &arguments.request()?,
         (single, length),
         tidemark_live::steered::run,
     )
     .map(code)
+}
+
+/// Warns of goals that may not mean what they seem to.
+pub(super) fn warn_of(goals: &[Goal]) {
+    for warning in goals.iter().filter_map(Goal::warning) {
+        eprintln!("tidemark: {}", escaped(&warning));
+    }
 }
 
 /// An interrupted run ends with exit code 130, as in shells.

@@ -12,9 +12,10 @@ use tidemark_core::clock::Clock;
 use tidemark_core::event::{DetailLevel, Event};
 use tidemark_core::id::OperationId;
 use tidemark_live::interactive::node_selector::newest;
+use tidemark_metrics::cause::Cause;
 use tidemark_metrics::judge::{Lookahead, StalenessJudge};
 use tidemark_plan::Plan;
-use tidemark_report::explain::story;
+use tidemark_report::explain::story_with_causes;
 use tidemark_results::record::replay::Replay;
 use tidemark_results::record::{ClusterRecord, RunFolder, SweepFolder};
 use tidemark_store::system::OWN;
@@ -91,13 +92,14 @@ pub(super) fn explain(run: &Path, operation: Option<OperationId>) -> anyhow::Res
             .with_context(|| format!("no operation of {} has returned", run.display()))
             .class(ErrorClass::NotFound)?,
     };
-    let told = story(operation, plan.view(), plan.time_scale, events).class(ErrorClass::File)?;
+    let told = story_with_causes(operation, plan.view(), plan.time_scale, events)
+        .class(ErrorClass::File)?;
     let none = || {
         let (operation, run) = (short(operation), run.display());
         format!("{run} has no completed operation {operation}")
     };
-    let mut told = told.with_context(none).class(ErrorClass::NotFound)?;
-    if plan.replication.is_protocol() && told.contains("do not show why") {
+    let (mut told, causes) = told.with_context(none).class(ErrorClass::NotFound)?;
+    if plan.replication.is_protocol() && causes.contains(&Cause::Unmatched) {
         told += "\nNo message that carried the write there was lost or late: the protocol had not sent it yet, or held it back.\n";
     }
     print(&shortened(&told))

@@ -4,7 +4,6 @@ use super::plan::Plan;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::FaultSpan;
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_core::time::Timestamp;
@@ -18,6 +17,7 @@ use tidemark_plan::client::{
 use tidemark_plan::members::ScheduledChange;
 use tidemark_proto::compat::{Released, appending, released};
 use tidemark_proto::event::Event;
+use tidemark_proto::event::FaultSpan;
 use tidemark_proto::{released_enum, released_struct, released_traits, released_wrapper};
 use tidemark_replica::request::RequestOptions;
 
@@ -58,7 +58,7 @@ impl Administrator {
 
     /// Returns the changes that have begun or ended since the last call.
     pub fn news(&mut self) -> Vec<FaultSpan> {
-        self.0.news()
+        released(self.0.news())
     }
 
     /// Takes the answer to a question; returns the next question, if there is one.

@@ -2,7 +2,6 @@
 
 use super::plan::Plan;
 use std::time::Duration;
-use tidemark_core::event::FaultSpan;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::Options;
 use tidemark_core::skew::Skew;
@@ -11,6 +10,7 @@ use tidemark_network::rule::spec::RuleSpec;
 use tidemark_plan::machine::{ClockFault, FaultTargets, SlowSync};
 use tidemark_plan::members::MemberChange;
 use tidemark_proto::compat::{Released, Unreleased, released};
+use tidemark_proto::event::FaultSpan;
 use tidemark_proto::event::MachineChange;
 use tidemark_proto::{released_enum, released_traits};
 use tidemark_replica::conditions::MachineConditions;
@@ -149,7 +149,7 @@ impl Released for Strike {
     fn into_open(self) -> Self::Open {
         Self::Open {
             nodes: self.nodes,
-            span: self.span,
+            span: self.span.into_open(),
             effect: self.blow.into_open(),
         }
     }
@@ -157,7 +157,7 @@ impl Released for Strike {
     fn from_open(open: Self::Open) -> Result<Self, Unreleased> {
         Ok(Self {
             nodes: open.nodes,
-            span: open.span,
+            span: Released::from_open(open.span)?,
             blow: Released::from_open(open.effect)?,
         })
     }

@@ -176,6 +176,8 @@ pub fn figures() -> Figures {
         shows_every_loss: false,
         failures: None,
         timed_by_nodes: None,
+        coverage: None,
+        service_incidents: Vec::new(),
         lost_writes: MaybeMeasured::Known(LostWrites {
             lost: rate(0, 19_803),
             with_storage: rate(0, 19_803),

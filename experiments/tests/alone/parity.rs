@@ -108,7 +108,7 @@ fn every_rule_gives_the_same_verdicts_in_both_back_ends() {
         }
     }
     for rule in network
-        .spans()
+        .fault_spans()
         .iter()
         .map(|span| span.name.as_str())
         .chain(ALWAYS)

@@ -4,6 +4,7 @@ mod addresses;
 mod as_typed;
 mod check;
 mod docs;
+mod evidence;
 mod exit_codes;
 mod odd_input;
 mod plans;

@@ -143,7 +143,7 @@ fn a_limit_is_judged_or_listed_as_not_judged() {
 }
 
 /// A folder with three plans: one with a fault that hits, one with a fault that does not, and one without any answer.
-fn place() -> TempDir {
+pub(crate) fn place() -> TempDir {
     let place = TempDir::new().unwrap();
     for (name, fault) in [
         (
@@ -169,7 +169,7 @@ fn place() -> TempDir {
 
 /// All that a command prints, which must end with this code.
 #[track_caller]
-fn says(place: &TempDir, arguments: &str, code: i32) -> String {
+pub(crate) fn says(place: &TempDir, arguments: &str, code: i32) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tidemark"));
     command
         .current_dir(place.path())

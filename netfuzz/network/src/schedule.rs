@@ -315,7 +315,8 @@ impl Network {
 
     /// Returns the periods in which faults are in force, without those that would begin after the network heals.
     #[must_use]
-    pub fn spans(&self) -> Vec<FaultSpan> {
+    #[doc(hidden)]
+    pub fn fault_spans(&self) -> Vec<FaultSpan> {
         let faults = self
             .rules
             .iter()
@@ -329,6 +330,7 @@ impl Network {
                 until: rule.period.until,
                 about: rule.about(),
                 series: None,
+                targets: Default::default(),
             })
             .collect()
     }
@@ -567,7 +569,7 @@ mod tests {
                 i32::from(fate(&mut network, MS, from, to, 1).verdict() == DeliveryOutcome::Lost)
             });
             assert_eq!(seen, cut, "{partition}");
-            assert_eq!(network.spans()[0].about, about);
+            assert_eq!(network.fault_spans()[0].about, about);
         }
     }
 
@@ -702,7 +704,7 @@ mod tests {
             DeliveryOutcome::Lost
         );
         assert_eq!(fate(&mut network, 3500 * MS, N1, N2, 1).delay(), MS);
-        let spans = network.spans();
+        let spans = network.fault_spans();
         assert_eq!(spans.len(), 1, "{spans:?}");
         assert_eq!(
             (spans[0].name.as_str(), spans[0].until),
@@ -722,7 +724,7 @@ mod tests {
             fate(&mut network, Duration::ZERO, N1, N2, 1).delay(),
             10 * MS
         );
-        let span = &network.spans()[0];
+        let span = &network.fault_spans()[0];
         assert_eq!((span.from, span.until), (10_000 * MS, 20_000 * MS));
         assert_eq!((span.name.as_str(), span.kind.as_str()), ("loss-1", "loss"));
     }

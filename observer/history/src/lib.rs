@@ -39,7 +39,8 @@
 //! `faulty`, whether one of them belongs to a fault.
 //!
 //! **`faults.csv`**: `name` · `kind` · `from_ns` · `until_ns` · `about`, what it affects · `series_from_ns` and
-//! `series_until_ns`, when a recurring fault first begins and last ends.
+//! `series_until_ns`, when a recurring fault first begins and last ends · `nodes` of a machine fault or a membership change · `failed`,
+//! whether such a change ended without being complete.
 //!
 //! **`upkeep.csv`**: what nodes did for the cluster. `at_ns` · `node` · `chore` (believes-up, suspects, hint-kept, swept, …; see
 //! [`tidemark_core::maintenance::MaintenanceKind`]) · `peer`, `operation` and `key` that it is about, if any · `count`, of what the
@@ -144,6 +145,8 @@ const COLUMNS: [&[&str]; FILES.len()] = [
         "about",
         "series_from_ns",
         "series_until_ns",
+        "nodes",
+        "failed",
     ],
     &[
         "at_ns",

@@ -6,7 +6,8 @@ use std::borrow::Cow;
 use std::io::Read;
 use std::time::Duration;
 use tidemark_core::event::{
-    Event, EventGap, FaultSpan, Invocation, ManualCall, MessageRecord, Operation, StoreEvent,
+    Event, EventGap, FaultSpan, FaultTargets, Invocation, ManualCall, MessageRecord, Operation,
+    StoreEvent,
 };
 use tidemark_core::maintenance::MaintenanceEvent;
 use tidemark_core::message::Method;
@@ -157,12 +158,21 @@ fn message_record(row: &mut Row<'_>) -> Result<Event, HistoryError> {
 }
 
 fn span(row: &mut Row<'_>) -> Result<Event, HistoryError> {
+    let kind = row.text(const { Column::of(FAULTS, "kind") })?;
+    let about = row.text(const { Column::of(FAULTS, "about") })?;
     Ok(Event::Fault(Box::new(FaultSpan {
+        targets: match row.maybe(const { Column::of(FAULTS, "failed") })? {
+            Some(has_failed) => FaultTargets {
+                nodes: row.list(const { Column::of(FAULTS, "nodes") })?,
+                has_failed,
+            },
+            None => FaultTargets::of_words(kind, about),
+        },
         name: row.text(const { Column::of(FAULTS, "name") })?.to_owned(),
-        kind: row.text(const { Column::of(FAULTS, "kind") })?.to_owned(),
+        kind: kind.to_owned(),
         from: row.time(const { Column::of(FAULTS, "from_ns") })?,
         until: row.time(const { Column::of(FAULTS, "until_ns") })?,
-        about: row.text(const { Column::of(FAULTS, "about") })?.to_owned(),
+        about: about.to_owned(),
         series: match row
             .maybe(const { Column::of(FAULTS, "series_from_ns") })?
             .map(Duration::from_nanos)

@@ -1,6 +1,6 @@
 //! Reads the rows of one table, and the cells of a row by column.
 
-use super::{FILES, Key, cell};
+use super::{Key, cell};
 use bytes::Bytes;
 use csv::{ByteRecord, Reader, ReaderBuilder};
 use serde::Deserialize;
@@ -70,9 +70,9 @@ impl<'a> RowReader<'a> {
         };
         rows.read_ahead()?;
         let has_header = rows.advance()?;
-        // The operations of earlier formats end before one of these columns.
-        if let Some(&"count" | &"timed_by") = columns.get(rows.record.len())
-            && file == FILES[0]
+        // The tables of earlier formats end before one of these columns.
+        if let ("ops.csv", Some(&"count" | &"timed_by")) | ("faults.csv", Some(&"nodes")) =
+            (file, columns.get(rows.record.len()))
         {
             rows.width = rows.record.len();
         }

@@ -124,7 +124,7 @@ fn message_record(it: &MessageRecord, row: &mut Vec<u8>) -> Table {
 
 fn span(it: &FaultSpan, row: &mut Vec<u8>) -> Table {
     let (first, last) = it.series.unzip();
-    row!(row, Faults: it.name, it.kind, it.from, it.until, it.about, first, last)
+    row!(row, Faults: it.name, it.kind, it.from, it.until, it.about, first, last, it.targets.nodes, it.targets.has_failed)
 }
 
 fn upkeep(it: &MaintenanceEvent, row: &mut Vec<u8>) -> Table {

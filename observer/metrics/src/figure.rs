@@ -4,6 +4,7 @@
 //! those that a sweep computes only on request in `figure/extended.rs`.
 
 pub mod extended;
+mod needs;
 mod others;
 
 pub(crate) use others::OTHERS;

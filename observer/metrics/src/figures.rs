@@ -33,6 +33,7 @@ use std::num::NonZero;
 use tidemark_core::event::{DetailLevel, FaultSpan, Milestone, OperationKind, Outcome};
 use tidemark_history::ClockFigures;
 use tidemark_stats::rate::{DistributionSummary, OneWayDelay, Rate};
+use tidemark_verdict::{Coverage, Incident};
 
 /// All figures of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -113,6 +114,12 @@ pub struct Figures {
     /// Clocks other than the observer's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clocks: Vec<ClockFigures>,
+    /// The chances that claims had to break, if every fault did what it should. `None` in the figures of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub coverage: Option<Coverage>,
+    /// That initial keys were not written, or that the store did not recover.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub service_incidents: Vec<Incident>,
     /// What the figures above leave out.
     pub excluded: Vec<ExcludedCount>,
 }

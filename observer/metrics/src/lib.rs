@@ -8,6 +8,7 @@ pub mod cause;
 pub mod chains;
 #[doc(hidden)]
 pub mod compat;
+pub mod coverage;
 pub mod estimate;
 pub mod figure;
 pub mod figures;

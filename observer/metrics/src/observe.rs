@@ -13,6 +13,7 @@ pub use facts::RunFacts;
 pub use live::OnlineObserver;
 pub use live::ReturnCallback;
 
+use crate::coverage::run::RunCoverage;
 use crate::figures::{Figures, MaybeMeasured, RunFigures, WHOLE};
 use crate::hlog;
 use crate::judge::{Lookahead, StalenessJudge};
@@ -118,6 +119,7 @@ pub struct RunObserver {
     latency: Latency,
     legs: OneWayDelays,
     exposure: FaultExposure,
+    coverage: RunCoverage,
     lost_writes: LostWrites,
     members: MembershipChanges,
     convergence: Convergence,
@@ -176,6 +178,7 @@ impl RunObserver {
             latency: Latency::default(),
             legs: OneWayDelays::default(),
             exposure: FaultExposure::default(),
+            coverage: RunCoverage::default(),
             lost_writes: LostWrites::default(),
             members: MembershipChanges::default(),
             convergence: Convergence::default(),
@@ -249,6 +252,7 @@ impl RunObserver {
             self.causes.observe(&seen);
         }
         self.lag.observe(&seen);
+        self.coverage.observe(&seen);
         if self.facts.detail >= DetailLevel::Arrivals {
             self.remote_visible.observe(&seen);
         }
@@ -310,7 +314,10 @@ impl RunObserver {
         let parts = phases.iter().zip(&served.phases).zip(&stale.phases);
         let parts = parts.zip(&siblings.several.parts).zip(&exposed.phases);
         let (episodes, lost) = loss_episodes::of(&self.lifecycle, &run).unzip();
+        let (coverage, service_incidents) = self.coverage.report(&run);
         let mut figures = Figures {
+            coverage: Some(coverage),
+            service_incidents,
             run: self.run_figures(&whole),
             faults: exposed.faults,
             whole: phase(

@@ -1,5 +1,6 @@
 //! The measured time of a run, cut into phases wherever a fault begins or ends.
 
+use crate::figures::WHOLE;
 use crate::tally::BLOCK;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -29,6 +30,31 @@ pub(crate) struct PhaseAndBlock {
     pub(crate) phase: usize,
     /// The index of the block, each of which lasts [`BLOCK`].
     pub(crate) block: u32,
+}
+
+/// Where a phase lies among the faults, which are given by their names.
+pub(crate) enum PhaseKind<'a> {
+    Before,
+    During(Vec<&'a str>),
+    After(&'a str),
+}
+
+impl PhaseKind<'_> {
+    /// The faults in force.
+    pub(crate) fn faults(&self) -> &[&str] {
+        match self {
+            Self::During(faults) => faults,
+            Self::Before | Self::After(_) => &[],
+        }
+    }
+
+    fn name(&self) -> String {
+        match self {
+            Self::Before => "quiet".to_owned(),
+            Self::During(faults) => faults.join(" + "),
+            Self::After(fault) => format!("after {fault}"),
+        }
+    }
 }
 
 impl Phases {
@@ -101,14 +127,20 @@ impl Phases {
         let starts = std::iter::once(self.started()).chain(cuts.clone());
         let mut phases: Vec<Phase> = Vec::new();
         for (from, until) in starts.zip(cuts.chain(std::iter::once(until))) {
-            let (name, fault) = self.name(from);
-            let before = phases
-                .iter()
-                .filter(|phase| phase.name == name || phase.name.starts_with(&format!("{name} (")));
-            let name = match before.count() {
-                0 => name,
-                count => format!("{name} ({})", count + 1),
+            let kind = self.kind(from);
+            let fault = !kind.faults().is_empty();
+            // The name of a fault always means that fault, whatever the user has called it.
+            let is_taken = |name: &String| {
+                name == WHOLE
+                    || phases.iter().any(|it| it.name == *name)
+                    || kind.faults() != [name.as_str()]
+                        && self.spans.iter().any(|it| it.name == *name)
             };
+            let (mut name, mut number) = (kind.name(), 1);
+            while is_taken(&name) {
+                number += 1;
+                name = format!("{} ({number})", kind.name());
+            }
             phases.push(Phase {
                 name,
                 from,
@@ -119,8 +151,8 @@ impl Phases {
         phases
     }
 
-    /// The name of the phase that begins at `from`, and whether a fault is in force in it.
-    fn name(&self, from: Duration) -> (String, bool) {
+    /// What sets apart the phase that begins at `from`.
+    pub(crate) fn kind(&self, from: Duration) -> PhaseKind<'_> {
         let in_force = self.spans.iter().filter(|span| {
             let (begin, end) = span.extent();
             begin <= from && from < end
@@ -129,12 +161,12 @@ impl Phases {
         let mut told = BTreeSet::new();
         names.retain(|name| told.insert(*name));
         if !names.is_empty() {
-            return (names.join(" + "), true);
+            return PhaseKind::During(names);
         }
         let over = self.spans.iter().filter(|span| span.extent().1 <= from);
         match over.max_by_key(|span| span.extent().1) {
-            Some(last) => (format!("after {}", last.name), false),
-            None => ("quiet".to_owned(), false),
+            Some(last) => PhaseKind::After(&last.name),
+            None => PhaseKind::Before,
         }
     }
 }
@@ -151,6 +183,7 @@ mod tests {
             until: Duration::from_secs(until),
             about: String::new(),
             series: None,
+            targets: Default::default(),
         }))
     }
 

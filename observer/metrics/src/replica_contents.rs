@@ -134,6 +134,15 @@ impl ReplicaContents {
         versions.copied().collect()
     }
 
+    /// What each replica holds of a key.
+    pub(crate) fn by_replica(&self, key: &Bytes) -> impl Iterator<Item = (NodeId, &[OperationId])> {
+        self.places.get(key).into_iter().flat_map(|index| {
+            let key = &self.keys[*index];
+            (key.replicas.iter())
+                .map(|node| (*node, key.held(*node).map_or(&[][..], |it| &it.versions)))
+        })
+    }
+
     fn key(&mut self, key: &Bytes) -> &mut KeyReplicas {
         let index = match self.places.get(key) {
             Some(index) => *index,

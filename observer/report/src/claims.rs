@@ -1,83 +1,44 @@
-//! Turns figures into a verdict: their incidents, and a claim for each goal, each replica of a measurement and each pair of back-ends.
+//! Turns figures into a verdict: a claim for each goal, each replica of a measurement and each pair of back-ends.
 
-use crate::losses;
 use crate::replicas::{MeasuredServers, ProblemKind};
-use tidemark_core::event::{MachineChange, Milestone};
+use crate::{coverage, losses};
+use tidemark_core::event::{DetailLevel, MachineChange};
 use tidemark_metrics::figure::{DURING, FigureDefinition};
-use tidemark_metrics::figures::{Figures, MaybeMeasured, Value};
-use tidemark_metrics::metric::lateness::LATENESS;
+use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::oracles::is_incomplete;
 use tidemark_metrics::oracle::{self, Oracle, OracleResult, PromiseCheck};
-use tidemark_stats::words::{count, counted};
+use tidemark_stats::words::count;
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::words::{estimate, expected};
 use tidemark_sweep::{SweepFigures, parity};
 use tidemark_verdict::{
-    Claim, ClaimKind, ClaimSource, Incident, Overload, ReasonKind, Status, Verdict,
+    Chance, Chances, Claim, ClaimKind, ClaimSource, Coverage, Incident, ReasonKind, Status, Verdict,
 };
 
 /// The verdict that follows from the figures of a run alone.
 #[must_use]
 pub fn of_figures(figures: &Figures) -> Verdict {
     of_run(
-        incidents(figures),
+        coverage::begin(Some(figures), coverage::incidents(figures), &[]),
         &mut figures.oracles.clone(),
         &losses::sentences(&figures.loss_episodes),
     )
 }
 
-/// The incidents that the figures of a run show.
-#[must_use]
-pub fn incidents(figures: &Figures) -> Vec<Incident> {
-    let whole = &figures.whole;
-    let is_cut_short = figures.run.ended != Some(Milestone::Ended);
-    let is_unanswered = whole.availability.of > 0 && whole.availability.count == 0;
-    let faults = figures.faults.iter();
-    let idle = faults.filter(|fault| fault.vacuous == MaybeMeasured::Known(true));
-    let idle = idle.map(|fault| Incident::IdleFault {
-        fault: fault.name.clone(),
-    });
-    let first = [
-        is_cut_short.then_some(Incident::CutShort),
-        is_unanswered.then_some(Incident::NoAnswers),
-        late_messages(figures).map(Incident::Overload),
-    ];
-    let silent = silent_nodes(figures).filter(|_| !is_unanswered);
-    first
-        .into_iter()
-        .flatten()
-        .chain(silent)
-        .chain(idle)
-        .collect()
-}
-
-/// The nodes of another store that served nothing, although they must have been asked several times outside faults.
-fn silent_nodes(figures: &Figures) -> impl Iterator<Item = Incident> {
-    let calm = figures.phases.iter().filter(|it| !it.fault);
-    let calm: u64 = calm.map(|it| it.operations).sum();
-    let all = figures.whole.operations.max(1);
-    (figures.nodes_of_other_store().into_iter())
-        .filter(move |it| it.succeeded + it.answered == 0 && it.sent * calm / all >= SEVERAL)
-        .map(|it| Incident::SilentNode {
-            node: it.node.to_string(),
-        })
-}
-
-/// Judges the goals of a run. Those whose result an incident could explain become unknown in `oracles` too.
+/// Judges the goals of a run. Those that are not judged become unknown in `oracles` too.
 /// `losses` are the sentences that name its lost writes.
 pub fn of_run<'a>(
-    incidents: Vec<Incident>,
+    mut verdict: Verdict,
     oracles: impl IntoIterator<Item = &'a mut OracleResult>,
     losses: &[String],
 ) -> Verdict {
-    let unrecovered = incidents.iter().filter_map(unrecovered);
+    let unrecovered = verdict.incidents().filter_map(unrecovered);
     let unrecovered = unrecovered.min_by_key(|it| !matches!(it.status, Status::Broken { .. }));
-    let mut verdict = Verdict::new(incidents);
     if let Some(claim) = unrecovered {
         verdict.judge(ClaimSource::Promise, claim);
     }
     for checked in oracles.into_iter().filter(|it| it.oracle.goal) {
-        let mut claim = goal(checked);
+        let mut claim = goal(checked, &verdict.coverage);
         if let ("lost_writes", Status::Broken { evidence }) =
             (&*checked.oracle.metric, &mut claim.status)
         {
@@ -93,13 +54,16 @@ pub fn of_run<'a>(
     verdict
 }
 
-/// Judges a sweep whose cells had these incidents and losses. In a sweep of choices, one choice that meets all goals is enough.
+/// Judges a sweep whose cells begin with these verdicts, and had these losses. In a sweep of choices, one choice that meets all goals is enough.
 pub fn of_sweep(
     figures: &mut SweepFigures,
-    incidents: Vec<Vec<Incident>>,
+    parts: Vec<Verdict>,
     losses: &[Vec<String>],
 ) -> Verdict {
-    let (mut verdict, mut incidents) = (Verdict::default(), incidents.into_iter());
+    let is_cut_short = parts
+        .iter()
+        .any(|it| it.incidents().any(|it| *it == Incident::CutShort));
+    let (mut verdict, mut parts) = (Verdict::default(), parts.into_iter());
     let cells = &figures.facts.cells;
     for (index, cell) in cells.iter().enumerate() {
         let is_own = |it: &&mut OracleResult| match &it.oracle.cell {
@@ -108,7 +72,11 @@ pub fn of_sweep(
         };
         let own = figures.oracles.iter_mut().filter(is_own);
         let losses = losses.get(index).map(Vec::as_slice).unwrap_or_default();
-        let part = of_run(incidents.next().unwrap_or_default(), own, losses);
+        let part = of_run(
+            parts.next().unwrap_or_else(coverage::of_estimates),
+            own,
+            losses,
+        );
         verdict.include(if cells.len() > 1 { &cell.label } else { "" }, part);
     }
     if let Some(claim) = ChoiceTable::of(figures).as_ref().and_then(any_choice) {
@@ -116,7 +84,10 @@ pub fn of_sweep(
     }
     if let Some((result, said)) = parity(figures) {
         let status = match result {
-            oracle::Verdict::Holds => Status::held(""),
+            _ if is_cut_short => Status::NotJudged(Incident::CutShort.obstacle()),
+            oracle::Verdict::Holds => {
+                Status::held("", Chances::new(figures.facts.seeds.len() as u64, "seeds"))
+            }
             oracle::Verdict::Fails => Status::broken(said),
             oracle::Verdict::Unknown => {
                 Status::not_judged(ReasonKind::TooUncertain, said, MORE_DATA)
@@ -163,7 +134,7 @@ pub fn of_measurement(verdict: &mut Verdict, figures: Option<&Figures>, servers:
             "too few writes could be followed to tell the lag of every replica",
             "measure for longer",
         ),
-        None => Status::held(""),
+        None => Status::held("", servers.chances()),
     };
     verdict.judge(
         ClaimSource::Check,
@@ -188,7 +159,7 @@ fn few_failures(figures: &Figures, servers: &MeasuredServers) -> Claim {
     let status = match shards.find(|it| 100 * it.failed > it.operations) {
         _ if is_incomplete(figures) => incomplete("reads or writes".to_owned()),
         Some(primary) => incomplete(format!("writes to {}", primary.name)),
-        None => Status::held(""),
+        None => Status::held("", Chances::new(figures.whole.operations, "requests")),
     };
     Claim::new(
         "at most 1% of the reads and writes fail",
@@ -201,7 +172,7 @@ fn few_failures(figures: &Figures, servers: &MeasuredServers) -> Claim {
 #[must_use]
 pub fn promise(check: &PromiseCheck) -> Claim {
     let status = match check.verdict {
-        oracle::Verdict::Holds => Status::held(counted(check.chances, "checks")),
+        oracle::Verdict::Holds => Status::held("", Chances::new(check.chances, "checks")),
         oracle::Verdict::Fails => Status::broken(&check.reason),
         oracle::Verdict::Unknown => Status::not_judged(ReasonKind::Unrecorded, &check.reason, ""),
     };
@@ -249,20 +220,86 @@ fn unrecovered(incident: &Incident) -> Option<Claim> {
     ))
 }
 
-fn goal(checked: &OracleResult) -> Claim {
+/// The chances of a goal or a limit on a figure that rests on so many observations.
+#[must_use]
+pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chances {
+    let kind = FigureDefinition::named(metric)
+        .map(|it| it.chance())
+        .unwrap_or_default();
+    let mut chances = coverage.of(kind);
+    let is_general = kind == Chance::Event || !coverage.chances.contains_key(&kind);
+    if is_general && chances.count > 0 && observations > 0 {
+        (chances.count, chances.unit) = (observations, "observations".to_owned());
+        chances
+            .faults
+            .values_mut()
+            .for_each(|it| *it = observations.min(*it));
+    }
+    if let Some(loss) = coverage
+        .hidden_loss
+        .clone()
+        .filter(|_| kind == Chance::ReadBackWrite && chances.count > 0)
+    {
+        chances.withdraw(None, loss);
+    }
+    chances
+}
+
+/// A goal whose run has not ended yet.
+#[must_use]
+pub fn pending(goal: &Oracle) -> Claim {
+    let status = Status::NotJudged(Incident::CutShort.obstacle());
+    Claim::new(
+        expected(goal),
+        property(&goal.metric, is_never(goal)),
+        status,
+    )
+}
+
+/// The level of `events` that a figure needs, as a plan says it.
+#[must_use]
+pub fn events_setting(level: DetailLevel) -> String {
+    format!("events = \"{level:?}\"").to_lowercase()
+}
+
+fn no_value(figure: Option<FigureDefinition<'_>>, coverage: &Coverage) -> Status {
+    let needs_final_reads =
+        figure.is_some_and(|it| matches!(it.chance(), Chance::ReadBackWrite | Chance::StoredKey));
+    if let Some(obstacle) = coverage.hidden_loss.clone().filter(|_| needs_final_reads) {
+        return Status::NotJudged(obstacle);
+    }
+    let detail = figure
+        .map(|it| it.detail())
+        .filter(|it| *it > DetailLevel::None);
+    let events = detail.map_or_else(String::new, |it| {
+        format!(", and at least {}", events_setting(it))
+    });
+    let remedy =
+        format!("check that the plan has the operations and the phase that it needs{events}");
+    Status::not_judged(ReasonKind::NoOpportunity, "the figure has no value", remedy)
+}
+
+fn goal(checked: &OracleResult, coverage: &Coverage) -> Claim {
     let OracleResult {
         oracle, measured, ..
     } = checked;
     let uncertain = |cause| Status::not_judged(ReasonKind::TooUncertain, cause, MORE_DATA);
     let shown = estimate(measured);
+    let figure = FigureDefinition::named(&oracle.metric);
     let status = match checked.verdict {
-        oracle::Verdict::Holds => Status::held(shown),
+        oracle::Verdict::Holds => {
+            let others = figure.and_then(|it| coverage.other_phases.get(it.phase()?));
+            let others = others
+                .into_iter()
+                .flatten()
+                .map(|it| format!("; without the phase “{it}”"));
+            Status::held(
+                shown + &String::from_iter(others.take(3)),
+                chances_of(&oracle.metric, measured.count, coverage),
+            )
+        }
         oracle::Verdict::Fails => Status::broken(shown),
-        oracle::Verdict::Unknown if measured.value.is_none() => Status::not_judged(
-            ReasonKind::NoOpportunity,
-            "the figure has no value",
-            "check that the plan has the operations, the phase and the events that it needs",
-        ),
+        oracle::Verdict::Unknown if measured.value.is_none() => no_value(figure, coverage),
         oracle::Verdict::Unknown if oracle.is_thin(measured) => uncertain(format!(
             "there are only {} observations",
             count(measured.count)
@@ -294,7 +331,10 @@ fn any_choice(choices: &ChoiceTable<'_>) -> Option<Claim> {
         first(oracle::Verdict::Holds),
         first(oracle::Verdict::Unknown),
     ) {
-        (Some(name), _) => Status::held(format!("{name} does")),
+        (Some(name), _) => Status::held(
+            format!("{name} does"),
+            Chances::new(choices.conditions.len() as u64, "conditions"),
+        ),
         (None, Some(name)) => Status::not_judged(
             ReasonKind::TooUncertain,
             format!("no choice was shown to meet all goals, but {name} may"),
@@ -304,17 +344,6 @@ fn any_choice(choices: &ChoiceTable<'_>) -> Option<Claim> {
     };
     (!standings.is_empty())
         .then(|| Claim::new("a choice meets all goals", ClaimKind::Bound, status))
-}
-
-fn late_messages(figures: &Figures) -> Option<Overload> {
-    let late = figures.values.iter().find(|named| named.name == LATENESS)?;
-    let Value::Spread(Some(late)) = late.value.known()? else {
-        return None;
-    };
-    (late.p90 > MOST_LATE_MS).then_some(Overload::LateMessages {
-        share: 0.1,
-        ms: late.p90,
-    })
 }
 
 /// Parts of the names of figures that count what a consistent store never does.
@@ -330,7 +359,4 @@ const ANOMALIES: [&str; 10] = [
     "false_not_found",
     "duplicates",
 ];
-const SEVERAL: u64 = 5;
 const MORE_DATA: &str = "run for longer, or with more seeds";
-/// On a machine with little else to do, nine of ten messages are less than 0.3 ms late.
-const MOST_LATE_MS: f64 = 1.0;

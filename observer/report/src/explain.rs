@@ -39,8 +39,24 @@ pub fn story<I, E>(
     operation: OperationId,
     view: ConflictModel,
     time_scale: f64,
-    mut events: impl FnMut() -> Result<I, E>,
+    events: impl FnMut() -> Result<I, E>,
 ) -> Result<Option<String>, E>
+where
+    I: Iterator<Item = Result<Event, E>>,
+{
+    Ok(story_with_causes(operation, view, time_scale, events)?.map(|it| it.0))
+}
+
+/// Like [`story`], with the reason why each replica lacked a write.
+///
+/// # Errors
+/// Any error of `events`.
+pub fn story_with_causes<I, E>(
+    operation: OperationId,
+    view: ConflictModel,
+    time_scale: f64,
+    mut events: impl FnMut() -> Result<I, E>,
+) -> Result<Option<(String, Vec<Cause>)>, E>
 where
     I: Iterator<Item = Result<Event, E>>,
 {
@@ -71,7 +87,8 @@ where
     for event in events()? {
         account.observe(&event?);
     }
-    Ok(Some(case.text(&account.end(), &inquiry)))
+    let causes = case.subject.blames.iter().map(|it| it.1.cause).collect();
+    Ok(Some((case.text(&account.end(), &inquiry), causes)))
 }
 
 /// An operation that is being explained.

@@ -6,6 +6,7 @@
 
 pub mod claims;
 mod compat;
+pub mod coverage;
 pub mod explain;
 pub mod failures;
 pub mod losses;

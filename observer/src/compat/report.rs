@@ -1,7 +1,6 @@
 //! The released reports, summaries and stories.
 
 use std::time::Duration;
-use tidemark_core::event::FaultSpan;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::cause::Attribution;
@@ -10,6 +9,7 @@ use tidemark_metrics::figures::Causes;
 use tidemark_metrics::judge::{ConflictModel, Verdict};
 use tidemark_metrics::oracle::PromiseCheck;
 use tidemark_proto::compat::{Released, known, released};
+use tidemark_proto::event::FaultSpan;
 use tidemark_proto::event::Operation;
 use tidemark_proto::event::{Event, MachineChange};
 use tidemark_proto::message::Method;
@@ -53,27 +53,30 @@ impl Timeline {
     }
 }
 
-released_wrapper! {
-    /// Judges every read, and follows a sample of the stale ones.
-    pub struct Narrator = tidemark_report::explain::StaleReadSampler
-}
+/// Judges every read, and follows a sample of the stale ones.
+pub struct Narrator(tidemark_report::explain::StaleReadSampler, Vec<FaultSpan>);
 
 impl Narrator {
     /// Creates an empty narrator. The run stretches its times by `time_scale`.
     pub fn new(view: ConflictModel, time_scale: f64) -> Self {
-        released(tidemark_report::explain::StaleReadSampler::new(
-            view, time_scale,
-        ))
+        Self(
+            tidemark_report::explain::StaleReadSampler::new(view, time_scale),
+            Vec::new(),
+        )
     }
 
     /// Takes in the next event. Returns a verdict if it is an answered read.
     pub fn observe(&mut self, event: &Event) -> Option<Verdict> {
-        self.0.observe(&event.to_open())
+        let verdict = self.0.observe(&event.to_open());
+        if let Event::Fault(_) = event {
+            self.1 = self.0.faults().cloned().map(released).collect();
+        }
+        verdict
     }
 
     /// The latest faults, with their ends as far as they are known.
     pub fn faults(&self) -> impl Iterator<Item = &FaultSpan> {
-        self.0.faults()
+        self.1.iter()
     }
 
     /// The stale reads that have a story, newest first.

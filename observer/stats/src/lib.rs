@@ -6,6 +6,7 @@
 
 pub mod by_operation;
 pub mod equivalence;
+pub mod inequality;
 pub mod interval;
 pub mod isotonic;
 pub mod jackknife;

@@ -127,6 +127,7 @@ fn event() -> impl Strategy<Value = Event> {
                 until: from.max(until),
                 about: "n1".to_owned(),
                 series: None,
+                targets: tidemark_core::event::FaultTargets::of(&[NodeId::node(1)]),
             }))
         }),
     ]

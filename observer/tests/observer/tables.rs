@@ -7,9 +7,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use std::time::Duration;
 use tidemark_core::event::{
-    DeliveryOutcome, Direction, Event, EventGap, FaultSpan, Invocation, MachineChange, ManualCall,
-    MessageRecord, Milestone, Operation, OperationKind, Outcome, Purpose, RecordedValue,
-    StoreEvent, VantagePoint,
+    DeliveryOutcome, Direction, Event, EventGap, FaultSpan, FaultTargets, Invocation,
+    MachineChange, ManualCall, MessageRecord, Milestone, Operation, OperationKind, Outcome,
+    Purpose, RecordedValue, StoreEvent, VantagePoint,
 };
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
@@ -123,7 +123,7 @@ prop_compose! {
         name in text(), kind in text(), from in time(), until in time(), about in text(),
         series in option::of((time(), time())),
     ) -> FaultSpan {
-        FaultSpan { name, kind, from, until, about, series }
+        FaultSpan { name, kind, from, until, about, series, targets: FaultTargets { nodes: vec![NodeId::node(2)], has_failed: series.is_none() } }
     }
 }
 
@@ -267,6 +267,7 @@ fn a_fault_that_is_written_down_when_it_ends_comes_when_it_began() {
             until: Duration::from_secs(until),
             about: String::new(),
             series: None,
+            targets: Default::default(),
         }))
     };
     let events: Vec<Event> = (0..100).map(|s| received(1_000 * s)).collect();

@@ -1,5 +1,6 @@
 //! A claim about a run, and how it ended: held, broken, or not judged.
 
+use crate::chances::Chances;
 use serde::{Deserialize, Serialize};
 
 /// A goal, a promise or a limit, with what the run showed about it.
@@ -42,10 +43,14 @@ pub enum ClaimKind {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "status", rename_all = "kebab-case")]
 pub enum Status {
-    /// It was tested, and held.
+    /// It was tested, and held. Only [`Status::held`] makes it.
+    #[non_exhaustive]
     Held {
-        /// What was measured or how often it was checked; may be empty.
+        /// What was measured, or else the chances in words.
         evidence: String,
+        /// Empty in the results of earlier releases.
+        #[serde(default)]
+        chances: Chances,
     },
     /// It was tested, and did not hold.
     Broken {
@@ -57,10 +62,21 @@ pub enum Status {
 }
 
 impl Status {
-    /// Held, with this evidence.
-    pub fn held(evidence: impl Into<String>) -> Self {
-        let evidence = evidence.into();
-        Self::Held { evidence }
+    /// The status of a claim that was not broken: held if its chances leave no [gap](Chances::gap), and otherwise not judged.
+    /// `measured` is empty if there is no figure.
+    pub fn held(measured: impl Into<String>, mut chances: Chances) -> Self {
+        let measured = measured.into();
+        if let Some(mut gap) = chances.gap() {
+            gap.cause = seemed("held", &measured, &gap.cause);
+            return Self::NotJudged(gap);
+        }
+        chances.obstacles.clear();
+        let evidence = if measured.is_empty() {
+            chances.words()
+        } else {
+            measured
+        };
+        Self::Held { evidence, chances }
     }
 
     /// Broken, with this evidence.
@@ -76,6 +92,15 @@ impl Status {
         remedy: impl Into<String>,
     ) -> Self {
         Self::NotJudged(NotJudgedReason::new(reason, cause, remedy))
+    }
+}
+
+/// Keeps a short measurement beside the reason for which it does not count.
+pub(crate) fn seemed(result: &str, evidence: &str, cause: &str) -> String {
+    const SHORT: usize = 60;
+    match evidence.is_empty() || evidence.chars().count() > SHORT || evidence.contains('\n') {
+        true => format!("it {result}, but {cause}"),
+        false => format!("it {result} ({evidence}), but {cause}"),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::claim::{ClaimKind, NotJudgedReason, ReasonKind, Status};
 use serde::{Deserialize, Serialize};
+use tidemark_stats::words::count;
 
 /// Something that makes a run differ from its plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -21,6 +22,20 @@ pub enum Incident {
     CutShort,
     /// No operation succeeded.
     NoAnswers,
+    /// The load began without some of its initial keys.
+    UnwrittenKeys {
+        /// The initial writes that did not succeed.
+        failed: u64,
+        /// All initial writes.
+        of: u64,
+    },
+    /// The store stopped serving for good, although no fault was left.
+    NoRecovery {
+        /// `read`, `write` or `operation`.
+        operation: String,
+        /// When the last one succeeded, in seconds since the run began.
+        at_s: f64,
+    },
     /// A node served no request, although no fault kept it from that.
     SilentNode {
         /// Its name.
@@ -97,11 +112,14 @@ impl Incident {
     pub(crate) const fn explains(&self, property: ClaimKind, status: &Status) -> bool {
         let (spares, hinders) = match self {
             Self::ProcessDied { .. } | Self::CutShort => (true, true),
+            // The chances of a claim show what these have left untested.
             Self::NoAnswers
+            | Self::UnwrittenKeys { .. }
+            | Self::NoRecovery { .. }
             | Self::SilentNode { .. }
             | Self::IdleFault { .. }
             | Self::IneffectiveFault { .. }
-            | Self::FailedFault { .. } => (true, false),
+            | Self::FailedFault { .. } => (false, false),
             // That is how the store takes the fault.
             Self::ExitAfterFault { .. } => (false, false),
             // Timeouts are longer than that.
@@ -113,7 +131,9 @@ impl Incident {
         match status {
             Status::Held { .. } => spares,
             Status::Broken { .. } => hinders && !matches!(property, ClaimKind::Safety),
-            Status::NotJudged(_) => false,
+            Status::NotJudged(it) => {
+                spares && matches!(it.reason, ReasonKind::NoOpportunity | ReasonKind::IdleFault)
+            }
         }
     }
 
@@ -136,9 +156,27 @@ impl Incident {
                 "no operation succeeded".to_owned(),
                 "let some requests get an answer",
             ),
+            Self::UnwrittenKeys { failed, of } => (
+                ReasonKind::FailedOperations,
+                format!(
+                    "{} of {} initial writes did not succeed, so keys may be missing; {MORE_WARMUP}",
+                    count(*failed),
+                    count(*of)
+                ),
+                MORE_WARMUP,
+            ),
+            Self::NoRecovery { operation, at_s } => (
+                ReasonKind::FailedOperations,
+                format!(
+                    "the store did not recover: no {operation} succeeded after {at_s:.1} s, not even without a fault"
+                ),
+                "raise `duration` to see whether it ever does",
+            ),
             Self::SilentNode { node } => (
                 ReasonKind::SilentNode,
-                format!("the node {node} served no request, not even while nothing was wrong"),
+                format!(
+                    "the node {node} served no request since it started, not even while nothing was wrong"
+                ),
                 "make it answer, or send it no requests",
             ),
             Self::Overload(overload) => (
@@ -201,4 +239,5 @@ impl Overload {
     }
 }
 
+const MORE_WARMUP: &str = "raise `warmup`, or use fewer keys";
 const SHORTEST_TIMEOUT_MS: f64 = 100.0;

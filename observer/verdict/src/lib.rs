@@ -1,13 +1,17 @@
 //! The verdict of a judging command: which claims held, which were broken, and which were not judged.
 //!
 //! A command begins a [`Verdict`] with the [`Incident`]s of its run, and adds every [`Claim`] that applies. The exit code, the lines in
-//! the terminal, the report and JSON all come from that one list.
+//! the terminal, the report and JSON all come from that one list. A claim holds only with the [`Chances`] that it had to break.
 
+mod chances;
 mod claim;
+mod coverage;
 mod incident;
 mod render;
 mod verdict;
 
+pub use chances::Chances;
 pub use claim::{Claim, ClaimKind, NotJudgedReason, ReasonKind, Status};
+pub use coverage::{Chance, Coverage};
 pub use incident::{Incident, Overload};
 pub use verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};

@@ -193,7 +193,10 @@ impl ClaimEntry {
     #[must_use]
     pub fn detail(&self) -> String {
         match &self.claim.status {
-            Status::Held { evidence } | Status::Broken { evidence } => evidence.clone(),
+            Status::Held { evidence, chances } if *evidence != chances.words() => {
+                format!("{evidence}; {}", chances.words())
+            }
+            Status::Held { evidence, .. } | Status::Broken { evidence } => evidence.clone(),
             Status::NotJudged(it) if it.remedy.is_empty() => sentence(&it.cause),
             Status::NotJudged(it) => {
                 format!("{}\nTo decide it, {}.", sentence(&it.cause), it.remedy)
@@ -279,12 +282,15 @@ mod tests {
     /// If this fails, a reader does not learn why a claim was not judged, or what would decide it.
     #[test]
     fn every_form_has_the_incident_and_the_remedy() {
-        let mut verdict = Verdict::new([Incident::IdleFault {
+        let idle = Incident::IdleFault {
             fault: "<loss>".to_owned(),
-        }]);
+        };
+        let mut chances = crate::Chances::new(9, "reads");
+        chances.withdraw(Some("<loss>"), idle.obstacle());
+        let mut verdict = Verdict::new([idle]);
         verdict.judge(
             ClaimSource::Goal,
-            Claim::new("stale ≤ 1%", ClaimKind::Bound, Status::held("0%")),
+            Claim::new("stale ≤ 1%", ClaimKind::Bound, Status::held("0%", chances)),
         );
         assert_eq!(
             verdict.text(),

@@ -1,6 +1,7 @@
 //! The list of incidents and claims, and the outcome that follows from it.
 
-use crate::claim::{Claim, Status};
+use crate::claim::{Claim, Status, seemed};
+use crate::coverage::Coverage;
 use crate::incident::Incident;
 use serde::ser::{SerializeStruct as _, Serializer};
 use serde::{Deserialize, Serialize};
@@ -10,6 +11,9 @@ use serde::{Deserialize, Serialize};
 pub struct Verdict {
     pub(crate) incidents: Vec<ScopedIncident>,
     pub(crate) claims: Vec<ClaimEntry>,
+    /// The chances that its run or cell gives to claims.
+    #[serde(skip)]
+    pub coverage: Coverage,
 }
 
 /// An incident, with the cell or run in which it happened.
@@ -77,8 +81,14 @@ impl Verdict {
         };
         Self {
             incidents: incidents.into_iter().map(scoped).collect(),
-            claims: Vec::new(),
+            ..Self::default()
         }
+    }
+
+    /// The same with the chances of its run.
+    #[must_use]
+    pub fn covering(self, coverage: Coverage) -> Self {
+        Self { coverage, ..self }
     }
 
     /// Adds a claim, and returns how it ends: not judged, if an incident could explain its result.
@@ -86,7 +96,7 @@ impl Verdict {
         let explains = |it: &&Incident| it.explains(claim.property, &claim.status);
         if let Some(mut obstacle) = self.incidents().find(explains).map(Incident::obstacle) {
             obstacle.cause = match &claim.status {
-                Status::Held { evidence } => seemed("held", evidence, &obstacle.cause),
+                Status::Held { evidence, .. } => seemed("held", evidence, &obstacle.cause),
                 Status::Broken { evidence } => seemed("failed", evidence, &obstacle.cause),
                 Status::NotJudged(_) => obstacle.cause,
             };
@@ -194,21 +204,15 @@ impl Outcome {
     }
 }
 
-/// Keeps a short measurement beside the reason for which it does not count.
-fn seemed(result: &str, evidence: &str, cause: &str) -> String {
-    match evidence.is_empty() || evidence.chars().count() > SHORT || evidence.contains('\n') {
-        true => format!("it {result}, but {cause}"),
-        false => format!("it {result} ({evidence}), but {cause}"),
-    }
-}
-
-const SHORT: usize = 60;
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::claim::ClaimKind::{self, Bound, Liveness, Safety};
     use crate::incident::Overload;
+
+    fn held() -> Status {
+        Status::held("", crate::Chances::new(1, "reads"))
+    }
 
     fn code(incident: Option<&Incident>, property: ClaimKind, status: Status) -> u8 {
         let mut verdict = Verdict::new(incident.cloned());
@@ -227,13 +231,10 @@ mod tests {
             at_s: 1.0,
             last_lines: vec![name()],
         };
-        for (incident, held, late, unsafe_) in [
+        for (incident, kept, late, unsafe_) in [
             (None, 0, 9, 9),
             (Some(death), 5, 5, 5),
             (Some(Incident::CutShort), 10, 10, 9),
-            (Some(Incident::NoAnswers), 10, 9, 9),
-            (Some(Incident::SilentNode { node: name() }), 10, 9, 9),
-            (Some(Incident::IdleFault { fault: name() }), 10, 9, 9),
             (
                 Some(Incident::Overload(Overload::Stall { ms: 900.0 })),
                 0,
@@ -243,8 +244,8 @@ mod tests {
         ] {
             for (property, broken) in [(Safety, unsafe_), (Liveness, late), (Bound, late)] {
                 let code = |status| code(incident.as_ref(), property, status);
-                let codes = (code(Status::held("")), code(Status::broken("")));
-                assert_eq!(codes, (held, broken), "{incident:?}, {property:?}");
+                let codes = (code(held()), code(Status::broken("")));
+                assert_eq!(codes, (kept, broken), "{incident:?}, {property:?}");
             }
         }
     }
@@ -253,7 +254,7 @@ mod tests {
     #[test]
     fn an_incident_bears_only_on_the_claims_of_its_part() {
         let (mut all, mut second) = (Verdict::default(), Verdict::default());
-        all.include("first", Verdict::new([Incident::NoAnswers]));
+        all.include("first", Verdict::new([Incident::CutShort]));
         assert_eq!(all.outcome(), Outcome::NoClaims);
         second.judge(
             ClaimSource::Goal,
@@ -261,10 +262,7 @@ mod tests {
         );
         all.include("second", second);
         assert_eq!(all.outcome(), Outcome::Broken);
-        all.sum_up(
-            ClaimSource::Goal,
-            Claim::new("any", Bound, Status::held("")),
-        );
+        all.sum_up(ClaimSource::Goal, Claim::new("any", Bound, held()));
         assert_eq!((all.outcome(), all.claims().len()), (Outcome::Held, 2));
     }
 }

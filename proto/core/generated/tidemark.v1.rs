@@ -4615,6 +4615,18 @@ pub struct SeenFault {
     /// The whole series, if the fault repeats.
     #[prost(message, optional, tag = "6")]
     pub series: ::core::option::Option<SeenSeries>,
+    /// What `about` says of nodes. If it is missing, it is read from `about`.
+    #[prost(message, optional, tag = "7")]
+    pub targets: ::core::option::Option<SeenTargets>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SeenTargets {
+    /// The nodes of a machine fault or a membership change.
+    #[prost(string, repeated, tag = "1")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether a membership change has ended without being complete.
+    #[prost(bool, tag = "2")]
+    pub has_failed: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SeenSeries {

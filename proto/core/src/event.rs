@@ -3,12 +3,12 @@
 //! Clients report operations. Nodes report what they store, send and refuse. The proxy or the simulator reports the fate of
 //! every message, and the runner reports faults and milestones. All times are since the run's epoch.
 
-mod foreign;
+mod fault;
 mod moments;
 mod operation;
 
 pub use crate::detail::DetailLevel;
-pub use foreign::SET_PREFIX;
+pub use fault::{FaultSpan, FaultTargets};
 pub use operation::{ManualCall, Operation, RecordedValue, VantagePoint};
 
 use crate::id::{NodeId, OperationId};
@@ -249,50 +249,6 @@ pub enum DeliveryOutcome {
     Reset,
 }
 
-/// A period in which a fault was in force: a row of `faults.csv`. It is reported when the fault begins, and again if the
-/// fault ends at another time than expected. The last report counts.
-#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
-pub struct FaultSpan {
-    /// The fault's name.
-    pub name: String,
-    /// The kind of rule, machine fault or membership change.
-    pub kind: String,
-    /// When it began.
-    pub from: Duration,
-    /// When it ended or will end; [`FaultSpan::OPEN`] if that is not known yet.
-    pub until: Duration,
-    /// What it affects, in words.
-    pub about: String,
-    /// The start and end of the whole series, if the fault repeats.
-    pub series: Option<(Duration, Duration)>,
-}
-
-impl FaultSpan {
-    /// Stands for an end that is not known yet.
-    pub const OPEN: Duration = Duration::from_nanos(u64::MAX);
-    /// The part of `about` that marks a partition that closes connections. Stored histories have it, so it must not change.
-    #[doc(hidden)]
-    pub const CLOSES: &str = ", connections closed";
-
-    /// Returns `true` if both describe the same fault.
-    #[must_use]
-    pub fn is_same(&self, other: &Self) -> bool {
-        (self.from, &self.kind, &self.name) == (other.from, &other.kind, &other.name)
-    }
-
-    /// Returns `true` for a membership change, which is not undone at its end.
-    #[must_use]
-    pub fn is_change_of_members(&self) -> bool {
-        matches!(self.kind.as_str(), "join" | "leave" | "replace")
-    }
-
-    /// Returns the start and end of the fault, or of the series that it is part of.
-    #[must_use]
-    pub fn extent(&self) -> (Duration, Duration) {
-        self.series.unwrap_or((self.from, self.until))
-    }
-}
-
 /// Missing events: they did not reach the observer, or the observer was down.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EventGap {
@@ -437,3 +393,6 @@ pub enum Milestone {
     /// The run could not continue.
     Aborted,
 }
+
+/// The keys of sets begin with this. In a store that is not Tidemark's own, a put to such a key adds an element, and a get returns all.
+pub const SET_PREFIX: &str = "set-";

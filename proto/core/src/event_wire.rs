@@ -1,8 +1,8 @@
 //! Converts events to the `Seen…` messages of `observer.proto`, and back.
 
 use crate::event::{
-    Event, EventGap, FaultSpan, Invocation, ManualCall, MessageRecord, Operation, RecordedValue,
-    StoreEvent,
+    Event, EventGap, FaultSpan, FaultTargets, Invocation, ManualCall, MessageRecord, Operation,
+    RecordedValue, StoreEvent,
 };
 use crate::id::{Actor, NodeId, OperationId};
 use crate::maintenance::MaintenanceEvent;
@@ -381,6 +381,10 @@ impl From<&FaultSpan> for wire::SeenFault {
             from_ns: nanoseconds(span.from),
             until_ns: nanoseconds(span.until),
             about: span.about.clone(),
+            targets: Some(wire::SeenTargets {
+                nodes: span.targets.nodes.iter().map(NodeId::to_string).collect(),
+                has_failed: span.targets.has_failed,
+            }),
             series: span.series.map(|(from, until)| wire::SeenSeries {
                 from_ns: nanoseconds(from),
                 until_ns: nanoseconds(until),
@@ -391,7 +395,14 @@ impl From<&FaultSpan> for wire::SeenFault {
 
 impl From<wire::SeenFault> for FaultSpan {
     fn from(seen: wire::SeenFault) -> Self {
+        let targets = seen.targets.and_then(|it| {
+            Some(FaultTargets {
+                nodes: names("nodes", &it.nodes).ok()?,
+                has_failed: it.has_failed,
+            })
+        });
         Self {
+            targets: targets.unwrap_or_else(|| FaultTargets::of_words(&seen.kind, &seen.about)),
             name: seen.name,
             kind: seen.kind,
             from: Duration::from_nanos(seen.from_ns),
@@ -624,16 +635,30 @@ mod tests {
 
     fn fault() -> impl Strategy<Value = FaultSpan> {
         let series = option::of((time(), time()));
-        (".{0,9}", ".{0,9}", time(), time(), ".{0,9}", series).prop_map(
-            |(name, kind, from, until, about, series)| FaultSpan {
-                name,
-                kind,
-                from,
-                until,
-                about,
-                series,
-            },
+        (
+            ".{0,9}",
+            ".{0,9}",
+            time(),
+            time(),
+            ".{0,9}",
+            series,
+            node(),
+            any::<bool>(),
         )
+            .prop_map(
+                |(name, kind, from, until, about, series, node, has_failed)| FaultSpan {
+                    targets: FaultTargets {
+                        nodes: vec![node],
+                        has_failed,
+                    },
+                    name,
+                    kind,
+                    from,
+                    until,
+                    about,
+                    series,
+                },
+            )
     }
 
     fn upkeep() -> impl Strategy<Value = MaintenanceEvent> {

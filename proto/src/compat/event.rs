@@ -3,14 +3,14 @@
 use super::convert::decoded;
 use super::message::Method;
 use super::upkeep::Upkeep;
-use crate::compat::{Released, released};
+use crate::compat::{Released, Unreleased, released};
 use crate::{released_enum, released_struct, released_tags, released_traits};
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::time::Duration;
 use tidemark_core::event::{
-    DetailLevel, EventGap, FaultSpan, Invocation, MessageRecord, Milestone, OperationKind, Outcome,
-    Purpose,
+    DetailLevel, EventGap, FaultTargets, Invocation, MessageRecord, Milestone, OperationKind,
+    Outcome, Purpose,
 };
 use tidemark_core::event_wire::InvalidEvent;
 use tidemark_core::id::{Actor, NodeId, OperationId};
@@ -29,7 +29,7 @@ released_enum! {
         Refused { at: Duration, node: NodeId, operation: OperationId, reason: Cow<'static, str> },
         Upkeep(it: Box<Upkeep> as converted),
         Fate(it: Box<MessageRecord>),
-        Fault(it: Box<FaultSpan>),
+        Fault(it: Box<FaultSpan> as converted),
         Machine { at: Duration, node: NodeId, change: MachineChange as converted },
         Milestone { at: Duration, milestone: Milestone },
         Gap(it: Box<EventGap>),
@@ -145,6 +145,88 @@ impl TryFrom<wire::SeenStored> for Stored {
 
     fn try_from(value: wire::SeenStored) -> Result<Self, Self::Error> {
         value.try_into().and_then(decoded)
+    }
+}
+
+/// A period in which a fault was in force.
+///
+/// The fields are described in [`tidemark_core::event::FaultSpan`].
+#[derive(Clone, Debug, PartialEq, Hash, serde::Serialize, serde::Deserialize)]
+#[allow(missing_docs)]
+pub struct FaultSpan {
+    pub name: String,
+    pub kind: String,
+    pub from: Duration,
+    pub until: Duration,
+    pub about: String,
+    pub series: Option<(Duration, Duration)>,
+}
+
+impl Released for FaultSpan {
+    type Open = tidemark_core::event::FaultSpan;
+
+    fn into_open(self) -> Self::Open {
+        Self::Open {
+            targets: FaultTargets::of_words(&self.kind, &self.about),
+            name: self.name,
+            kind: self.kind,
+            from: self.from,
+            until: self.until,
+            about: self.about,
+            series: self.series,
+        }
+    }
+
+    fn from_open(open: Self::Open) -> Result<Self, Unreleased> {
+        Ok(Self {
+            name: open.name,
+            kind: open.kind,
+            from: open.from,
+            until: open.until,
+            about: open.about,
+            series: open.series,
+        })
+    }
+}
+
+impl FaultSpan {
+    /// Stands for an end that is not known yet.
+    pub const OPEN: Duration = tidemark_core::event::FaultSpan::OPEN;
+    #[doc(hidden)]
+    pub const CLOSES: &str = tidemark_core::event::FaultSpan::CLOSES;
+    #[doc(hidden)]
+    pub const COMMAND: &str = tidemark_core::event::FaultSpan::COMMAND;
+
+    /// Returns `true` if both describe the same fault.
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.to_open().is_same(&other.to_open())
+    }
+
+    /// Returns `true` for a membership change, which is not undone at its end.
+    pub fn is_change_of_members(&self) -> bool {
+        self.to_open().is_change_of_members()
+    }
+
+    /// Returns the start and end of the fault, or of the series that it is part of.
+    pub fn extent(&self) -> (Duration, Duration) {
+        self.to_open().extent()
+    }
+
+    #[doc(hidden)]
+    pub fn concerns(&self, node: NodeId) -> bool {
+        self.to_open().concerns(node)
+    }
+}
+
+impl From<&FaultSpan> for wire::SeenFault {
+    fn from(value: &FaultSpan) -> Self {
+        (&value.to_open()).into()
+    }
+}
+
+impl From<wire::SeenFault> for FaultSpan {
+    fn from(value: wire::SeenFault) -> Self {
+        released(value.into())
     }
 }
 

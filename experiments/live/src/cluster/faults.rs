@@ -274,7 +274,7 @@ impl ActiveFault {
             from,
             until,
             about,
-            series: _,
+            ..
         } = self.span.clone();
         StandingFault {
             name,
@@ -334,7 +334,7 @@ fn quoted(rule: &str) -> String {
 
 /// When each of the plan's faults is in force, on the run's clock.
 fn spans(plan: &Plan) -> anyhow::Result<Vec<FaultSpan>> {
-    let mut spans = Network::new(plan.seed, &plan.spec())?.spans();
+    let mut spans = Network::new(plan.seed, &plan.spec())?.fault_spans();
     let injections = injections(&plan.clone().scaled());
     spans.extend(injections.into_iter().map(|injection| injection.span));
     Ok(spans)

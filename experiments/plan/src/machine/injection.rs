@@ -7,7 +7,7 @@ use rand::Rng as _;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{FaultSpan, MachineChange};
+use tidemark_core::event::{FaultSpan, FaultTargets, MachineChange};
 use tidemark_core::id::NodeId;
 use tidemark_core::skew::{Offset, Skew};
 use tidemark_core::span::Span;
@@ -166,6 +166,7 @@ impl MachineFault {
                 until: self.end(at, healed),
                 about: names.join(", ") + &effect.about(),
                 series,
+                targets: FaultTargets::of(&nodes),
             },
             nodes,
             effect,

@@ -221,7 +221,7 @@ impl<'a> World<'a> {
 
     fn plan_ahead(&mut self) {
         let mut push = |at, event| self.host.set_alarm(at, event);
-        for span in self.network.spans() {
+        for span in self.network.fault_spans() {
             push(span.from, ScheduledEvent::Begin(Box::new(span)));
         }
         for Injection {

@@ -11,7 +11,7 @@ use tidemark_plan::{MetricName, change};
 use tidemark_report::claims::property;
 use tidemark_sweep::precision::Tolerance;
 use tidemark_sweep::{Difference, words};
-use tidemark_verdict::{Claim, NotJudgedReason, ReasonKind, Status};
+use tidemark_verdict::{Chances, Claim, NotJudgedReason, ReasonKind, Status};
 
 /// A change that fails a comparison.
 #[derive(Clone, Debug, PartialEq)]
@@ -65,11 +65,11 @@ impl RegressionLimit {
     }
 
     /// The limit as a claim about this change, or about one that is not known.
-    pub(super) fn claim(&self, change: Result<&Difference, NotJudgedReason>) -> Claim {
-        let status = change.map_or_else(Status::NotJudged, |change| {
+    pub(super) fn claim(&self, change: Result<(&Difference, Chances), NotJudgedReason>) -> Claim {
+        let status = change.map_or_else(Status::NotJudged, |(change, chances)| {
             let told = self.describe(change);
             match self.judge(change) {
-                Verdict::Holds => Status::held(told),
+                Verdict::Holds => Status::held(told, chances),
                 Verdict::Fails => Status::broken(told),
                 Verdict::Unknown if change.difference.value.is_none() => {
                     Status::NotJudged(no_value())

@@ -2,7 +2,8 @@
 
 use super::limit::no_value;
 use super::{Comparison, RegressionLimit, StoredResult};
-use tidemark_verdict::{ClaimSource, Incident, NotJudgedReason, ReasonKind, Verdict};
+use tidemark_report::claims::chances_of;
+use tidemark_verdict::{ClaimSource, NotJudgedReason, ReasonKind, Verdict};
 
 /// `names` are the cells that all results have; the only one has no name.
 pub(super) fn of(
@@ -15,21 +16,23 @@ pub(super) fn of(
     for (stored, label) in all.iter().zip(&comparison.labels).skip(1) {
         let mut part = Verdict::default();
         for (name, cell) in names.iter().zip(&comparison.cells) {
-            let mut incidents = stored.incidents_of(name).to_vec();
-            let own = incidents.clone();
-            incidents.extend(
-                all[0]
-                    .incidents_of(name)
-                    .iter()
-                    .filter(|it| !own.contains(it))
-                    .cloned(),
-            );
-            let mut judged = Verdict::new(incidents);
+            let [own, first] = [stored, &all[0]].map(|it| it.verdict_of(name));
+            let others = first
+                .incidents()
+                .filter(|it| own.incidents().all(|own| own != *it));
+            let mut judged = Verdict::new(own.incidents().chain(others).cloned());
             for limit in limits {
                 let mut changes = cell.differences.iter();
                 let change =
                     changes.find(|it| it.difference.metric == *limit.figure() && it.case == *label);
-                judged.judge(ClaimSource::Limit, limit.claim(change.ok_or_else(no_value)));
+                // Both results need their chances.
+                let [own, first] =
+                    [own, first].map(|it| chances_of(limit.figure(), 0, &it.coverage));
+                let chances = if first.gap().is_some() { first } else { own };
+                judged.judge(
+                    ClaimSource::Limit,
+                    limit.claim(change.map(|it| (it, chances)).ok_or_else(no_value)),
+                );
             }
             part.include(name, judged);
         }
@@ -65,8 +68,8 @@ fn lone_cells<'a>(
 }
 
 impl StoredResult {
-    fn incidents_of(&self, cell: &str) -> &[Incident] {
+    fn verdict_of(&self, cell: &str) -> &Verdict {
         let index = self.cells.iter().position(|(name, _)| name == cell);
-        &self.incidents[index.unwrap_or_default()]
+        &self.verdicts[index.unwrap_or_default()]
     }
 }

@@ -3,6 +3,7 @@
 use super::RunFolder;
 use super::replay::{Replay, RunEvents};
 use super::simulated::OnlineResults;
+use super::verdict::with_pending_promises;
 use crate::prediction::{PredictionRecord, compare};
 use crate::ring::sides;
 use anyhow::Context as _;
@@ -73,7 +74,7 @@ impl RunFolder {
             self.write_recordings(record)?;
         }
         let verdict = self.judge(record, &mut figures)?;
-        self.write_verdict(&verdict)?;
+        self.write_verdict(&with_pending_promises(verdict.clone(), Some(&record.plan)))?;
         self.write_json("metrics.json", &figures)?;
         self.write_csv("summary.csv", rows(&figures))?;
         for (name, text) in files {

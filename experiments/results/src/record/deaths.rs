@@ -165,6 +165,7 @@ mod tests {
                     until: at + second(1),
                     about: "n1".to_owned(),
                     series: None,
+                    targets: tidemark_core::event::FaultTargets::of(&[NodeId::node(1)]),
                 })));
                 let change = MachineChange::ALL
                     .into_iter()

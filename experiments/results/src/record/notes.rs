@@ -2,12 +2,15 @@
 
 use super::RunFolder;
 use crate::ring::uneven_ring;
+use tidemark_core::event::DetailLevel;
 use tidemark_harness::run_dir::RunManifest;
+use tidemark_metrics::figure::FigureDefinition;
 use tidemark_plan::{Plan, conditions};
+use tidemark_report::claims::events_setting;
 use tidemark_stats::words::number;
 use tidemark_store::system::OWN;
-use tidemark_sweep::SweepFigures;
 use tidemark_sweep::choice::ChoiceTable;
+use tidemark_sweep::{SweepFacts, SweepFigures};
 
 impl RunFolder {
     /// The notes that the run's back-end left, its network and faults, and whether its ring is uneven.
@@ -29,6 +32,36 @@ pub(super) fn of_sweep(plans: &[Plan], figures: &SweepFigures) -> Vec<String> {
         notes.extend(plans.iter().find_map(late_messages));
     }
     notes
+}
+
+/// Names a figure that a sweep asks for, but for which none of its plans records enough events.
+pub fn unrecorded<'a>(
+    facts: &SweepFacts,
+    plans: impl IntoIterator<Item = &'a Plan>,
+) -> Option<String> {
+    // Other stores are read from outside.
+    let detail = |it: &Plan| {
+        if it.system.kind == OWN {
+            it.events
+        } else {
+            DetailLevel::All
+        }
+    };
+    let recorded = plans.into_iter().map(detail).max()?;
+    let names = facts
+        .report
+        .iter()
+        .chain(facts.oracles.iter().map(|it| &it.metric));
+    let figure = names
+        .filter_map(|it| FigureDefinition::named(it))
+        .max_by_key(FigureDefinition::detail)?;
+    let [needs, has] = [figure.detail(), recorded].map(events_setting);
+    (figure.detail() > recorded).then(|| {
+        format!(
+            "The figure “{}” needs {needs}, but the plan has {has}.",
+            figure.name
+        )
+    })
 }
 
 /// Whether quorums overlap, and wall clocks decide which write wins.

@@ -19,7 +19,8 @@ impl SweepFolder {
         let cells = record.sweep.cells.iter();
         let losses = cells.map(|cell| self.first_losses(&record.sweep, &cell.slug));
         let losses: Vec<_> = losses.collect::<anyhow::Result<_>>()?;
-        let verdict = claims::of_sweep(figures, self.incidents(&record.sweep)?, &losses);
+        let has_goals = record.sweep.oracles.iter().any(|it| it.goal);
+        let verdict = claims::of_sweep(figures, self.blank_verdicts(record, has_goals)?, &losses);
         let plans = self.plans(&record.sweep)?;
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
         let mut notes = Vec::new();
@@ -29,7 +30,8 @@ impl SweepFolder {
                 .flat_map(|it| it.outcome(&record.sweep, samples)),
         );
         notes.extend(failures::of_sweep(samples));
-        notes.extend(unknown_phase(figures, samples));
+        let unrecorded = notes::unrecorded(&figures.facts, &plans);
+        notes.extend(unrecorded.or_else(|| unknown_phase(figures, samples)));
         notes.extend(notes::of_sweep(&plans, figures));
         Ok(PlanSummary {
             setup: text::setup(&plans.iter().collect::<Vec<_>>()),

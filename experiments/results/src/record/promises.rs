@@ -8,7 +8,7 @@ use tidemark_harness::run_dir::RunManifest;
 use tidemark_history::EventReader;
 use tidemark_metrics::oracle::{PromiseCheck, Verdict};
 use tidemark_report::claims;
-use tidemark_verdict::{Claim, ClaimSource, Status};
+use tidemark_verdict::{Chance, Claim, ClaimSource, Status};
 
 /// An element of the file.
 #[derive(Serialize, Deserialize)]
@@ -52,13 +52,24 @@ impl RunFolder {
         let events = || anyhow::Ok(EventReader::new(self.history(record)?)?);
         // A simulated run is checked by repeating it, and a later version of the store would behave differently.
         if record.backend != "sim" || !self.path().join(FILE).exists() {
-            let claims = fuzz::claims(&record.plan, &record.backend, events()?)?;
+            let claims = fuzz::claims(
+                &record.plan,
+                &record.backend,
+                &analysis.verdict.coverage,
+                events()?,
+            )?;
             let stored = claims.into_iter().map(StoredPromise::new);
             self.write_json(FILE, &Vec::from_iter(stored))?;
         }
         let mut is_broken = false;
         for StoredPromise { check, claim } in self.read_json::<Vec<_>>(FILE)? {
-            let claim = claim.unwrap_or_else(|| claims::promise(&check));
+            let mut claim = claim.unwrap_or_else(|| claims::promise(&check));
+            // Earlier releases stored no chances by fault.
+            if let Status::Held { evidence, .. } = &claim.status
+                && record.manifest.format < 2
+            {
+                claim.status = Status::held(evidence, analysis.verdict.coverage.of(Chance::Event));
+            }
             is_broken |= matches!(
                 analysis.verdict.judge(ClaimSource::Promise, claim),
                 Status::Broken { .. }

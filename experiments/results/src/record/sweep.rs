@@ -20,7 +20,6 @@ use tidemark_report::pages::{sweep_markdown, sweep_page};
 use tidemark_report::preface::PlanSummary;
 use tidemark_sweep::overlay::{OverlaySeries, PREDICT, PredictionOverlay};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures, overlay, rows};
-use tidemark_verdict::Incident;
 
 /// The folder of one sweep.
 #[derive(Clone, Debug)]
@@ -131,6 +130,7 @@ impl SweepFolder {
     ) -> anyhow::Result<(Self, SweepManifest)> {
         let folder = RunFolder::at(path);
         folder.write_json("manifest.json", &record)?;
+        folder.list_claims(&record.sweep.oracles, None)?;
         Ok((Self(folder), record))
     }
 
@@ -341,19 +341,6 @@ impl SweepFolder {
         Ok((figures, preface))
     }
 
-    /// The incidents of each cell.
-    pub(crate) fn incidents(&self, sweep: &SweepFacts) -> anyhow::Result<Vec<Vec<Incident>>> {
-        let cells = sweep.cells.iter().map(|cell| {
-            let runs = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
-            let complete = runs.filter(|path| path.join(hlog::FILE).exists());
-            let runs = complete.map(|path| RunFolder::at(path).incidents());
-            Ok(super::verdict::of_cell(
-                &runs.collect::<anyhow::Result<Vec<_>>>()?,
-            ))
-        });
-        cells.collect()
-    }
-
     /// The plan of each measured cell that has a complete run.
     pub(super) fn plans(&self, sweep: &SweepFacts) -> anyhow::Result<Vec<Plan>> {
         let mut plans = Vec::new();
@@ -401,7 +388,7 @@ impl SweepFolder {
         Ok(overlays.into_iter().map(|(_, overlay)| overlay).collect())
     }
 
-    fn run(&self, cell: &str, seed: u64) -> PathBuf {
+    pub(super) fn run(&self, cell: &str, seed: u64) -> PathBuf {
         self.path().join(Self::run_path(cell, seed))
     }
 

@@ -1,10 +1,14 @@
 //! The incidents of runs and sweeps, and the file that holds a verdict.
 
 use super::RunFolder;
+use std::mem::discriminant;
 use tidemark_harness::run_dir::{INCIDENTS, RunManifest};
 use tidemark_metrics::figures::Figures;
-use tidemark_report::{claims, losses};
-use tidemark_verdict::{Incident, Overload, Verdict};
+use tidemark_metrics::oracle::Oracle;
+use tidemark_plan::{Plan, text};
+use tidemark_report::{claims, coverage, losses};
+use tidemark_sweep::overlay::PREDICT;
+use tidemark_verdict::{ClaimSource, Coverage, Incident, Overload, Verdict};
 
 impl RunFolder {
     /// Judges the goals of a run, or the completeness of a measurement. Goals that are not judged become unknown in `figures`.
@@ -21,11 +25,12 @@ impl RunFolder {
         );
         let overload = self.read_if_there(OVERLOAD)?.map(Incident::Overload);
         let is_overload = |it: &Incident| matches!(it, Incident::Overload(_));
-        let mut shown = claims::incidents(figures);
+        let mut shown = coverage::incidents(figures);
         shown.retain(|it| overload.is_none() || !is_overload(it));
         incidents.extend(overload.into_iter().chain(shown));
         let losses = losses::sentences(&figures.loss_episodes);
-        let mut verdict = claims::of_run(incidents, &mut figures.oracles, &losses);
+        let begun = coverage::begin(Some(figures), incidents, &text::faults(&record.plan));
+        let mut verdict = claims::of_run(begun, &mut figures.oracles, &losses);
         if let Some(servers) = self.servers()? {
             claims::of_measurement(&mut verdict, Some(figures), &servers);
         }
@@ -41,6 +46,35 @@ impl RunFolder {
         self.write_json(VERDICT, verdict)
     }
 
+    /// Stores the claims of a run or a sweep as not judged, so that none is lost however it ends.
+    pub(super) fn list_claims(
+        &self,
+        oracles: &[Oracle],
+        plan: Option<&Plan>,
+    ) -> anyhow::Result<()> {
+        let mut verdict = Verdict::new([Incident::CutShort]);
+        for goal in oracles.iter().filter(|it| it.goal) {
+            let mut part = Verdict::default();
+            part.add(ClaimSource::Goal, claims::pending(goal));
+            verdict.include(goal.cell.as_deref().unwrap_or_default(), part);
+        }
+        let verdict = with_pending_promises(verdict, plan);
+        if verdict.claims().is_empty() {
+            return Ok(());
+        }
+        self.write_verdict(&verdict)
+    }
+
+    /// The incidents and the chances of a run, as last computed, in a verdict without claims.
+    pub fn blank_verdict(&self, record: &RunManifest) -> anyhow::Result<Verdict> {
+        let planned = text::faults(&record.plan);
+        Ok(match record.manifest.format {
+            _ if record.backend == PREDICT => coverage::begin(None, Vec::new(), &planned),
+            0 => coverage::begin(self.figures().ok().as_ref(), self.incidents()?, &[]),
+            _ => coverage::begin(Some(&self.figures()?), self.incidents()?, &planned),
+        })
+    }
+
     /// The incidents of a run, as last computed. Results without a verdict have those that their figures show.
     pub fn incidents(&self) -> anyhow::Result<Vec<Incident>> {
         Ok(match self.read_if_there::<Verdict>(VERDICT)? {
@@ -48,7 +82,7 @@ impl RunFolder {
             // Predictions and results of format 0 have no such figures.
             None => self
                 .figures()
-                .map(|it| claims::incidents(&it))
+                .map(|it| coverage::incidents(&it))
                 .unwrap_or_default(),
         })
     }
@@ -62,22 +96,36 @@ impl RunFolder {
     }
 }
 
-/// The incidents of a cell, from those of its runs. A fault that hit something with one seed has been tested, and a node that answered
-/// with one seed is not silent; any other incident counts at its first occurrence.
-pub(super) fn of_cell(runs: &[Vec<Incident>]) -> Vec<Incident> {
+/// Adds the promises that are still to be checked.
+pub(super) fn with_pending_promises(mut verdict: Verdict, plan: Option<&Plan>) -> Verdict {
+    let plan = plan.filter(|it| it.check_promises);
+    for claim in plan.into_iter().flat_map(tidemark_fuzz::pending_claims) {
+        verdict.add(ClaimSource::Promise, claim);
+    }
+    verdict
+}
+
+/// The blank verdict of a cell, from those of its runs. What one seed has tested is not told as untested; any other kind of incident is
+/// told at its first occurrence.
+pub(super) fn of_cell(runs: &[Verdict]) -> Verdict {
+    let mut coverage = Coverage::default();
+    runs.iter().for_each(|run| coverage.add(&run.coverage));
     let mut all: Vec<Incident> = Vec::new();
-    for incident in runs.iter().flatten() {
+    for incident in runs.iter().flat_map(Verdict::incidents) {
         let counts = match incident {
             Incident::IdleFault { .. } | Incident::SilentNode { .. } | Incident::NoAnswers => {
-                !all.contains(incident) && runs.iter().all(|run| run.contains(incident))
+                !all.contains(incident)
+                    && runs
+                        .iter()
+                        .all(|run| run.incidents().any(|it| it == incident))
             }
             _ => all
                 .iter()
-                .all(|it| it.obstacle().reason != incident.obstacle().reason),
+                .all(|it| discriminant(it) != discriminant(incident)),
         };
         all.extend(counts.then(|| incident.clone()));
     }
-    all
+    Verdict::new(all).covering(coverage)
 }
 
 const VERDICT: &str = "verdict.json";

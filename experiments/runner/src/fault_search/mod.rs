@@ -29,7 +29,8 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::{escaped, print};
 use tidemark_verdict::{
-    Claim, ClaimKind, ClaimSource, Incident, Outcome, ReasonKind, Status, Verdict,
+    Chances, Claim, ClaimKind, ClaimSource, Incident, NotJudgedReason, Outcome, ReasonKind, Status,
+    Verdict,
 };
 
 /// Searches with the families of faults that are named, or the usual ones. Returns whether every schedule has met the goals.
@@ -44,6 +45,20 @@ pub fn search(
         !families.is_empty(),
         "no kind of fault can be applied to this plan"
     );
+    let mut chances = Chances::new(0, "schedules");
+    let untested =
+        |cause: &str, remedy| NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
+    chances.withdraw(
+        None,
+        untested("no run could be judged", "mend what the lines above name"),
+    );
+    for name in names {
+        let cause = format!("no schedule with the fault {name} could be judged");
+        chances.withdraw(
+            Some(name),
+            untested(&cause, "mend what the lines above name, or try more seeds"),
+        );
+    }
     let names = Vec::from_iter(families.iter().map(|it| it.name)).join(", ");
     let notes: String = subject
         .notes
@@ -65,9 +80,9 @@ pub fn search(
     let next = search.folder.0.path().join(NEXT_SEED);
     let continued = || fs::read_to_string(&next).ok()?.trim().parse().ok();
     let first = request.from.or_else(continued).unwrap_or(1);
-    let (mut held, mut open, mut status) = (0, 0, None);
+    let (mut open, mut status) = (0, None);
     for seed in first..first.saturating_add(request.seeds) {
-        let faults = subject.source().draw(seed, &families);
+        let (faults, drawn) = subject.source().draw(seed, &families);
         let Some(trial) = search.try_schedule(seed, &faults)? else {
             break;
         };
@@ -77,26 +92,28 @@ pub fn search(
             .write(NEXT_SEED, format!("{}\n", seed + 1))
             .class(ErrorClass::File)?;
         match trial.verdict.outcome() {
-            Outcome::Held | Outcome::NoClaims => held += 1,
-            Outcome::NotJudged => open += 1,
+            Outcome::Held => {
+                chances.count += 1;
+                for family in drawn {
+                    *chances.faults.entry(family.to_owned()).or_default() += 1;
+                }
+            }
+            Outcome::NotJudged | Outcome::NoClaims => open += 1,
             Outcome::Broken | Outcome::ProcessDied => {
                 status = Some(search.shrink(seed, faults, trial)?);
                 break;
             }
         }
     }
-    let status = status.unwrap_or_else(|| match (held, open) {
-        (0, _) => Status::not_judged(
-            ReasonKind::NoOpportunity,
-            "no run could be judged",
-            "mend what the lines above name",
-        ),
-        (held, 0) => Status::held(counted(held, "schedules")),
-        (held, open) => Status::held(format!(
-            "{}; {open} more could not be judged",
-            counted(held, "schedules")
-        )),
-    });
+    let untried = families
+        .iter()
+        .filter(|it| !chances.faults.contains_key(it.name));
+    let mut caveats = Vec::from_iter(untried.map(|it| format!("{} was not tested", it.name)));
+    caveats.extend(
+        (open > 0).then(|| format!("{} could not be judged", counted(open, "other schedules"))),
+    );
+    let status = (status.or_else(|| chances.gap().map(Status::NotJudged)))
+        .unwrap_or_else(|| Status::held(caveats.join("; "), chances));
     let mut verdict = Verdict::default();
     verdict.add(
         ClaimSource::Goal,

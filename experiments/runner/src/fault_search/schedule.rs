@@ -2,6 +2,7 @@
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use tidemark_core::id::NodeId;
 use tidemark_plan::machine::{FaultKind, injections, injections_of};
 use tidemark_plan::request::below;
@@ -97,9 +98,13 @@ struct Dice<'a> {
 }
 
 impl ScheduleSource<'_> {
-    /// The faults of a seed, in order of time. They are of one to three families, so that these meet more often. Empty if the plan
+    /// The faults of a seed, in order of time, and their families. They are of one to three families, so that these meet more often. Empty if the plan
     /// can take none of them.
-    pub(super) fn draw(&self, seed: u64, families: &[&FaultFamily]) -> Vec<Fault> {
+    pub(super) fn draw(
+        &self,
+        seed: u64,
+        families: &[&FaultFamily],
+    ) -> (Vec<Fault>, BTreeSet<&'static str>) {
         let mut dice = Dice {
             plan: self.plan,
             has_roles: self.has_roles,
@@ -113,6 +118,7 @@ impl ScheduleSource<'_> {
         let (first, last) = (warmup + margin, duration - margin);
         let wanted = 1 + dice.below(((last - first) / MS_PER_FAULT).clamp(1, MOST_FAULTS));
         let (mut faults, mut drawn) = (Vec::new(), 0);
+        let mut used = BTreeSet::new();
         for _ in 0..MOST_DRAWS {
             let length = 1 + (last - first) / 50 + dice.below(1 + (last - first) / 3);
             let at = first + dice.below((last - first).saturating_sub(length).max(1));
@@ -133,12 +139,13 @@ impl ScheduleSource<'_> {
                     .is_ok_and(|plan| plan.check_backend(self.backend).is_ok())
             {
                 (faults, drawn) = (with_more, drawn + 1);
+                used.insert(family.name);
             }
             if drawn == wanted {
                 break;
             }
         }
-        faults.into_iter().map(|(_, fault)| fault).collect()
+        (faults.into_iter().map(|(_, fault)| fault).collect(), used)
     }
 }
 

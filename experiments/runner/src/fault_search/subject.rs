@@ -106,7 +106,7 @@ impl SearchedPlan {
         };
         let mut families = Vec::new();
         for family in FAMILIES.iter().filter(is_wanted) {
-            let (name, faults) = (family.name, self.source().draw(1, &[family]));
+            let (name, faults) = (family.name, self.source().draw(1, &[family]).0);
             let checked = match faults.is_empty() {
                 true if name == "command" => Err(anyhow!(
                     "the plan has no such fault whose command could be used"

@@ -14,7 +14,7 @@ use tidemark_real::programs::journal::Journal;
 use tidemark_results::record::RunFolder;
 use tidemark_stats::words::seconds;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
-use tidemark_verdict::{ClaimKind, Incident};
+use tidemark_verdict::{ClaimKind, Incident, Verdict};
 
 pub(super) struct CompletedRun {
     pub(super) folder: RunFolder,
@@ -113,11 +113,15 @@ impl CompletedRun {
             .collect()
     }
 
-    /// Those of any run, but a node that refuses every request has answered, and nodes that send each other nothing are proof against
+    /// That of any run, but a node that refuses every request has answered, and nodes that send each other nothing are proof against
     /// the faults of their network.
-    pub(super) fn incidents(&self) -> anyhow::Result<Vec<Incident>> {
+    pub(super) fn blank_verdict(&self) -> anyhow::Result<Verdict> {
         let (nodes, warmup_ms) = (self.nodes(), self.record.plan.warmup.0.as_secs_f64() * 1e3);
         let (mut asked, mut answering, mut is_used) = (BTreeMap::new(), BTreeSet::new(), false);
+        let last_crash_ms = |node: &str| {
+            let last = self.crashes.iter().rfind(|it| it.node.to_string() == node);
+            last.map_or(0.0, |it| it.at.as_secs_f64() * 1e3)
+        };
         for entry in Journal::read(self.folder.path())? {
             let entry = entry?;
             let [from, dest] =
@@ -126,17 +130,32 @@ impl CompletedRun {
                 && entry.sent_ms >= warmup_ms;
             match (entry.operation, dest) {
                 (Some(operation), Some(node)) => _ = asked.insert(operation, node),
-                (Some(operation), None) => answering.extend(asked.get(&operation).copied()),
+                (Some(operation), None) => answering.extend(
+                    asked
+                        .get(&operation)
+                        .copied()
+                        .filter(|it| entry.sent_ms >= last_crash_ms(it)),
+                ),
                 (None, _) => {}
             }
         }
-        let mut incidents = self.folder.incidents()?;
-        incidents.retain(|incident| match incident {
+        let blank = self.folder.blank_verdict(&self.record)?;
+        let incidents = blank.incidents().filter(|incident| match incident {
             Incident::IdleFault { .. } => is_used,
             Incident::SilentNode { node } => !answering.contains(node),
             _ => true,
         });
-        Ok(incidents)
+        let mut verdict = Verdict::new(incidents.cloned()).covering(blank.coverage.clone());
+        verdict.coverage.change(|chances| {
+            chances
+                .nodes
+                .retain(|node, count| *count > 0 || !answering.contains(node));
+            // The condition is what was asked for. A node may need longer to recover from its last fault than the load lasts.
+            if chances.faults.values().any(|it| *it > 0) || !is_used && self.crashes.is_empty() {
+                chances.faults.retain(|_, count| *count > 0);
+            }
+        });
+        Ok(verdict)
     }
 
     /// A failure in words. If it has operations, their diagram goes into the run's folder.

@@ -235,13 +235,15 @@ impl PromiseSuite<'_> {
         let (mut rows, mut has_failed) = (Vec::new(), vec![false; self.promises.len()]);
         for (cell, ran) in self.cells.iter().zip(runs) {
             point_latest(&self.trial.out, ran.folder.path());
-            let mut verdict = Verdict::new(ran.incidents()?);
+            let mut verdict = ran.blank_verdict()?;
             for (promise, has_failed) in self.promises.iter().zip(&mut has_failed) {
                 // The runs with crashes come last.
                 let advice = (has_crash(cell) && !*has_failed).then_some(ONLY_WITH_CRASHES);
-                let claim = claim(&promise.statement(), promise.judge(ran)?, |failure| {
-                    ran.explain(promise, failure, advice)
-                })?;
+                let claim = claim(
+                    &promise.statement(),
+                    (promise.judge(ran)?, verdict.coverage.of(promise.chance)),
+                    |failure| ran.explain(promise, failure, advice),
+                )?;
                 *has_failed |= matches!(
                     verdict.judge(ClaimSource::Promise, claim),
                     Status::Broken { .. }
@@ -313,7 +315,7 @@ pub fn time_of(name: &str) -> anyhow::Result<TimeMode> {
 }
 
 fn has_crash(cell: &Cell) -> bool {
-    cell.label.ends_with("crash")
+    cell.plan.machine_faults().next().is_some()
 }
 
 const WELL_FORMED: &str = "answers have the right type, and values that clients wrote";

@@ -11,7 +11,7 @@ use tidemark_core::id::OperationId;
 use tidemark_maelstrom::history;
 use tidemark_metrics::figures::MaybeMeasured;
 use tidemark_stats::words::{percent, seconds};
-use tidemark_verdict::ReasonKind;
+use tidemark_verdict::{Chance, ReasonKind};
 
 /// A promise that can be tested.
 pub struct Promise {
@@ -19,6 +19,7 @@ pub struct Promise {
     pub name: &'static str,
     /// What it means.
     pub about: &'static str,
+    pub(super) chance: Chance,
     judge: fn(&CompletedRun) -> anyhow::Result<Finding>,
 }
 
@@ -41,31 +42,37 @@ pub const PROMISES: &[Promise] = &[
     Promise {
         name: "linearizable",
         about: "all nodes together behave like a single one",
+        chance: Chance::ReadAfterWrite,
         judge: |ran| ran.linearizable(),
     },
     Promise {
         name: "durable",
         about: "no acknowledged write is lost",
+        chance: Chance::ReadBackWrite,
         judge: |ran| Ok(ran.durable()),
     },
     Promise {
         name: "read-your-writes",
         about: "a client that has written a key never reads an older value",
+        chance: Chance::ReadAfterWrite,
         judge: |ran| ran.session("read_your_writes", |call| matches!(call, Call::Write(_))),
     },
     Promise {
         name: "monotonic-reads",
         about: "a client that has read a value never reads an older one",
+        chance: Chance::ReadAfterWrite,
         judge: |ran| ran.session("monotonic_reads", |call| matches!(call, Call::Read(_))),
     },
     Promise {
         name: "converges",
         about: "once messages get through again, all nodes return the same values",
+        chance: Chance::StoredKey,
         judge: |ran| Ok(ran.converges()),
     },
     Promise {
         name: AVAILABLE,
         about: "requests are served while nothing is wrong, and again after faults",
+        chance: Chance::Request,
         judge: |ran| Ok(ran.available()),
     },
 ];
@@ -164,6 +171,14 @@ impl CompletedRun {
         let mut guarantees = self.figures.guarantees.iter();
         let guarantee = guarantees.find(|guarantee| guarantee.name == name);
         let guarantee = guarantee.with_context(|| format!("there is no figure {name}"))?;
+        if guarantee.broken.of == 0 {
+            let cause = "no client read a key that it had already written or found";
+            return Ok(Finding::unknown(
+                ReasonKind::NoOpportunity,
+                cause,
+                "make the nodes return what was written",
+            ));
+        }
         let Some(witness) = guarantee.witnesses.first() else {
             return Ok(Finding::Right);
         };

@@ -212,7 +212,7 @@ impl StrategySuite<'_> {
 /// Built-in nodes have a disk, contexts and deletes, and their clients can move.
 const COMMON: [&str; 8] = [
     // Later writes would hide what a crash has erased.
-    "vary.trouble={ 'all crash' = { fault = [{ at = '15s', for = '1s', links = 'peers', loss = 0.5 }, { at = '15.9s', crash = 'all', restart_after = '100ms' }] } }",
+    "vary.trouble={ 'all crash' = { fault = [{ at = '15s', for = '1s', links = 'peers', loss = 0.5 }, { at = '7.9s', every = '8s', crash = 'all', restart_after = '100ms' }] } }",
     "events=all",
     "check_promises=true",
     "storage.kind=lsm",

@@ -83,15 +83,13 @@ impl Evidence {
         at: Duration,
         change: MachineChange,
     ) -> Attribution {
-        let name = node.to_string();
         let mut faults = self.faults.iter().filter(|fault| {
             Some(fault.kind.as_str()) == change.fault() && fault.from <= at && at <= fault.until
         });
-        let is_about = |fault: &&FaultSpan| {
-            let mut words = fault.about.split(|c: char| !c.is_alphanumeric());
-            words.any(|word| word == name)
-        };
-        let fault = faults.clone().find(is_about).or_else(|| faults.next());
+        let fault = faults
+            .clone()
+            .find(|it| it.concerns(node))
+            .or_else(|| faults.next());
         Attribution {
             cause,
             fault: fault.map(|fault| fault.name.clone()),

@@ -74,13 +74,13 @@ impl Metric for MembershipChanges {
         let nothing = MovedKeys::default();
         let change = |span: &FaultSpan| {
             let count = members.len() as u64;
-            let targets = targets(span);
+            let targets = &span.targets.nodes;
             let holders = if span.kind == "join" {
                 count + 1
             } else {
                 count
             };
-            let is_complete = targets.len() == span.about.split(", ").count();
+            let is_complete = !span.targets.has_failed;
             for node in targets.iter().filter(|_| is_complete) {
                 // A joining node was no member, and a leaving one was; of the two nodes in a replacement, one was.
                 if !members.remove(node) {
@@ -119,9 +119,4 @@ fn under_way<'a>(seen: &ObservedEvent<'a>, at: Duration) -> Option<&'a FaultSpan
     let spans = seen.phases.spans().iter().rev();
     let mut spans = spans.filter(|span| span.is_change_of_members());
     spans.find(|span| span.from <= at && at <= span.until)
-}
-
-fn targets(span: &FaultSpan) -> Vec<NodeId> {
-    let names = span.about.split(", ");
-    names.map_while(|name| name.parse().ok()).collect()
 }

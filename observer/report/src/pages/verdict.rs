@@ -307,7 +307,17 @@ fn after(figures: &Figures) -> Option<String> {
             };
             format!(", and reads had caught up after {}{why}", seconds(until))
         });
-        format!("after the last fault, {}{until}", stale(&last.stale))
+        let served = last.availability.share.filter(|it| *it < 0.9);
+        let served = served.map_or_else(String::new, |_| {
+            format!(
+                "only {} of the operations succeeded, and ",
+                share(&last.availability)
+            )
+        });
+        format!(
+            "after the last fault, {served}{}{until}",
+            stale(&last.stale)
+        )
     });
     let healed = figures.convergence.known().map(convergence);
     let healed = healed.or_else(|| nodes::last_reads(figures));

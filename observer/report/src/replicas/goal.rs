@@ -3,9 +3,9 @@
 use super::{Lag, LagTime, MeasuredServers, Replica, bounded, time};
 use serde::{Deserialize, Serialize};
 use std::str::FromStr;
-use tidemark_core::span::Span;
+use tidemark_stats::inequality::{Inequality, milliseconds};
 use tidemark_stats::words::counted;
-use tidemark_verdict::{Claim, ClaimKind, ReasonKind, Status};
+use tidemark_verdict::{Chances, Claim, ClaimKind, ReasonKind, Status};
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LagGoal {
@@ -81,8 +81,26 @@ impl LagGoal {
                 format!("it is {found}, but may be {} more", time(poll_ms)),
                 "leave more room in the goal",
             ),
-            None => Status::held(found),
+            None => Status::held(found, servers.chances()),
         }
+    }
+}
+
+impl MeasuredServers {
+    /// The writes whose lag was measured, by replica.
+    pub(crate) fn chances(&self) -> Chances {
+        let mut chances = Chances::new(0, "lag samples");
+        for (replica, lag) in self
+            .replicas
+            .iter()
+            .filter_map(|it| Some((it, it.lag.as_ref()?)))
+        {
+            chances.count += lag.writes;
+            chances
+                .nodes
+                .insert(replica.server.name.clone(), lag.writes);
+        }
+        chances
     }
 }
 
@@ -95,19 +113,17 @@ impl FromStr for LagGoal {
                 "{text:?} is no goal for the lag; write lag p50, lag p99 or lag max, and a time, like 'lag p99 <= 500ms'"
             )
         };
-        let (name, bound) = ["<=", "≤", "<"]
-            .iter()
-            .find_map(|sign| text.split_once(sign))
+        let goal = Inequality::parse(text)
+            .filter(|it| it.sign.is_upper)
             .ok_or_else(wrong)?;
-        let name = name.replace(|it: char| !it.is_alphanumeric(), "");
+        let name = goal.figure.replace(|it: char| !it.is_alphanumeric(), "");
         let is_named = |it: &Statistic| name.strip_prefix("lag") == Some(it.name());
         let statistic = [Statistic::P50, Statistic::P99, Statistic::Max]
             .into_iter()
             .find(is_named);
-        let bound = bound.trim().parse::<Span>().map_err(|_| wrong())?;
         Ok(Self {
             statistic: statistic.ok_or_else(wrong)?,
-            at_most_ms: bound.as_f64() / 1e6,
+            at_most_ms: milliseconds(goal.bound).ok_or_else(wrong)?,
         })
     }
 }

@@ -13,7 +13,10 @@ pub fn oracles(checked: &[OracleResult], style: ColourMode) -> String {
     let mut goals = tidemark_verdict::Verdict::default();
     for one in checked {
         let cell = one.oracle.cell.as_deref().unwrap_or_default();
-        goals.include(cell, of_run(Vec::new(), [&mut one.clone()], &[]));
+        goals.include(
+            cell,
+            of_run(crate::coverage::of_estimates(), [&mut one.clone()], &[]),
+        );
     }
     claims(&goals, |_| true, style) + &theory(checked, style)
 }

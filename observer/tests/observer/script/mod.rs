@@ -121,6 +121,10 @@ impl Script {
                     until: ms(until),
                     about: words[4..].join(", "),
                     series: None,
+                    targets: tidemark_core::event::FaultTargets::of_words(
+                        kind,
+                        &words[4..].join(", "),
+                    ),
                 }))
             }
             [

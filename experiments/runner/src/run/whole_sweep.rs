@@ -1,0 +1,104 @@
+//! Carries out a sweep in one folder, from its start or from where it was interrupted.
+
+use super::{RunOptions, RunOrSweep, planned, say_sweep, say_unhonoured, stopped_by_ctrlc};
+use crate::sweep::{Parallelism, carry_out_to_precision};
+use anyhow::{Context as _, anyhow};
+use std::num::NonZeroUsize;
+use tidemark_core::event::Milestone;
+use tidemark_harness::backend::jobs;
+use tidemark_harness::run_dir::HistoryRetention;
+use tidemark_plan::backends::{PLANNED_FOR, REAL};
+use tidemark_plan::{Cell, Sweep};
+use tidemark_report::summary::Verbosity;
+use tidemark_results::record::{SweepFolder, SweepManifest, point_latest, unrecorded};
+use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
+use tidemark_support::terminal::escaped;
+
+/// Completes the newest unfinished sweep that the same request began.
+pub fn resume(
+    request: &RunOptions,
+    (single, length): (HistoryRetention, Verbosity),
+) -> anyhow::Result<Milestone> {
+    let RunOrSweep::Sweep(sweep, backends) = planned(request)? else {
+        return Err(anyhow!(
+            "{} is a single run, but only a sweep can be resumed",
+            request.plan
+        ))
+        .class(ErrorClass::Usage);
+    };
+    let found =
+        SweepFolder::unfinished(&request.out, &manifest(request, &backends, &sweep, single)?);
+    let out = request.out.display();
+    let none = || {
+        format!(
+            "{out} has no unfinished sweep that this program began with this plan and these options"
+        )
+    };
+    complete(
+        request,
+        &sweep,
+        found.with_context(none).class(ErrorClass::File)?,
+        length,
+    )
+}
+
+pub(super) fn run(
+    request: &RunOptions,
+    backends: &[String],
+    (sweep, single): (&Sweep, HistoryRetention),
+    length: Verbosity,
+) -> anyhow::Result<Milestone> {
+    let created = SweepFolder::anew(&request.out, manifest(request, backends, sweep, single)?);
+    complete(request, sweep, created.class(ErrorClass::File)?, length)
+}
+
+fn manifest(
+    request: &RunOptions,
+    backends: &[String],
+    sweep: &Sweep,
+    single: HistoryRetention,
+) -> anyhow::Result<SweepManifest> {
+    let mut record = request.record(backends, sweep)?;
+    if single == HistoryRetention::Removed {
+        record.history = single;
+    }
+    Ok(record)
+}
+
+/// Carries out the runs that the folder lacks, and prints the figures.
+fn complete(
+    request: &RunOptions,
+    sweep: &Sweep,
+    (folder, mut record): (SweepFolder, SweepManifest),
+    length: Verbosity,
+) -> anyhow::Result<Milestone> {
+    let plans = sweep.cells.iter().map(|cell| &cell.plan);
+    say_unhonoured(plans.clone());
+    if let Some(warning) = unrecorded(&record.sweep, plans) {
+        eprintln!("{}", escaped(&warning));
+    }
+    let _running = folder.start().class(ErrorClass::File)?;
+    point_latest(&request.out, folder.path());
+    let progress = stopped_by_ctrlc()?;
+    let mut jobs = Parallelism::simulated(jobs(PLANNED_FOR, request.jobs));
+    if sweep.cells.iter().all(|cell| cell.backend != REAL.0) {
+        jobs.real = request.jobs.map_or(1, NonZeroUsize::get);
+    }
+    let own = |cell: &Cell, seed| request.replay_of(cell, seed);
+    let (samples, ended) =
+        carry_out_to_precision(sweep, (&folder, &mut record), jobs, &progress, &own);
+    match ended {
+        Ok(Milestone::Ended) => folder.finish().class(ErrorClass::File)?,
+        _ => eprintln!(
+            "tidemark: the sweep is unfinished; to go on, repeat the command with --resume"
+        ),
+    }
+    let said = say_sweep(&folder, &record, &samples, (request.say, length));
+    let cut = || {
+        format!(
+            "the sweep was cut short; {} has the runs that were complete",
+            folder.path().display()
+        )
+    };
+    super::ended(ended.with_context(cut), said)
+}

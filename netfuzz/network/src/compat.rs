@@ -1,0 +1,12 @@
+//! The released methods of [`Network`] that return released types.
+
+use crate::schedule::Network;
+use tidemark_proto::compat::released;
+use tidemark_proto::event::FaultSpan;
+
+impl Network {
+    /// Returns the period of each fault.
+    pub fn spans(&self) -> Vec<FaultSpan> {
+        self.fault_spans().into_iter().map(released).collect()
+    }
+}

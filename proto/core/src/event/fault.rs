@@ -1,0 +1,126 @@
+//! The period of a fault, and whom it struck.
+
+use crate::id::NodeId;
+use serde::{Deserialize, Serialize};
+use std::hash::{Hash, Hasher};
+use std::time::Duration;
+
+/// A period in which a fault was in force: a row of `faults.csv`. It is reported when the fault begins, and again if the
+/// fault ends at another time than expected. The last report counts.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FaultSpan {
+    /// The fault's name.
+    pub name: String,
+    /// The kind of rule, machine fault or membership change.
+    pub kind: String,
+    /// When it began.
+    pub from: Duration,
+    /// When it ended or will end; [`FaultSpan::OPEN`] if that is not known yet.
+    pub until: Duration,
+    /// What it affects, in words.
+    pub about: String,
+    /// The start and end of the whole series, if the fault repeats.
+    pub series: Option<(Duration, Duration)>,
+    /// What `about` says of nodes, for programs.
+    #[serde(default)]
+    pub targets: FaultTargets,
+}
+
+impl FaultSpan {
+    /// Stands for an end that is not known yet.
+    pub const OPEN: Duration = Duration::from_nanos(u64::MAX);
+    /// The part of `about` that marks a partition that closes connections. Stored histories have it, so it must not change.
+    #[doc(hidden)]
+    pub const CLOSES: &str = ", connections closed";
+    /// The kind of a fault that runs a command of the user's.
+    pub const COMMAND: &str = "command";
+
+    /// Returns `true` if a machine fault struck this node.
+    pub fn concerns(&self, node: NodeId) -> bool {
+        self.targets.nodes.contains(&node)
+    }
+
+    /// Returns `true` if both describe the same fault.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        (self.from, &self.kind, &self.name) == (other.from, &other.kind, &other.name)
+    }
+
+    /// Returns `true` for a membership change, which is not undone at its end.
+    #[must_use]
+    pub fn is_change_of_members(&self) -> bool {
+        CHANGES_OF_MEMBERS.contains(&self.kind.as_str())
+    }
+
+    /// Returns the start and end of the fault, or of the series that it is part of.
+    #[must_use]
+    pub fn extent(&self) -> (Duration, Duration) {
+        self.series.unwrap_or((self.from, self.until))
+    }
+}
+
+/// Leaves out the targets, which `about` repeats, so that the fingerprints of stored runs stay valid.
+impl Hash for FaultSpan {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.name, &self.kind, self.from, self.until).hash(state);
+        (&self.about, self.series).hash(state);
+    }
+}
+
+/// Whom a machine fault or a membership change is about. A rule of the network has no targets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultTargets {
+    /// Of a replacement, the old node comes first.
+    pub nodes: Vec<NodeId>,
+    /// Whether a membership change has ended without being complete.
+    pub has_failed: bool,
+}
+
+impl FaultTargets {
+    /// The targets of a machine fault.
+    pub fn of(nodes: &[NodeId]) -> Self {
+        Self {
+            nodes: nodes.to_vec(),
+            has_failed: false,
+        }
+    }
+
+    /// Reads them from `about`, for the results and the programs of releases that had only these words.
+    pub fn of_words(kind: &str, about: &str) -> Self {
+        let is_change = CHANGES_OF_MEMBERS.contains(&kind);
+        let is_of_machines = kind == FaultSpan::COMMAND
+            || super::MachineChange::ALL
+                .iter()
+                .any(|it| it.fault() == Some(kind));
+        let parts = about.split(", ").filter(|_| is_change || is_of_machines);
+        let nodes: Vec<_> = parts.clone().map_while(|it| it.parse().ok()).collect();
+        Self {
+            has_failed: is_change && nodes.len() < parts.count(),
+            nodes,
+        }
+    }
+}
+
+const CHANGES_OF_MEMBERS: [&str; 3] = ["join", "leave", "replace"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, old results have faults that hit nobody, or changes that seem complete.
+    #[test]
+    fn the_words_of_earlier_releases_give_the_targets() {
+        for (kind, about, nodes, has_failed) in [
+            ("clock", "n1, n3, 5s ahead", &[1, 3][..], false),
+            ("replace", "n2, n4", &[2, 4], false),
+            ("leave", "n2, refused: n1, n3", &[2], true),
+            ("partition", "n1, n2 | n3", &[], false),
+        ] {
+            let nodes = nodes.iter().copied().map(NodeId::node).collect();
+            assert_eq!(
+                FaultTargets::of_words(kind, about),
+                FaultTargets { nodes, has_failed }
+            );
+        }
+    }
+}
