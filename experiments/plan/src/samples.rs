@@ -84,6 +84,16 @@ pub fn columns(mut value: Value) -> Vec<(String, LatencyColumn)> {
     columns
 }
 
+/// The columns of a file, for a message that asks for one.
+#[must_use]
+pub fn listed(table: &LatencyTable) -> String {
+    match &table.names[..] {
+        [only] if only.is_empty() => "1 (its only column)".to_owned(),
+        names if names == ["column 1", "column 2"] => "column 1, column 2 (if it is one column with decimal commas, add a first row that names it)".to_owned(),
+        names => names.join(", "),
+    }
+}
+
 type Options = Map<String, Value>;
 
 /// Calls `read` with every table that names a file. What it returns takes the place of `samples`.
@@ -134,10 +144,11 @@ fn read_file(from: &Options) -> Result<(&str, LatencyColumn), String> {
     let table = LatencyTable::open(opened).map_err(located)?;
     let index = match from.get(COLUMN) {
         None => table.evident(),
+        Some(Value::Number(number)) => table.place(&number.to_string()),
         Some(column) => column.as_str().and_then(|name| table.place(name)),
     };
     let Some(index) = index else {
-        let names = table.names.join(", ");
+        let names = listed(&table);
         return Err(match from.get(COLUMN) {
             None => format!("{COLUMN} is missing; {file} has {names}"),
             Some(column) => format!("{COLUMN} is {column}, but {file} has {names}"),

@@ -1,7 +1,7 @@
 //! The latencies in one column of a file, and how they were understood.
 
 use super::TableError;
-use super::counts::CountColumn;
+use super::counts::{CountColumn, CountKind, samples_of_cdf};
 use super::format::RawColumn;
 use super::unit::{Unit, is_statistic, words};
 use serde_json::{Map, Value, json};
@@ -20,8 +20,8 @@ pub struct LatencyColumn {
     is_assumed: bool,
     /// The column that says how often each latency occurred, and its sum if it has whole numbers.
     counts: Option<(String, Option<u64>)>,
-    /// A column that may say so, but was ignored.
-    ignored: Option<String>,
+    /// Why the cells or their counts may have been misread.
+    doubts: Vec<String>,
 }
 
 enum LatencyValues {
@@ -60,17 +60,32 @@ impl LatencyColumn {
         if is_assumed && found.needs_unit {
             return Err(refuse(format!("{shown} has no unit; {}", name_it("s"))));
         }
-        let (mut counts, mut ignored) = (None, None);
+        let (mut counts, mut doubts) = (None, found.doubts);
         if let Some(column) = found.counts {
+            let name = &column.name;
             match column.apply(&times)? {
-                CountColumn::Used(samples, total) => {
-                    (times, counts) = (samples, Some((column.name, total)))
+                CountColumn::Used(samples, total, kind) => {
+                    doubts.extend((kind == CountKind::Unclear).then(|| format!(
+                        "the column {name} is read as plain counts, but looks cumulative; if it is, name it \"cumulative count\" or cdf"
+                    )));
+                    let steps = if kind == CountKind::Cumulative { "the steps of " } else { "" };
+                    (times, counts) = (samples, Some((format!("{steps}{name}"), total)));
                 }
-                CountColumn::Doubtful => ignored = Some(column.name),
+                CountColumn::Doubtful => doubts.push(format!(
+                    "the column {name} is ignored, so each row is one latency; a column of frequencies must be named count, and must not \
+                     number the rows; a rising one may be named \"cumulative count\" or cdf"
+                )),
                 CountColumn::Unrelated => {}
             }
         }
-        let values = match found.percents {
+        let mut percents = found.percents;
+        if found.is_whole_cdf
+            && let Some(samples) = percents.as_ref().and_then(|it| samples_of_cdf(&times, it))
+        {
+            (times, percents) = (samples, None);
+            counts = Some(("their cumulative shares".to_owned(), None));
+        }
+        let values = match percents {
             None => LatencyValues::Samples(times),
             Some(percents) => {
                 let law = percentiles(percents.into_iter().zip(times), found.count);
@@ -86,7 +101,7 @@ impl LatencyColumn {
             unit: unit.or(is_assumed.then_some(Unit::MILLISECONDS)),
             is_assumed,
             counts,
-            ignored,
+            doubts,
         })
     }
 
@@ -164,10 +179,10 @@ impl LatencyColumn {
                 )
             }
         });
-        let ignored = self.ignored.as_ref().map(|name| {
-            format!("the column {name} is ignored, so each row is one latency; a column of frequencies must be named count, and must not number the rows")
-        });
-        [unit, summary, ignored].into_iter().flatten().collect()
+        unit.into_iter()
+            .chain(summary)
+            .chain(self.doubts.clone())
+            .collect()
     }
 
     fn percentile(&self, percent: usize) -> f64 {

@@ -90,6 +90,35 @@ impl Cells {
         self.iter().map(read).collect()
     }
 
+    /// Warns if a cell like `1.200` may have a separator of thousands: no cell shows otherwise, and either the file's kind or a cell
+    /// like `950` suggests it. Fails if both do.
+    pub(super) fn doubt(&self) -> Result<Option<String>, TableError> {
+        let cells = || self.iter().map(|(_, text)| split(text));
+        let marked = || cells().filter(|(digits, _)| digits.contains(['.', ',']));
+        let Some((first, unit)) = marked().next() else {
+            return Ok(None);
+        };
+        let mark = if first.contains('.') { '.' } else { ',' };
+        let is_open = marked()
+            .all(|(digits, _)| is_grouped(digits, mark) && digits.matches(mark).count() == 1);
+        let is_whole =
+            |(digits, own): (&str, &str)| own == unit && matches!(digits.parse(), Ok(1..1_000_u32));
+        let remedy = "save the file without separators of thousands, or with more decimals";
+        match (
+            is_open && self.prefers_comma && mark == '.',
+            is_open && cells().any(is_whole),
+        ) {
+            (true, true) => Err(TableError::new(
+                self.lines[cells().position(|it| it.0 == first).unwrap_or(0)],
+                format!("no row shows whether {first} has a decimal point; {remedy}"),
+            )),
+            (false, false) => Ok(None),
+            _ => Ok(Some(format!(
+                "{first} is read as a number with three decimals; to be sure, {remedy}"
+            ))),
+        }
+    }
+
     fn decimal_mark(&self, name: &str) -> Result<char, TableError> {
         let mut unclear = None;
         for (line, text) in self.iter() {
@@ -136,6 +165,14 @@ pub(super) fn is_number(text: &str) -> bool {
         .into_iter()
         .any(|mark| number(digits, mark).is_some());
     is_one && (word.is_empty() || Unit::named(word).is_some())
+}
+
+/// Whether a text is several numbers with spaces between them, and not one like `12 400`.
+pub(super) fn are_several(text: &str) -> bool {
+    let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
+    text.contains(' ')
+        && text.split_whitespace().all(is_number)
+        && (fraction.contains(' ') || !is_grouped(split(whole).0, ' '))
 }
 
 /// A number, and the letters after it.

@@ -10,7 +10,7 @@ use std::io::Read;
 /// The columns of a file. Only the columns that are asked for must hold latencies.
 #[derive(Debug)]
 pub struct LatencyTable {
-    /// The names of the columns; a single empty one if the file has no names.
+    /// The names of the columns; `column 1` and so on if the file has none, or an empty one for its only column.
     pub names: Vec<String>,
     text: String,
     format: usize,
@@ -18,7 +18,7 @@ pub struct LatencyTable {
 }
 
 impl LatencyTable {
-    /// Reads a file in any of the formats. Several columns must have names.
+    /// Reads a file in any of the formats.
     pub fn read(file: impl Read) -> Result<Self, TableError> {
         let text = text::read(file)?;
         for (format, entry) in FORMATS.iter().enumerate() {
@@ -60,7 +60,8 @@ impl LatencyTable {
         LatencyColumn::of(&self.names[index], found, unit)
     }
 
-    /// The column of a name. Unless one has exactly this name, letter case and units do not count.
+    /// The column of a name. Unless one has exactly this name, letter case and units do not count. Columns without names
+    /// have numbers, from 1.
     #[doc(hidden)]
     #[must_use]
     pub fn place(&self, name: &str) -> Option<usize> {
@@ -71,7 +72,10 @@ impl LatencyTable {
             alike.next().filter(|_| alike.next().is_none())
         };
         let has_unit = Unit::of(name) != Ok(None);
+        let numbered = format!("column {name}");
         exact
+            .or_else(|| self.names.iter().position(|other| *other == numbered))
+            .or_else(|| (self.names == [""] && name == "1").then_some(0))
             .or_else(|| only(words))
             .or_else(|| only(subject).filter(|_| !has_unit && !subject(name).is_empty()))
     }

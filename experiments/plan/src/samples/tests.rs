@@ -66,7 +66,13 @@ fn columns_are_found_by_their_names() {
 fn what_is_wrong_or_ambiguous_is_refused_with_its_line() {
     for (text, said) in [
         ("", "1: the file is empty"),
-        ("1,2\n", "1: the 2 columns have no names"),
+        (
+            "host;rtt_us\na;950\nb;1.200\n",
+            "3: no row shows whether 1.200",
+        ),
+        ("1,2\n", "choose one of: column 1, column 2"),
+        ("0 1 2100\n0 2 2400\n", "choose one of: column 1"),
+        ("1 200\n2 1500\n", "choose one of: column 1"),
         ("w,a,w\n", "1: two columns are called \"w\""),
         ("w\n", "1: w is missing"),
         ("rtt\r\n1.2\r\nslow\r\n", "3: rtt is \"slow\""),
@@ -163,7 +169,10 @@ fn numbers_without_a_unit_are_doubted_until_it_is_named() {
 fn a_column_that_may_not_count_latencies_is_ignored_with_a_warning() {
     for (text, is_doubted) in [
         ("count,rtt_ms\n1,5\n2,3\n3,4\n", true),
-        ("rtt_ms,cumulative count\n3,90\n4,99\n5,100\n", true),
+        ("rtt_ms,cumulative count\n3,100\n4,10\n5,1\n", true),
+        ("host,rtt_ms,F(x)\na,3,0.9\na,4,0.99\na,5,1\n", true),
+        ("rtt_ms,ccdf\n3,0.1\n4,0.01\n5,0\n", true),
+        ("rtt_ms,status\n3,200\n4,200\n5,200\n", false),
         ("rtt_ms,requests\n5,90\n3,9\n4,1\n", true),
         ("rtt_ms,retry_count\n5,0\n3,2\n4,0\n", false),
         ("n,rtt_ms\n1,5\n2,3\n3,4\n", false),
@@ -179,7 +188,71 @@ fn a_column_that_may_not_count_latencies_is_ignored_with_a_warning() {
     }
 }
 
+/// If this fails, a table that can be read in two ways is read in one without a word, or a clear one causes a warning.
+#[test]
+fn ambiguous_numbers_are_doubted() {
+    for (text, doubt) in [
+        ("host;rtt_us\na;950\nb;1,200\n", "1,200 is read as"),
+        ("host;rtt_us\na;1.200\nb;12.000\n", "1.200 is read as"),
+        ("rtt_us\n950\n1.200\n", "1.200 is read as"),
+        ("rtt_ms,count\n1,90\n2,99\n9,100\n", "looks cumulative"),
+        ("host;rtt_ms\na;0.950\nb;1.200\n", ""),
+        ("rtt_ms\n1.950\n1.200\n", ""),
+        ("le_ms,count\n1,90\n2,9\n9,1\n", ""),
+    ] {
+        let table = LatencyTable::read(text.as_bytes()).unwrap();
+        let column = table.latencies(table.evident().unwrap(), None).unwrap();
+        let said = column.doubts().concat();
+        assert!(
+            said.contains(doubt) && said.is_empty() == doubt.is_empty(),
+            "{text}: {said}"
+        );
+    }
+}
+
 const FILES: &[(&str, Option<&str>, &str)] = &[
+    (
+        "latency_ms,cdf\n1,0.5\n2,0.99\n",
+        None,
+        "percentiles of latency_ms, p50 1 ms, p99 2 ms (read in milliseconds)",
+    ),
+    (
+        "rtt_ms,percent,Cumulative %\n1,50,50\n2,40,90\n100,10,100\n",
+        None,
+        "values of rtt_ms weighted by their cumulative shares, p50 1 ms, p99 100 ms (read in milliseconds)",
+    ),
+    (
+        "le_ms,count\n1,900\n2,990\n100,1000\n",
+        None,
+        "1,000 values of le_ms weighted by the steps of count, p50 1 ms, p99 2 ms (read in milliseconds)",
+    ),
+    (
+        "rtt_ms,cum_count\n100,1000\n2,990\n1,900\n",
+        None,
+        "1,000 values of rtt_ms weighted by the steps of cum_count, p50 1 ms, p99 2 ms (read in milliseconds)",
+    ),
+    (
+        "0 1 21 0\n0 2 24 0\n",
+        Some("3"),
+        "2 values of column 3, p50 21 ms, p99 24 ms (taken to be in milliseconds)",
+    ),
+    (
+        "10:00:01,GET,21\n10:00:02,GET,24\n",
+        Some("3"),
+        "2 values of column 3, p50 21 ms, p99 24 ms (taken to be in milliseconds)",
+    ),
+    (
+        "1 200 us\n950 us\n",
+        Some("1"),
+        "2 values, p50 0.95 ms, p99 1.2 ms (units as in each row)",
+    ),
+    (
+        "====== SET ======\n\nLatency by percentile distribution:\n50.000% <= 0.200 milliseconds (cumulative count 500)\n\
+         99.000% <= 1.200 milliseconds (cumulative count 990)\n\nCumulative distribution of latencies:\n\
+         9.000% <= 0.103 milliseconds (cumulative count 90)\n",
+        None,
+        "percentiles, p50 0.2 ms, p99 1.2 ms (units as in each row)",
+    ),
     (
         "latency_ms,count\n1,9000\n2,900\n10,90\n100,10\n",
         None,

@@ -4,7 +4,7 @@ use super::{InputLatencies, PARTS, parts_explained};
 use anyhow::{Context as _, anyhow, bail};
 use std::fs::File;
 use std::path::Path;
-use tidemark_plan::samples::{LatencyColumn, LatencyTable, Unit, subject};
+use tidemark_plan::samples::{LatencyColumn, LatencyTable, Unit, listed, subject};
 use tidemark_predict::Latencies;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::escaped;
@@ -60,7 +60,7 @@ fn chosen(
     table: &LatencyTable,
     name: &str,
 ) -> anyhow::Result<Vec<(usize, &'static str)>> {
-    let names = || table.names.join(", ");
+    let names = || listed(table);
     let part_of = |is_it: &dyn Fn(&str) -> bool| {
         PARTS
             .into_iter()

@@ -1,6 +1,6 @@
 //! Tables with any separator, as spreadsheets and Grafana save them: measurements, or percentiles by row or by column.
 
-use super::super::counts::Counts;
+use super::super::counts::{Counts, is_cdf};
 use super::super::numbers::is_number;
 use super::super::unit::{Unit, is_timed, words};
 use super::sheet::{LOOKED_AT, Sheet};
@@ -119,6 +119,7 @@ fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
             found.count = counts.and_then(|counts| whole(&row[counts]));
         }
     })?;
+    found.doubts.extend(found.cells.doubt()?);
     found.percents = percents.map(|_| percents_of(&labels)).transpose()?;
     let is_whole = found
         .percents
@@ -126,6 +127,7 @@ fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
         .flatten()
         .any(|percent| *percent == 100.0);
     found.count = found.count.filter(|_| is_whole);
+    found.is_whole_cdf = is_whole && percents.is_some_and(|it| is_cdf(&sheet.names[it]));
     Ok(found)
 }
 
@@ -163,7 +165,15 @@ impl Sheet<'_> {
             let first = words(name).into_iter().next().unwrap_or_default();
             PERCENTS.contains(&first.as_str()) || name == "%"
         };
-        self.names.iter().position(is_one)
+        // Counts say the same more exactly.
+        let cdf = || {
+            self.names
+                .iter()
+                .position(|name| is_cdf(name))
+                .filter(|_| self.place("count").is_none())
+        };
+        let named = self.names.iter().position(is_one);
+        cdf().or(named)
     }
 
     /// The column with the time of a whole request, if hey or oha wrote the table. Their times are in seconds.

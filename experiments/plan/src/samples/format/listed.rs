@@ -1,4 +1,4 @@
-//! Percentiles, one per line, alone or within the report of a tool such as wrk, hey or ab: `99%  12.4ms`, `p50: 1.2`.
+//! Percentiles, one per line, alone or within the report of a tool such as wrk, hey, ab or redis-benchmark: `99%  12.4ms`, `p50: 1.2`.
 
 use super::super::numbers::is_number;
 use super::super::text::lines;
@@ -8,22 +8,25 @@ use super::{ColumnLayout, FileFormat, RawColumn, TableError, percent};
 pub(super) const FORMAT: FileFormat = FileFormat { layout, column };
 
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
-    let mut lines = lines(text).peekable();
+    let is_redis = lines(text).any(|(_, line)| line.contains("% <= ") && point(line).is_some());
     // A table with a head is read by its columns.
-    let is_table = lines.peek().is_some_and(|(_, first)| {
+    let is_table = lines(text).next().is_some_and(|(_, first)| {
         point(first).is_none()
             && !first.contains(" @ ")
             && !first.starts_with("This is ApacheBench")
             && !first.ends_with(':')
     });
-    let mut points = lines
-        .take_while(|_| !is_table)
-        .filter_map(|(line, text)| Some((line, point(text)?.0)));
+    if is_table && !is_redis {
+        return Ok(None);
+    }
+    let mut points = points(text).map(|(line, (percent, _))| (line, percent));
     let Some((_, mut last)) = points.next() else {
         return Ok(None);
     };
     for (line, percent) in points {
-        if percent <= std::mem::replace(&mut last, percent) {
+        let before = std::mem::replace(&mut last, percent);
+        // redis-benchmark rounds its percents, so they may repeat.
+        if percent < before || percent <= before && !is_redis {
             return Err(TableError::new(
                 line,
                 "a second list of percentiles begins; keep one",
@@ -38,20 +41,32 @@ fn column(text: &str, _: &str) -> Result<RawColumn, TableError> {
     found.unit = text
         .contains("within a certain time (ms)")
         .then_some(Unit::MILLISECONDS);
-    for (line, text) in lines(text) {
-        if let Some((percent, time)) = point(text) {
-            found.push_percentile(line, percent, time);
-        }
+    for (line, (percent, time)) in points(text) {
+        found.push_percentile(line, percent, time);
     }
     Ok(found)
 }
 
+/// redis-benchmark lists each test twice. Its second list is coarser, and is left out.
+fn points(text: &str) -> impl Iterator<Item = (u64, (f64, &str))> {
+    let (mut has_points, mut is_repeated) = (false, false);
+    lines(text).filter_map(move |(line, text)| {
+        let point = point(text);
+        has_points |= point.is_some();
+        if point.is_none() {
+            is_repeated = has_points && text == "Cumulative distribution of latencies:";
+        }
+        Some((line, point.filter(|_| !is_repeated)?))
+    })
+}
+
 fn point(line: &str) -> Option<(f64, &str)> {
-    let is_between = |letter: char| letter.is_whitespace() || ":=;,".contains(letter);
+    let is_between = |letter: char| letter.is_whitespace() || ":=;,<≤".contains(letter);
     let (label, time) = line.split_once(is_between)?;
     let time = time.trim_start_matches(is_between);
     let time = time.strip_prefix("in ").unwrap_or(time);
     let time = time.trim_end_matches("(longest request)");
+    let time = time.split("(cumulative count").next()?;
     // Words like `Min:` begin other lines of a report as well.
     let percent =
         percent(label).filter(|_| label.contains(|letter: char| letter.is_ascii_digit()))?;

@@ -32,6 +32,8 @@ pub(super) struct RawColumn {
     pub(super) cells: Cells,
     /// If the cells are percentiles: the percent of each, from 0 to 100.
     pub(super) percents: Option<Vec<f64>>,
+    /// Whether the percents cover all latencies, so that no tail needs to be estimated.
+    pub(super) is_whole_cdf: bool,
     /// How many values the percentiles are of.
     pub(super) count: Option<u64>,
     /// The unit, if the format says it rather than the column's name.
@@ -40,6 +42,8 @@ pub(super) struct RawColumn {
     pub(super) needs_unit: bool,
     /// The column that may say how often each cell occurred.
     pub(super) counts: Option<Counts>,
+    /// Why the cells may have been misread.
+    pub(super) doubts: Vec<String>,
 }
 
 impl ColumnLayout {
@@ -57,10 +61,12 @@ impl RawColumn {
         Self {
             cells: Cells::new(),
             percents: None,
+            is_whole_cdf: false,
             count: None,
             unit: None,
             needs_unit: false,
             counts: None,
+            doubts: Vec::new(),
         }
     }
 

@@ -4,7 +4,7 @@
 //! be empty, so that columns can differ in length.
 
 use super::super::TableError;
-use super::super::numbers::is_number;
+use super::super::numbers::{are_several, is_number};
 use super::super::text::lines;
 use super::super::unit::{Unit, words};
 use csv::StringRecord;
@@ -48,7 +48,17 @@ impl<'a> Sheet<'a> {
         let separator = given.unwrap_or_else(|| separator(whole(line), rows));
         let (mut names, mut before) = (fields(whole(line), separator), line);
         let is_datum = |name: &String| is_number(name) || is_spoilt(name);
-        if names.iter().all(|name| name.is_empty() || is_datum(name)) {
+        // The rows of a log may also have a time of day, or the same word.
+        let below = lines.clone().nth(1).map(|(_, row)| fields(row, separator));
+        let is_logged = |name: &String| {
+            name.starts_with(|it: char| it.is_ascii_digit()) && name.contains(':')
+                || below.as_ref().is_some_and(|row| row.contains(name))
+        };
+        let has_datum = names.iter().any(is_datum);
+        if names
+            .iter()
+            .all(|name| name.is_empty() || is_datum(name) || has_datum && is_logged(name))
+        {
             before -= 1;
             // NumPy and gnuplot write the names as a comment.
             let commented = comment.map(|comment| fields(comment, separator));
@@ -56,12 +66,9 @@ impl<'a> Sheet<'a> {
             names = match commented.filter(|commented| commented.len() == count) {
                 Some(commented) => commented,
                 None if names[1..].iter().all(String::is_empty) => vec![String::new(); count],
-                None => {
-                    let reason = format!(
-                        "the {count} columns have no names; add a first row that names them, or the one column if it has decimal commas"
-                    );
-                    return Err(TableError::new(line, reason));
-                }
+                None => (1..=count)
+                    .map(|number| format!("column {number}"))
+                    .collect(),
             };
         } else if let Some((next, _)) = lines.nth(1) {
             let mut units = fields(whole(next), separator);
@@ -227,6 +234,12 @@ fn separator<'a>(first: &str, lines: impl Iterator<Item = &'a str>) -> u8 {
             NONE
         }
         Some(separator) => separator,
+        None if is_number(first) => {
+            match first.contains(' ') && (are_several(first) || lines.any(are_several)) {
+                true => b' ',
+                false => NONE,
+            }
+        }
         None => {
             let count = fields(first, b' ').len();
             let is_row = |line: &str| {
@@ -236,7 +249,6 @@ fn separator<'a>(first: &str, lines: impl Iterator<Item = &'a str>) -> u8 {
                         .all(|word| Unit::named(word).is_none())
             };
             let is_spaced = count > 1
-                && !is_number(first)
                 && lines
                     .skip(1)
                     .all(|line| line.starts_with('#') || is_row(line));
