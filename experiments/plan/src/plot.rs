@@ -2,7 +2,7 @@
 
 use super::layers::Layers;
 use super::oracle;
-use super::short_forms::MetricName;
+use super::short_forms::{MetricName, similar_metrics};
 use crate::keys::{BACKEND, PLOT};
 use crate::sweep_schema::plots as schema;
 use std::collections::BTreeSet;
@@ -53,9 +53,13 @@ pub fn resolve(plot: &mut PlotOptions, axes: &[Axis]) -> Result<Vec<String>, Plo
     if let Some(x) = &mut plot.x
         && let Err(no_axis) = axis_named(axes, x)
     {
-        let figure = x.parse::<MetricName>().map_err(|no_figure| {
-            let meant = no_figure.split_once("did you mean ");
-            let example = meant.map_or("bytes_per_operation", |(_, it)| it.trim_end_matches('?'));
+        let figure = x.parse::<MetricName>().map_err(|_| {
+            let meant = similar_metrics(x).join(" or ");
+            let example = if meant.is_empty() {
+                "bytes_per_operation"
+            } else {
+                &meant
+            };
             let reason = format!("is {x:?}, but {no_axis}, or a figure such as {example}");
             PlotError::new("x", reason)
         })?;

@@ -62,15 +62,7 @@ impl FromStr for MetricName {
         if figure::FigureDefinition::named(&name).is_some() {
             return Ok(Self(name));
         }
-        let names = figure::FigureDefinition::known().map(|metric| metric.name);
-        let labels = figure::FigureDefinition::known().map(|metric| metric.about());
-        let mut meant: Vec<_> = labels
-            .filter(|label| text.contains(' ') && has_words(label, text))
-            .take(MOST_MEANT)
-            .collect();
-        if meant.is_empty() {
-            meant.extend(error::meant(&name, names.rev()).map(str::to_owned));
-        }
+        let meant = similar_metrics(text);
         Err(if meant.is_empty() {
             format!("there is no metric {text:?}; {}", choices())
         } else {
@@ -80,6 +72,21 @@ impl FromStr for MetricName {
             )
         })
     }
+}
+
+/// The metrics that a user may mean by a text that names none.
+pub(super) fn similar_metrics(text: &str) -> Vec<String> {
+    let text = text.split(DURING).next().unwrap_or(text).trim();
+    let names = figure::FigureDefinition::known().map(|metric| metric.name);
+    let labels = figure::FigureDefinition::known().map(|metric| metric.about());
+    let mut meant: Vec<_> = labels
+        .filter(|label| text.contains(' ') && has_words(label, text))
+        .take(MOST_MEANT)
+        .collect();
+    if meant.is_empty() {
+        meant.extend(error::meant(&joined(text), names.rev()).map(str::to_owned));
+    }
+    meant
 }
 
 /// The metrics that people ask for most, and where the others are listed.

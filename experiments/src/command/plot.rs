@@ -3,7 +3,7 @@
 use anyhow::{Context as _, anyhow};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tidemark_report::plot::Plot;
+use tidemark_report::plot::{Plot, missing_letters};
 use tidemark_results::record::{RunFolder, SweepFolder};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::print;
@@ -156,7 +156,7 @@ fn chosen(plots: Vec<Plot>, names: &[String]) -> anyhow::Result<Plot> {
 pub(super) fn write(plot: &Plot, path: &Path) -> anyhow::Result<()> {
     let bytes = match path.extension().and_then(|end| end.to_str()) {
         Some("pdf") => plot.pdf(),
-        Some("svg") => plot.svg().into_bytes(),
+        Some("svg") => return save(path, plot.svg().as_bytes()),
         Some("png") => plot.png(),
         _ => {
             let path = path.display();
@@ -165,6 +165,9 @@ pub(super) fn write(plot: &Plot, path: &Path) -> anyhow::Result<()> {
             return Err(error).class(ErrorClass::Usage);
         }
     };
+    if let Some(warning) = missing_letters(std::slice::from_ref(plot)) {
+        eprintln!("tidemark: {warning}");
+    }
     save(path, &bytes)
 }
 

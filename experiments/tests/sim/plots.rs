@@ -149,3 +149,25 @@ fn a_wrong_plot_is_refused_before_anything_runs() {
         "{said}"
     );
 }
+
+/// If this fails, letters become boxes without a warning, or a plot that has all its letters causes one.
+#[test]
+fn letters_that_the_font_lacks_are_named() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("p.toml"), format!("{PLAN}title = '東'")).unwrap();
+    for (line, letters) in [
+        ("run p.toml --jobs 1", Some("東")),
+        (
+            "plot results/latest --y stale --y-label 한 --out a.pdf",
+            Some("한"),
+        ),
+        ("plot results/latest --out a.svg", None),
+        ("plot results/latest --title Größe-Ωж --out a.png", None),
+    ] {
+        let (code, said) = tidemark(folder.path(), line);
+        let named = said
+            .split_once("lacks the letters")
+            .and_then(|it| it.1.split('"').nth(1));
+        assert_eq!((code, named), (0, letters), "{line}: {said}");
+    }
+}

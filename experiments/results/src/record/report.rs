@@ -3,12 +3,16 @@
 use super::analysis::Analysis;
 use super::{RunFolder, fresh_folder, point_latest};
 use anyhow::Context as _;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::sync::Mutex;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
 use tidemark_report::pages::{page, page_of_lag};
-use tidemark_report::plot::{CLOCK_DISTANCE_FILE, Plot, render, render_clock_distance};
+use tidemark_report::plot::{
+    CLOCK_DISTANCE_FILE, Plot, missing_letters, render, render_clock_distance,
+};
 use tidemark_report::replicas::MeasuredServers;
 use tidemark_support::name::shortened;
 use tidemark_verdict::Verdict;
@@ -74,6 +78,16 @@ impl RunFolder {
     pub(super) fn write_plots(&self, drawn: &[Plot]) -> anyhow::Result<()> {
         let plots = self.path().join("plots");
         fs::create_dir_all(&plots).with_context(|| plots.display().to_string())?;
+        if let Some(warning) = missing_letters(drawn) {
+            // The runs of a sweep would all say the same.
+            static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+            if WARNED
+                .lock()
+                .is_ok_and(|mut all| all.insert(warning.clone()))
+            {
+                eprintln!("tidemark: {warning}");
+            }
+        }
         for plot in drawn {
             self.write(&format!("plots/{}.svg", plot.name), plot.svg())?;
             self.write(&format!("plots/{}.png", plot.name), plot.png())?;

@@ -1,8 +1,34 @@
 //! The font of all plots, with the widths of its letters.
 
-use super::sheet::Font;
+use super::Plot;
+use super::sheet::{Font, Shape};
 use ab_glyph::{Font as _, FontRef, ScaleFont as _};
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
+
+/// A warning that names the letters of these plots that PDF and PNG cannot show. `None` if the font has them all.
+#[must_use]
+pub fn missing_letters(plots: &[Plot]) -> Option<String> {
+    let sheets = plots
+        .iter()
+        .flat_map(|plot| plot.paper.iter().chain([&plot.sheet]));
+    let mut missing = BTreeSet::new();
+    for sheet in sheets {
+        for mark in sheet.marks() {
+            if let Shape::Text { text, look, .. } | Shape::Upright { text, look, .. } = mark {
+                missing.extend(
+                    text.chars()
+                        .filter(|it| !it.is_control() && face(*look).glyph_id(*it).0 == 0),
+                );
+            }
+        }
+    }
+    let letters: String = missing.into_iter().collect();
+    (!letters.is_empty()).then(|| format!(
+        "the font of plots lacks the letters {letters:?}, so PDF and PNG show boxes instead; use SVG, which a browser draws with its own \
+         fonts and can print as PDF"
+    ))
+}
 
 pub(super) fn face(look: Font) -> &'static FontRef<'static> {
     if look.is_bold { &BOLD } else { &REGULAR }

@@ -20,6 +20,7 @@ mod siblings;
 mod staleness;
 mod sweep;
 
+pub use font::missing_letters;
 pub use requests::Requests;
 pub use sweep::{default_options, render_chosen, render_report};
 

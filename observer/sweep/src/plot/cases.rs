@@ -36,8 +36,10 @@ impl NumericAxis {
         let is_bare_zero = |it: &&&LabelNumber| it.value == 0.0 && it.unit == Unit::Count;
         let mut units = numbers.iter().filter(|it| !is_bare_zero(it));
         let unit = units.next().map_or(Unit::Count, |it| it.unit);
-        let said = numbers.iter().map(|it| it.words.as_str());
-        let said: Vec<_> = said.filter(|words| !words.is_empty()).collect();
+        let said = numbers
+            .iter()
+            .filter(|it| it.value != 0.0 || !it.words.is_empty());
+        let said: Vec<_> = said.map(|it| it.words.as_str()).collect();
         let words = said.iter().copied().max_by_key(|words| words.len());
         let words = words.unwrap_or_default();
         let values: Vec<_> = numbers.iter().map(|it| it.value).collect();
@@ -191,30 +193,41 @@ struct LabelNumber {
     words: String,
 }
 
-/// The numbers in a label. Digits that end a name, as in `n1` or `us-east-1`, are none.
+/// The numbers in a label. Digits that end a name, as in `n1` or `us-east-1`, are none. Neither is a part of `1/4`, `2^8` or `1,5`.
 fn numbers(label: &str) -> Vec<LabelNumber> {
     let (mut numbers, mut end) = (Vec::new(), 0);
-    while let Some(start) = label[end..].find(|it: char| it.is_ascii_digit()) {
-        let start = end + start;
-        end = start + digits(&label[start..]);
-        let (before, sign) = match label[..start].strip_suffix(['-', '−']) {
+    while let Some(start) = label[end..].find(is_digit) {
+        let before = &label[..end + start];
+        let before = before.strip_suffix('.').unwrap_or(before);
+        let (value, after) = leading_number(&label[before.len()..]);
+        end = label.len() - after.len();
+        let (before, sign) = match before.strip_suffix(['-', '−']) {
             Some(before) => (before, -1.0),
-            None => (label[..start].trim_end_matches('+'), 1.0),
+            None => (before.trim_end_matches('+'), 1.0),
         };
-        let is_name = before.ends_with(|it: char| it.is_alphanumeric() || it == '_');
-        let value = label[start..end].replace(',', "").parse::<f64>();
-        let Some(value) = value.ok().filter(|value| value.is_finite() && !is_name) else {
+        let is_part = before.ends_with(|it: char| it.is_alphanumeric() || it == '_')
+            || before
+                .trim_end_matches(['/', '^', ',', ':', '.'])
+                .ends_with(is_digit)
+            || after
+                .trim_start_matches(['^', ',', ':'])
+                .starts_with(is_digit);
+        let Some(value) = value.filter(|_| !is_part) else {
             continue;
         };
-        let after = label[end..].trim_start();
-        let measured = UNITS.into_iter().find_map(|(name, unit, factor)| {
-            let rest = after.strip_prefix(name)?;
-            (!rest.starts_with(char::is_alphanumeric)).then_some((rest, unit, factor))
-        });
-        let (after, unit, factor) = measured.unwrap_or((after, Unit::Count, 1.0));
+        let (mut after, unit, factor) = leading_unit(after).unwrap_or((after, Unit::Count, 1.0));
+        let mut value = value * factor;
+        // `1m 30s` is one time.
+        while unit == Unit::Milliseconds
+            && let (Some(more), rest) = leading_number(after.trim_start())
+            && let Some((rest, Unit::Milliseconds, factor)) = leading_unit(rest)
+        {
+            (value, after) = (value + more * factor, rest);
+        }
+        end = label.len() - after.len();
         let words = before.split_whitespace().chain(after.split_whitespace());
         numbers.push(LabelNumber {
-            value: (sign * value * factor * EXACT).round() / EXACT,
+            value: (sign * value * EXACT).round() / EXACT,
             unit,
             words: words.collect::<Vec<_>>().join(" "),
         });
@@ -222,18 +235,33 @@ fn numbers(label: &str) -> Vec<LabelNumber> {
     numbers
 }
 
-/// The length of the number at the start of a text, with its decimal point and the commas between its thousands.
-fn digits(text: &str) -> usize {
+/// The number at the start of a text, like `.05`, `1,000` or `1e-3`, and the rest of the text.
+fn leading_number(text: &str) -> (Option<f64>, &str) {
     let run = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
     let mut end = run(text);
-    loop {
-        let more = text.get(end + 1..).map_or(0, run);
-        match text.as_bytes().get(end) {
-            Some(b'.') if more > 0 => end += 1 + more,
-            Some(b',') if more == 3 => end += 1 + more,
-            _ => return end,
-        }
+    while let Some(more) = MARKS.iter().find_map(|mark| {
+        let digits = run(text[end..].strip_prefix(mark)?);
+        let is_group = digits == 3 && end > 0 && !text.starts_with('0');
+        (is_group || digits > 0 && !GROUPS.contains(mark)).then_some(mark.len() + digits)
+    }) {
+        end += more;
     }
+    let value = text[..end]
+        .replace(|it| GROUPS.contains(it), "")
+        .parse::<f64>();
+    (value.ok().filter(|it| it.is_finite()), &text[end..])
+}
+
+/// The rest of a text that starts with a unit, that unit, and its factor.
+fn leading_unit(text: &str) -> Option<(&str, Unit, f64)> {
+    UNITS.into_iter().find_map(|(name, unit, factor)| {
+        let rest = text.trim_start().strip_prefix(name)?;
+        (!rest.starts_with(char::is_alphabetic)).then_some((rest, unit, factor))
+    })
+}
+
+fn is_digit(letter: char) -> bool {
+    letter.is_ascii_digit()
 }
 
 fn singular(words: &str) -> impl Iterator<Item = &str> {
@@ -255,6 +283,9 @@ fn alike(one: &str, other: &str) -> bool {
     one.replace(' ', "") == other.replace(' ', "")
 }
 
+/// What may stand between the digits of a number, and which of these separate thousands.
+const MARKS: [&str; 10] = [".", "e", "e-", "e+", "E", "E-", "E+", ",", "_", " "];
+const GROUPS: &str = ",_ ";
 /// Each unit, with its factor to a share or to milliseconds.
 const UNITS: [(&str, Unit, f64); 9] = [
     ("%", Unit::Share, 0.01),
@@ -299,6 +330,10 @@ mod tests {
             ("failed", "0 of 5 failed|1 of 5 failed", "failed", "0|1"),
             ("skew", "-10 ms|+10 ms", "skew", "-10 ms|10 ms"),
             ("keys", "500|1,000", "keys", "500|1000"),
+            ("keys", "500|1_000|2 000", "keys", "500|1000|2000"),
+            ("loss", ".05|.1|.25", "loss", "5%|10%|25%"),
+            ("p", "-.5|1e-3|1e-2|1E2", "p", "-0.5|0.001|0.01|100"),
+            ("for", "30s|1m30s|1m 45s", "for", "30 s|90 s|105 s"),
         ] {
             let axes = [axis(name, cases)];
             let numbers = NumericAxis::of(&axes[0]).expect(cases);
@@ -322,6 +357,13 @@ mod tests {
             "1s|1000ms",
             "5%|5ms",
             "512KiB|1MiB",
+            "500|1k|2k",
+            "1/2|1/4",
+            "0,05|0,1|0,25",
+            "0,050|0,100",
+            "1,5|2,5",
+            "10^-2|10^-3",
+            "1.2.3|1.2.4",
         ] {
             assert_eq!(NumericAxis::of(&axis("case", cases)), None, "{cases}");
         }
