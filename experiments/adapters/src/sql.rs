@@ -1,9 +1,11 @@
 //! What the adapters of SQL databases share: rows as text, and the names that people type.
 
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::str::FromStr;
 use tidemark_replica::request::{Refusal, StatusCode};
+use tidemark_store::MonitoredServer;
 use tidemark_store::WritePermissions;
 
 /// The values of a row by the names of their columns, without those that are null.
@@ -88,6 +90,35 @@ pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T, Refusal> {
 }
 
 const QUOTES: [char; 2] = ['"', '`'];
+
+/// Repeats a query until each of the `servers` behind an address has answered. Its one row has their `identity`, and what they have
+/// `found`, with commas between. Returns each find with its server, or `None` if a server behind a balancer does not answer.
+pub(crate) async fn find_at_each<F: Future<Output = Result<Vec<Row>, Refusal>>>(
+    (client, servers): (&dyn MonitoredServer, usize),
+    query: impl Fn() -> F,
+) -> Option<Vec<String>> {
+    let mut answers = BTreeMap::new();
+    for tried in 0..2 * TRIES_PER_SERVER * servers {
+        // The open connections take turns. If none leads to a server, a new one may.
+        if tried >= TRIES_PER_SERVER * servers {
+            client.narrow(0);
+        }
+        for row in query().await.unwrap_or_default() {
+            let [server, found] = ["identity", "found"].map(|it| row.text(it).unwrap_or_default());
+            let finds: Vec<_> = found
+                .split_terminator(',')
+                .map(|it| format!("{server} {it}"))
+                .collect();
+            answers.insert(server, finds);
+        }
+        if servers == 1 || answers.len() >= servers {
+            return Some(answers.into_values().flatten().collect());
+        }
+    }
+    None
+}
+
+const TRIES_PER_SERVER: usize = 5;
 
 #[cfg(test)]
 mod tests {

@@ -5,7 +5,7 @@ use super::limiter::{ASKED_WITHIN, CallKind, ConcurrencyLimiter, ServerUsage};
 use super::measurement_name::{BEAT, MeasurementName, beat, read_beat};
 use super::monitoring::{
     ClusterSurvey, ConnectionChoice, HeartbeatRead, MeasurementRole, MonitoredCluster,
-    MonitoredServer, WritableCluster, WritePermissions,
+    MonitoredServer, UNCHECKED_SERVER, WritableCluster, WritePermissions,
 };
 use super::register::late;
 use super::scheme::THROUGH_PROGRAM;
@@ -128,7 +128,9 @@ impl AttachedState {
     /// Whether dropping the table of a measurement could break something at any server. If so, a note says that the table stays.
     async fn must_stay(&self, mark: MeasurementName) -> bool {
         for (number, (server, _)) in self.all.iter().enumerate() {
-            if let Ok(Some(harm)) = timeout(DROP_JUDGED_WITHIN, server.harm_of_drop(mark)).await {
+            let behind = self.survey.servers[number].behind.len();
+            let harm = timeout(DROP_JUDGED_WITHIN, server.harm_of_drop(mark, behind)).await;
+            if let Some(harm) = harm.unwrap_or((behind > 1).then_some(UNCHECKED_SERVER)) {
                 let (table, place) = (mark.table(), self.survey.name(number));
                 self.note(format!("The table {table} stays, because dropping it could break {harm} at {place}. A later measurement will drop it."));
                 return true;
@@ -313,10 +315,10 @@ impl MonitoredCluster for AttachedServers {
         &self.0.survey
     }
 
-    fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>> {
+    fn beat(&self, number: u64) -> BoxFuture<Result<u64, Refusal>> {
         let key = self.0.own(BEAT.as_bytes());
         self.pass((0, CallKind::Beat, BEATEN_WITHIN), |shared| async move {
-            shared.all[0].0.write(&key, beat(number)).await
+            shared.all[0].0.write(&key, beat(number)).await.map(|()| 1)
         })
     }
 

@@ -41,8 +41,8 @@ pub use login::{LoginError, PasswordSource};
 pub use measurement_name::{BEAT, LeftoverData, MeasurementName};
 pub use monitoring::{
     ClusterSurvey, ConnectionChoice, HeartbeatRead, IdentifiedValue, MeasurementRole,
-    MonitoredCluster, MonitoredServer, SurveyWarning, SurveyedServer, WritableCluster,
-    WritePermissions,
+    MonitoredCluster, MonitoredServer, SurveyWarning, SurveyedServer, UNCHECKED_SERVER,
+    WritableCluster, WritePermissions,
 };
 pub use pool::ConnectionPool;
 pub use position::{PositionReading, ReplicationPosition};

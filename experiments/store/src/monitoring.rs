@@ -16,8 +16,9 @@ use tidemark_replica::request::{Refusal, StatusCode};
 /// A primary and its replicas, which have been checked. Servers are numbered as in the survey.
 pub trait MonitoredCluster: Send + Sync {
     fn survey(&self) -> &ClusterSurvey;
-    /// Writes the heartbeat with this number to the primary, or gives the number to the application's next write.
-    fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>>;
+    /// Writes the heartbeat with this number to the primary, or gives the number to the application's next writes. Returns how
+    /// many writes have that number.
+    fn beat(&self, number: u64) -> BoxFuture<Result<u64, Refusal>>;
     /// Finds the last of these that a server has.
     fn look(&self, server: usize, clock: Clock) -> BoxFuture<Result<HeartbeatRead, Refusal>>;
     /// Asks a server again. Nothing is written while the primary says that it is a replica.
@@ -215,8 +216,8 @@ pub trait MonitoredServer: RegisterServer {
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
         Ok(Vec::new())
     }
-    /// What dropping the table of a measurement could break at this server, such as “a backup”.
-    async fn harm_of_drop(&self, _: MeasurementName) -> Option<&'static str> {
+    /// What dropping the table of a measurement could break at any of the servers behind this address, such as “a backup”.
+    async fn harm_of_drop(&self, _: MeasurementName, _servers: usize) -> Option<&'static str> {
         None
     }
     /// Removes what a measurement wrote, without knowing its keys.
@@ -224,6 +225,9 @@ pub trait MonitoredServer: RegisterServer {
         Ok(())
     }
 }
+
+/// The [harm of a drop](MonitoredServer::harm_of_drop) if a server behind a balancer could not be checked.
+pub const UNCHECKED_SERVER: &str = "a backup on a server that did not answer";
 
 /// The [identity](ServerStatus::identity) of a server, and the value that it holds.
 pub type IdentifiedValue = (Arc<str>, Option<Bytes>);

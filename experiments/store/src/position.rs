@@ -15,14 +15,24 @@ pub struct PositionReading {
     pub identity: Arc<str>,
     /// Empty if it gets none of the primary's writes.
     pub position: ReplicationPosition,
-    /// Changes only with the application's writes, if the store's own upkeep moves the position too.
-    pub commits: Option<String>,
+    /// Counts the application's writes, but not the store's own upkeep. `None` if the store has no such count.
+    pub commits: Option<u64>,
+    /// Changes if the server may have gained or lost the role of the primary.
+    pub term: String,
 }
 
 impl ReplicationPosition {
     /// Everything in a stream up to this number.
     pub fn at(stream: &str, last: u64) -> Self {
         Self::from_iter([(stream.to_owned(), 0..last.saturating_add(1))])
+    }
+
+    /// How many numbers it has.
+    pub fn count(&self) -> u64 {
+        let ranges = self.0.values().flatten();
+        ranges.fold(0, |sum, it| {
+            sum.saturating_add(it.end.saturating_sub(it.start))
+        })
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -9,7 +9,7 @@ use super::monitoring::{
 use super::position::{PositionReading, ReplicationPosition};
 use super::server_status::ServerStatus;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tidemark_core::clock::Clock;
 use tidemark_replica::request::{Refusal, StatusCode};
@@ -21,27 +21,30 @@ struct PollerShared {
     all: Vec<(Box<dyn MonitoredServer>, Arc<ConcurrencyLimiter>)>,
     survey: ClusterSurvey,
     poll_every: Duration,
+    /// The primary's term at the first poll.
+    term: OnceLock<String>,
     state: Mutex<PollerState>,
 }
 
 #[derive(Default)]
 struct PollerState {
-    /// The writes that are followed, in the order in which the primary was seen to have them.
-    writes: Vec<ObservedWrite>,
+    /// The writes that are followed, by their numbers.
+    writes: BTreeMap<u64, ObservedWrite>,
+    /// The primary's answer that showed the last of them. `None` after a failed poll.
+    last: Option<PositionReading>,
     /// By the number of an address and the identity of a server there.
     cursors: BTreeMap<(usize, Arc<str>), ReplicaCursor>,
 }
 
 struct ObservedWrite {
-    number: u64,
     /// What the primary's position gained with it.
     gain: ReplicationPosition,
     seen: Clock,
 }
 
 struct ReplicaCursor {
-    /// How many of the writes the server has, without a gap.
-    applied: usize,
+    /// The last write up to which the server has all.
+    applied: Option<u64>,
     /// Its first position, and the time since.
     first: (ReplicationPosition, Clock),
 }
@@ -57,6 +60,7 @@ impl ReadOnlyCluster {
             all,
             survey,
             poll_every,
+            term: OnceLock::new(),
             state,
         }))
     }
@@ -69,10 +73,14 @@ impl PollerShared {
         let ask = async move {
             let primary = shared.survey.primary();
             let reading = shared.all[0].0.position(primary).await?;
-            match reading.identity == primary.identity {
-                true => Ok(reading),
-                false => Err(Refusal::new(StatusCode::FailedPrecondition, REPLACED)),
-            }
+            let why = if reading.identity != primary.identity {
+                REPLACED
+            } else if *shared.term.get_or_init(|| reading.term.clone()) != reading.term {
+                NEW_TERM
+            } else {
+                return Ok(reading);
+            };
+            Err(Refusal::new(StatusCode::FailedPrecondition, why))
         };
         Arc::clone(&self.all[0].1)
             .pass(CallKind::Beat, ASKED_WITHIN, ask)
@@ -85,6 +93,29 @@ impl PollerShared {
 }
 
 impl PollerState {
+    /// Follows what the primary has committed since its last write that is followed. Returns how many writes that is, if any.
+    fn on_poll(&mut self, number: u64, now: PositionReading) -> Option<u64> {
+        let before = self.last.get_or_insert_with(|| now.clone());
+        let gain = now.position.beyond(&before.position);
+        if gain.is_empty() || now.commits.is_some() && now.commits == before.commits {
+            return None;
+        }
+        let commits = now.commits.zip(before.commits);
+        *before = now;
+        while let Some(oldest) = self.writes.first_entry()
+            && oldest.get().seen.elapsed() > KEPT_FOR
+            && self
+                .cursors
+                .values()
+                .all(|it| it.applied >= Some(*oldest.key()))
+        {
+            oldest.remove();
+        }
+        let seen = Clock::start();
+        self.writes.insert(number, ObservedWrite { gain, seen });
+        Some(commits.map_or(1, |(now, before)| now.saturating_sub(before).max(1)))
+    }
+
     /// The number of the last write up to which a server has all.
     fn applied(
         &mut self,
@@ -93,19 +124,20 @@ impl PollerState {
     ) -> Result<Option<u64>, Refusal> {
         let cursor = self.cursors.entry((server, Arc::clone(&reading.identity)));
         let cursor = cursor.or_insert_with(|| ReplicaCursor {
-            applied: 0,
+            applied: None,
             first: (reading.position.clone(), Clock::start()),
         });
-        while let Some(write) = self.writes.get(cursor.applied)
-            && reading.position.contains(&write.gain)
-        {
+        let awaited = self
+            .writes
+            .range(cursor.applied.map_or(0, |last| last + 1)..);
+        for (number, write) in awaited.take_while(|(_, it)| reading.position.contains(&it.gain)) {
             let (first, read) = &cursor.first;
             if first.contains(&write.gain) && read.elapsed() > write.seen.elapsed() + MOST_AHEAD {
                 return Err(Refusal::new(StatusCode::FailedPrecondition, AHEAD));
             }
-            cursor.applied += 1;
+            cursor.applied = Some(*number);
         }
-        Ok(self.writes[..cursor.applied].last().map(|it| it.number))
+        Ok(cursor.applied)
     }
 }
 
@@ -114,22 +146,18 @@ impl MonitoredCluster for ReadOnlyCluster {
         &self.0.survey
     }
 
-    /// Begins with a fresh position, so that the write is never older than one pause and a round trip.
-    fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>> {
+    /// Goes on from the last call, so that no write is left out. Call it again at once, or the next writes are seen late.
+    fn beat(&self, number: u64) -> BoxFuture<Result<u64, Refusal>> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
-            let before = shared.poll().await?;
             loop {
                 sleep(shared.poll_every).await;
-                let now = shared.poll().await?;
-                let gain = now.position.beyond(&before.position);
-                if !gain.is_empty() && (now.commits.is_none() || now.commits != before.commits) {
-                    let seen = Clock::start();
-                    shared
-                        .state()
-                        .writes
-                        .push(ObservedWrite { number, gain, seen });
-                    return Ok(());
+                let now = shared
+                    .poll()
+                    .await
+                    .inspect_err(|_| shared.state().last = None)?;
+                if let Some(writes) = shared.state().on_poll(number, now) {
+                    return Ok(writes);
                 }
             }
         })
@@ -170,11 +198,40 @@ impl MonitoredCluster for ReadOnlyCluster {
 /// A replica can apply a write a moment before its primary shows it.
 const MOST_AHEAD: Duration = Duration::from_secs(1);
 const AHEAD: &str = "its position is ahead of the first server's, so it does not follow that one";
+/// A write that all known servers have is kept this long, for a server that answers for the first time.
+const KEPT_FOR: Duration = Duration::from_secs(60);
+const NEW_TERM: &str =
+    "its role has changed or an election was held, so another server may have been the primary";
 const REPLACED: &str = "the primary has restarted, or another server answers in its place";
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn reading(last: u64, commits: Option<u64>) -> PositionReading {
+        PositionReading {
+            position: ReplicationPosition::at("", last),
+            commits,
+            ..PositionReading::default()
+        }
+    }
+
+    /// If this fails, the later writes of a burst are left out or count as one, or a checkpoint counts as a write.
+    #[test]
+    fn every_commit_is_followed() {
+        let mut state = PollerState::default();
+        let polls = [
+            (100, 5, None),
+            (110, 6, Some(1)),
+            (210, 16, Some(10)),
+            (300, 16, None),
+            (310, 0, Some(1)),
+        ];
+        for (number, (last, commits, writes)) in (0..).zip(polls) {
+            assert_eq!(state.on_poll(number, reading(last, Some(commits))), writes);
+        }
+        assert_eq!(state.applied(1, &reading(209, None)).unwrap(), Some(1));
+    }
 
     /// If this fails, a replica that applies transactions out of order seems to have those that it has left out.
     #[test]
@@ -183,11 +240,9 @@ mod tests {
             ReplicationPosition::from_iter(numbers.iter().map(|it| (String::new(), *it..it + 1)))
         };
         let mut state = PollerState::default();
-        state.writes.extend((1..=3).map(|number| ObservedWrite {
-            number,
-            gain: of(&[number]),
-            seen: Clock::start(),
-        }));
+        for last in 0..=3 {
+            state.on_poll(last, reading(last, None));
+        }
         for (has, last) in [(&[][..], None), (&[1, 3], Some(1)), (&[1, 2, 3], Some(3))] {
             let reading = PositionReading {
                 position: of(has),

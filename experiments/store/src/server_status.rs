@@ -16,6 +16,8 @@ pub struct ServerStatus {
     pub role: Role,
     /// Whether it orders the writes of its peers.
     pub is_leader: bool,
+    /// Whether its writes get global transaction ids, in a store where they are optional.
+    pub has_gtids: bool,
     /// The database that is measured, if a replica must have the same one.
     pub database: Option<String>,
     /// Why it takes no writes.

@@ -80,7 +80,10 @@ async fn survey(
     if survey.is_read_only && all[0].0.is_symmetric() {
         match all.iter().position(|(_, it)| it.behind[0].is_leader) {
             Some(leader) => all[..=leader].rotate_right(1),
-            None => survey.notes.push(NO_LEADER.to_owned()),
+            None if setup.is_forced => survey.notes.push(NO_LEADER.to_owned()),
+            None => bail!(
+                "no listed server says that it is the leader, so lags would be too short; list the leader too, or add --force to count from the first server"
+            ),
         }
     }
     let mut servers = Vec::new();
@@ -220,7 +223,8 @@ fn listed_primary(all: &[&SurveyedServer]) -> Option<usize> {
     let candidates = all.iter().enumerate().filter(|(_, it)| {
         all[0].address.is_listed
             && it.address.is_listed
-            && matches!(it.behind[0].role, Role::Primary | Role::Subscriber)
+            && (matches!(it.behind[0].role, Role::Primary | Role::Subscriber)
+                || it.behind[0].role == Role::Peer && it.behind[0].read_only.is_none())
     });
     let best = candidates.min_by_key(|(_, it)| {
         let follows =
@@ -239,9 +243,12 @@ fn judge(survey: &ClusterSurvey) -> anyhow::Result<()> {
     let (first, primary) = (&survey.servers[0], survey.primary());
     let others: Vec<_> = survey.facts().skip(first.behind.len()).collect();
     let unfit = |facts: &ServerStatus| {
+        // A primary may be read-only for this user alone. Any other read-only server gets its writes from elsewhere.
+        let is_excused =
+            survey.is_read_only && matches!(facts.role, Role::Primary | Role::Subscriber);
         facts
             .unfit_to_lead(&others)
-            .or(facts.read_only.clone().filter(|_| !survey.is_read_only))
+            .or(facts.read_only.clone().filter(|_| !is_excused))
     };
     let several = (survey.is_read_only && first.behind.len() > 1)
         .then(|| "several servers answer there; name the primary itself".to_owned());

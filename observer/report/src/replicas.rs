@@ -73,7 +73,7 @@ pub struct Replica {
 /// The time from the acknowledgement of a write to the start of the first read that returned it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Lag {
-    /// How many writes were followed.
+    /// How many writes were followed. Writes that one poll has found count once here, and each in the percentiles.
     pub writes: u64,
     pub p50: LagTime,
     pub p99: LagTime,
@@ -301,7 +301,7 @@ impl MeasuredServers {
         let read_only = self.poll_ms.zip(followed).into_iter().flat_map(|(ms, writes)| {
             let (writes, ms) = (count(writes), time(ms));
             [
-                format!("It followed {writes} of the application's writes. A lag may be {ms} too short; the wait includes that."),
+                format!("It followed the application's writes through {writes} positions. A lag may be {ms} too short; the wait includes that."),
                 UNSEEN.to_owned(),
             ]
         });

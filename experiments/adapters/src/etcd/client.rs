@@ -36,8 +36,8 @@ pub(super) struct EtcdClient {
     token: tokio::sync::Mutex<Option<Option<AsciiMetadataValue>>>,
     /// The lease that all written keys have, so that they expire.
     pub(super) lease: OnceCell<i64>,
-    /// The bytes at which the member refuses all writes.
-    pub(super) quota: OnceCell<u64>,
+    /// The member's page of metrics at the first check; empty if it serves none.
+    pub(super) metrics: OnceCell<String>,
     /// Whether the user may not ask for the member's status.
     pub(super) is_status_hidden: AtomicBool,
 }
@@ -130,7 +130,7 @@ impl EtcdClient {
             is_local,
             token: tokio::sync::Mutex::default(),
             lease: OnceCell::new(),
-            quota: OnceCell::new(),
+            metrics: OnceCell::new(),
             is_status_hidden: AtomicBool::new(false),
         }
     }

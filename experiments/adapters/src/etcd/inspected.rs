@@ -4,6 +4,7 @@ use super::client::{EtcdClient, RANGE};
 use super::messages::{
     EmptyMessage, LeaseRevokeRequest, RangeRequest, RangeResponse, ResponseHeader, StatusResponse,
 };
+use crate::sql::refused;
 use async_trait::async_trait;
 use bytes::Bytes;
 use std::sync::atomic::Ordering;
@@ -39,7 +40,9 @@ impl MonitoredServer for EtcdClient {
             self.channels().push_front(channel.clone());
         }
         let (header, status) = self.status(channel).await?;
-        let limit = *self.quota.get_or_init(|| self.find_quota()).await;
+        let page = self.metrics.get_or_init(|| self.fetch_metrics()).await;
+        let quota = metric(page, "etcd_server_quota_backend_bytes");
+        let limit = quota.map_or(DEFAULT_QUOTA, |bytes| bytes as u64);
         let member = format!("{:x}", header.member);
         Ok(ServerStatus {
             identity: member.as_str().into(),
@@ -49,7 +52,9 @@ impl MonitoredServer for EtcdClient {
                 .map(|it| format!("etcd {}", it.version))
                 .unwrap_or_default(),
             role: Role::Peer,
-            is_leader: status.as_ref().is_some_and(|it| it.leader == header.member),
+            is_leader: status
+                .as_ref()
+                .map_or_else(|| leads(page, &member), |it| it.leader == header.member),
             space: status.as_ref().map(|it| StorageLimit {
                 name: "quota",
                 used: it.bytes.unsigned_abs(),
@@ -72,7 +77,8 @@ impl MonitoredServer for EtcdClient {
                 &header.cluster.to_string(),
                 header.revision.unsigned_abs(),
             ),
-            commits: None,
+            commits: Some(header.revision.unsigned_abs()),
+            term: header.term.to_string(),
         })
     }
 
@@ -168,17 +174,17 @@ impl EtcdClient {
                 ),
             }
         }
-        Ok((
-            self.find(channel, FIRST, true)
-                .await?
-                .header
-                .unwrap_or_default(),
-            None,
-        ))
+        match self.find(channel, FIRST, true).await {
+            Err(refusal) if refusal.message.contains("permission denied") => refused(format!(
+                "{}; this version tells its status only to root, so grant the right to read the prefix tidemark-",
+                refusal.message
+            )),
+            found => Ok((found?.header.unwrap_or_default(), None)),
+        }
     }
 
-    /// Before version 3.6, only the metrics on the port for clients have it. Otherwise it is taken to be the default.
-    async fn find_quota(&self) -> u64 {
+    /// The metrics on the port for clients need no login. Before version 3.6, only they have the quota.
+    async fn fetch_metrics(&self) -> String {
         let find = async {
             let (mut socket, mut page) = (self.address.dial().await.ok()?, Vec::new());
             socket
@@ -188,14 +194,10 @@ impl EtcdClient {
             socket.flush().await.ok()?;
             // The line may be there even if the connection ends badly.
             let _ = socket.take(LONGEST_PAGE).read_to_end(&mut page).await;
-            let page = String::from_utf8_lossy(&page);
-            let quota = page
-                .lines()
-                .find_map(|it| it.strip_prefix("etcd_server_quota_backend_bytes "));
-            quota?.parse::<f64>().ok().filter(|it| *it > 0.0)
+            Some(String::from_utf8_lossy(&page).into_owned())
         };
         let found = tokio::time::timeout(PAGE_WITHIN, find).await.ok().flatten();
-        found.map_or(DEFAULT_QUOTA, |bytes| bytes as u64)
+        found.unwrap_or_default()
     }
 
     async fn revoke(&self, id: i64) -> Result<(), Refusal> {
@@ -208,6 +210,22 @@ impl EtcdClient {
     }
 }
 
+/// The value of a series, if it is positive.
+fn metric(page: &str, series: &str) -> Option<f64> {
+    let value = page
+        .lines()
+        .find_map(|it| it.strip_prefix(series)?.strip_prefix(' '));
+    value?.parse().ok().filter(|it| *it > 0.0)
+}
+
+/// Behind a balancer, the page may be that of another member.
+fn leads(page: &str, member: &str) -> bool {
+    let id = format!("etcd_server_id{{server_id=\"{member}\"}}");
+    metric(page, &id)
+        .and(metric(page, "etcd_server_is_leader"))
+        .is_some()
+}
+
 /// The keys of all measurements lie between these two.
 const FIRST: &[u8] = b"tidemark-";
 const END: &[u8] = b"tidemark.";
@@ -215,3 +233,17 @@ const DEFAULT_QUOTA: u64 = 2 << 30;
 const LONGEST_PAGE: u64 = 4 << 20;
 const PAGE_WITHIN: Duration = Duration::from_secs(1);
 const MOST_LEFTOVERS: usize = 100;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a user who may not ask for the status finds no leader, or the wrong one.
+    #[test]
+    fn the_metrics_name_the_leader() {
+        let page =
+            |is| format!("etcd_server_id{{server_id=\"8e\"}} 1\netcd_server_is_leader {is}\n");
+        assert!(leads(&page(1), "8e"));
+        assert!(!leads(&page(0), "8e") && !leads(&page(1), "9f") && !leads("", "8e"));
+    }
+}

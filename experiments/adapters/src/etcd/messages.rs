@@ -53,6 +53,8 @@ pub(super) struct ResponseHeader {
     pub(super) member: u64,
     #[prost(int64, tag = "3")]
     pub(super) revision: i64,
+    #[prost(uint64, tag = "4")]
+    pub(super) term: u64,
 }
 
 /// The fields of etcd's `StatusResponse` that are used here.

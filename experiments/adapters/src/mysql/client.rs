@@ -6,7 +6,7 @@ use crate::sql::{Row, hex};
 use async_trait::async_trait;
 use bytes::Bytes;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use tidemark_replica::request::{Refusal, StatusCode};
 use tidemark_store::{
     Address, ConnectionChoice, ConnectionPool, Credentials, IdentifiedValue, LoginError,
@@ -25,6 +25,8 @@ pub(super) struct MySqlClient {
 /// replication judge a new table by that database, and its rows by their own.
 #[derive(Default)]
 pub(super) struct SharedTable {
+    /// In `MariaDB`, the primary's `gtid_binlog_state` at the last poll.
+    pub(super) logged: Mutex<String>,
     pub(super) name: String,
     /// The names of the key and the value, if the owner has made the table.
     pub(super) columns: OnceLock<[String; 2]>,

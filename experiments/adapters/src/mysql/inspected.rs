@@ -3,7 +3,7 @@
 use super::COLUMNS;
 use super::client::{IDENTITY, MySqlClient, NO_SUCH_TABLE, SharedTable, quoted, refusal};
 use super::wire::QueryError;
-use crate::sql::{Row, names, of_first_release, refused};
+use crate::sql::{Row, find_at_each, names, of_first_release, refused};
 use anyhow::ensure;
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -14,7 +14,7 @@ use tidemark_store as store;
 use tidemark_store::{
     Address, ConnectionChoice, IdentifiedValue, LeftoverData, MeasurementName, MeasurementRole,
     MonitoredCluster, MonitoredServer, PositionReading, ReportedLag, ServerStatus, SurveyWarning,
-    WritePermissions,
+    UNCHECKED_SERVER, WritePermissions,
 };
 
 pub(super) async fn inspect(
@@ -179,11 +179,17 @@ impl MonitoredServer for MySqlClient {
 
     /// A backup that has listed the table fails if it is gone, and at a replica its lock holds up the applier. Only a user with the right
     /// `PROCESS` sees the transactions of others.
-    async fn harm_of_drop(&self, _: MeasurementName) -> Option<&'static str> {
+    async fn harm_of_drop(&self, _: MeasurementName, servers: usize) -> Option<&'static str> {
         if self.table.is_owners {
             return None;
         }
-        let rows = self.rows(LONG_READERS).await.ok()?;
+        let select = format!("SELECT {IDENTITY} AS identity, ({LONG_READERS} LIMIT 1) AS found");
+        if let Ok(Err(QueryError::Refused { .. })) = self.execute(&select).await {
+            return None;
+        }
+        let Some(rows) = find_at_each((self, servers), || self.rows(&select)).await else {
+            return Some(UNCHECKED_SERVER);
+        };
         (!rows.is_empty()).then_some("a long transaction that only reads, perhaps a backup,")
     }
 

@@ -54,6 +54,7 @@ impl MySqlClient {
             ),
             read_only: (about.is("read_only", "ON") || about.is("innodb_read_only", "ON"))
                 .then(|| "it is read-only, as replicas are; list the primary first".to_owned()),
+            has_gtids: is_maria || about.is("gtid_mode", "ON"),
             ids: about.text("server_id").into_iter().collect(),
             free_connections: free.into_iter().chain(free_for_user).min(),
             database: self.address.login.database.clone(),
@@ -184,7 +185,7 @@ async fn has_only_own_writes(
 }
 
 const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'server_id', 'hostname', 'port', 'read_only', \
-    'innodb_read_only', 'max_connections', 'group_replication_group_name', 'aurora_version')";
+    'gtid_mode', 'innodb_read_only', 'max_connections', 'group_replication_group_name', 'aurora_version')";
 const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Slave_running', 'Slaves_running', 'wsrep_cluster_state_uuid')";
 const OWN_CONNECTIONS: &str = "SELECT COUNT(*) AS n FROM information_schema.PROCESSLIST WHERE USER = SUBSTRING_INDEX(USER(), '@', 1)";
 /// Error codes of MySQL and MariaDB.

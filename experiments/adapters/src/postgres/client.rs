@@ -5,7 +5,7 @@ use super::{SYSTEM, USER};
 use crate::sql::{Row, hex};
 use async_trait::async_trait;
 use bytes::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tidemark_replica::request::Refusal;
@@ -19,6 +19,8 @@ pub(super) struct PostgresClient {
     pub(super) address: Address,
     pub(super) table: Arc<SharedTable>,
     pub(super) idle: ConnectionPool<Connection>,
+    /// LSNs at which a record of the primary's log is known to end, each with the number of transactions that had finished by then.
+    pub(super) record_ends: Mutex<BTreeMap<u64, u64>>,
     /// Questions that the server has refused. Asking again would only fill its log.
     refused: Mutex<BTreeSet<&'static str>>,
 }
@@ -116,6 +118,7 @@ impl PostgresClient {
             address,
             table,
             idle: ConnectionPool::default(),
+            record_ends: Mutex::default(),
             refused: Mutex::default(),
         }
     }

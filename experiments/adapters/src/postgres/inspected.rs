@@ -3,7 +3,7 @@
 use super::client::{IDENTITY, PostgresClient, SharedTable, literal, quoted, text, unhex};
 use super::connection::refusal;
 use super::rights::WOULD_GET_THE_TABLE;
-use crate::sql::{Row, names, refused};
+use crate::sql::{Row, find_at_each, names, refused};
 use async_trait::async_trait;
 use bytes::Bytes;
 use std::sync::{Arc, PoisonError};
@@ -13,7 +13,7 @@ use tidemark_store as store;
 use tidemark_store::{
     Address, ConnectionChoice, IdentifiedValue, LeftoverData, MeasurementName, MeasurementRole,
     MonitoredCluster, MonitoredServer, PositionReading, ReplicationChannel, ReportedLag, Role,
-    ServerStatus, SurveyWarning, UpstreamServer, WritePermissions,
+    ServerStatus, SurveyWarning, UNCHECKED_SERVER, UpstreamServer, WritePermissions,
 };
 
 pub(super) async fn inspect(
@@ -228,40 +228,33 @@ impl MonitoredServer for PostgresClient {
 
     /// A standby stops replaying until it can lock a table that was dropped, and then ends the session that is in its way. It does the
     /// same to every older query once the primary removes the dead rows that the drop has left in the catalog.
-    async fn harm_of_drop(&self, mark: MeasurementName) -> Option<&'static str> {
+    async fn harm_of_drop(&self, mark: MeasurementName, servers: usize) -> Option<&'static str> {
         if self.table.is_owners {
             return None;
         }
         let others = async |condition: &str| {
-            let rows = self
-                .rows(&format!(
-                    "SELECT virtualtransaction FROM pg_locks JOIN pg_stat_activity USING (pid) \
+            let select = format!(
+                "SELECT {IDENTITY} AS identity, string_agg(virtualtransaction, ',') AS found FROM pg_locks JOIN pg_stat_activity USING (pid) \
                  WHERE application_name <> current_setting('application_name') AND {condition}"
-                ))
-                .await;
-            Vec::from_iter(
-                rows.iter()
-                    .flatten()
-                    .filter_map(|row| row.text("virtualtransaction")),
-            )
+            );
+            find_at_each((self, servers), || self.rows(&select)).await
         };
         let table = text(&self.table.beside(&mark.table()));
-        if !others(&format!(
-            "relation = to_regclass({table}) AND datname = current_database()"
-        ))
-        .await
-        .is_empty()
-        {
-            return Some("a session that has locked it, perhaps a backup,");
-        }
-        let before = others(CAN_BE_CANCELLED).await;
-        before.first()?;
-        tokio::time::sleep(LONG_QUERY).await;
-        let is_long = others(CAN_BE_CANCELLED)
-            .await
-            .iter()
-            .any(|it| before.contains(it));
-        is_long.then_some("a long query or a backup")
+        let has_lock = format!("relation = to_regclass({table}) AND datname = current_database()");
+        let harm = async {
+            if !others(&has_lock).await?.is_empty() {
+                return Some(Some("a session that has locked it, perhaps a backup,"));
+            }
+            let before = others(CAN_BE_CANCELLED).await?;
+            if before.is_empty() {
+                return Some(None);
+            }
+            tokio::time::sleep(LONG_QUERY).await;
+            let after = others(CAN_BE_CANCELLED).await?;
+            let is_long = after.iter().any(|it| before.contains(it));
+            Some(is_long.then_some("a long query or a backup"))
+        };
+        harm.await.unwrap_or(Some(UNCHECKED_SERVER))
     }
 
     async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {

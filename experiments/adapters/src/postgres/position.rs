@@ -3,48 +3,125 @@
 //! Reference: <https://www.postgresql.org/docs/current/functions-admin.html#FUNCTIONS-ADMIN-BACKUP>; `pg_stat_subscription`.
 
 use super::client::{IDENTITY, PostgresClient, text};
+use std::collections::BTreeMap;
+use std::sync::PoisonError;
 use tidemark_replica::request::Refusal;
 use tidemark_store::{PositionReading, ReplicationPosition, ServerStatus, SurveyWarning};
 
 impl PostgresClient {
-    /// A primary sends only what it has flushed. Its next transaction id tells commits from checkpoints and the like.
+    /// A primary sends only what it has flushed. The number of its finished transactions tells commits from checkpoints and the like.
     ///
-    /// A standby on another timeline, and a subscription to another server, have LSNs of another log. A subscriber applies each message
-    /// before it reads the next, and is told the primary's LSN also if none of its tables has changed.
+    /// A standby on another timeline, and a subscription to another server, have LSNs of another log.
     pub(super) async fn lsn(&self, primary: &ServerStatus) -> Result<PositionReading, Refusal> {
         let ids: Vec<_> = primary.ids.iter().map(|id| text(id)).collect();
         let ids = format!("ARRAY[{}]::text[]", ids.join(", "));
         let row = self.first(&format!(
-            "SELECT identity, txid_snapshot_xmax(txid_current_snapshot()) AS commits, CASE \
+            "SELECT identity, {FINISHED} AS commits, current_setting('wal_block_size') AS page, \
+             CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_insert_lsn() - '0/0' END AS inserted, CASE \
              WHEN pg_is_in_recovery() THEN (SELECT pg_last_wal_replay_lsn() - '0/0' \
                  WHERE NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE received_tli > 0 AND 'timeline ' || received_tli <> ALL ({ids}))) \
              WHEN identity = {} THEN pg_current_wal_flush_lsn() - '0/0' \
-             ELSE (SELECT min(coalesce((SELECT max(received_lsn - '0/0') FROM pg_stat_get_subscription(s.oid) WHERE relid IS NULL), 0)) \
+             ELSE (SELECT min(coalesce((SELECT max({APPLIED}) FROM pg_stat_get_subscription(s.oid) w WHERE relid IS NULL), 0)) \
                  FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid AND datname = current_database() WHERE 'slot ' || subslotname = ANY ({ids})) \
              END AS lsn FROM (SELECT {IDENTITY} AS identity) server",
             text(&primary.identity)
         )).await?;
+        let (lsn, commits) =
+            match ["lsn", "inserted", "page", "commits"].map(|column| row.number(column)) {
+                [Some(flushed), Some(inserted), Some(page), Some(commits)]
+                    if row.is("identity", &primary.identity) =>
+                {
+                    let mut ends = self
+                        .record_ends
+                        .lock()
+                        .unwrap_or_else(PoisonError::into_inner);
+                    Some(last_whole_record(
+                        &mut ends,
+                        (flushed, inserted, commits),
+                        page,
+                    ))
+                    .unzip()
+                }
+                [lsn, .., commits] => (lsn, commits),
+            };
         Ok(PositionReading {
             identity: row.text("identity").unwrap_or_default().into(),
-            position: row
-                .number("lsn")
+            position: lsn
                 .map(|lsn| ReplicationPosition::at("wal", lsn))
                 .unwrap_or_default(),
-            commits: row.text("commits"),
+            commits,
+            // A primary loses its role only with a restart, which changes its identity.
+            term: String::new(),
         })
     }
 
-    /// What makes the primary's position lag behind its commits.
+    /// What makes the primary's position lag behind its commits. The settings of other sessions cannot be seen.
     pub(super) async fn remarks_on_lsn(&self) -> Result<Vec<SurveyWarning>, Refusal> {
-        let is_early = self
-            .first("SHOW synchronous_commit")
-            .await?
-            .is("synchronous_commit", "off");
-        Ok(Vec::from_iter(
-            is_early.then(|| SurveyWarning::Note(EARLY_COMMITS.to_owned())),
-        ))
+        let scopes = self
+            .first(EARLY_COMMITS)
+            .await
+            .unwrap_or_default()
+            .text("scopes");
+        let note = match scopes {
+            Some(scopes) => format!(
+                "With synchronous_commit = off, as for {scopes}, a commit reaches the primary's position up to three times \
+                 wal_writer_delay late. The lag leaves that time out."
+            ),
+            None => "If a session turns synchronous_commit off, the lag leaves out the time until its commits are flushed.".to_owned(),
+        };
+        Ok(vec![SurveyWarning::Note(note)])
     }
 }
 
-const EARLY_COMMITS: &str = "With synchronous_commit = off, a commit reaches the primary's position up to three times wal_writer_delay late. \
-    The lag leaves that time out.";
+/// The last known end of a record that is flushed, and the commits up to it. The WAL writer flushes whole pages, and so may stop within
+/// a record, at an LSN that no replica can apply.
+fn last_whole_record(
+    ends: &mut BTreeMap<u64, u64>,
+    (flushed, inserted, commits): (u64, u64, u64),
+    page: u64,
+) -> (u64, u64) {
+    // If a record fills its page, the next is inserted after the header of a new page.
+    let is_new_page = inserted % page == PAGE_HEADER;
+    ends.insert(
+        inserted - if is_new_page { PAGE_HEADER } else { 0 },
+        commits,
+    );
+    ends.extend((!flushed.is_multiple_of(page)).then_some((flushed, commits)));
+    let last = ends
+        .range(..=flushed)
+        .next_back()
+        .map_or((flushed, commits), |it| (*it.0, *it.1));
+    *ends = ends.split_off(&last.0);
+    last
+}
+
+const PAGE_HEADER: u64 = 24;
+const FINISHED: &str = "(SELECT txid_snapshot_xmax(t) - (SELECT count(*) FROM txid_snapshot_xip(t)) FROM txid_current_snapshot() t)";
+/// A subscription's worker notes the LSN of a message before it applies that, and one message commits a whole streamed transaction. So
+/// the LSN counts only after a keepalive, or once the worker waits for more. Without `pg_monitor`, only its transaction can be seen.
+const APPLIED: &str = "received_lsn - '0/0' - CASE WHEN latest_end_lsn >= received_lsn OR (SELECT wait_event = 'LogicalApplyMain' \
+    OR backend_type IS NULL AND backend_xid IS NULL AND backend_xmin IS NULL FROM pg_stat_get_activity(w.pid)) THEN 0 ELSE 1 END";
+const EARLY_COMMITS: &str = "SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN 'this connection' \
+    ELSE string_agg(DISTINCT coalesce('the role ' || rolname, 'the database ' || datname, 'all roles'), ' and ') END AS scopes \
+    FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) setting \
+    WHERE setting ~* '^synchronous_commit=(off|false|no|0)$'";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a prompt standby seems to lag until the primary has flushed the rest of a record.
+    #[test]
+    fn a_position_is_the_end_of_a_record() {
+        let mut ends = BTreeMap::new();
+        for (poll, last) in [
+            ((800, 800, 1), (800, 1)),
+            ((8_192, 9_000, 2), (800, 1)),
+            ((16_384, 17_000, 3), (9_000, 2)),
+            ((17_400, 18_000, 4), (17_400, 4)),
+            ((24_576, 24_600, 5), (24_576, 5)),
+        ] {
+            assert_eq!(last_whole_record(&mut ends, poll, 8_192), last);
+        }
+    }
+}

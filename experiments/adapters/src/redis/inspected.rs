@@ -131,7 +131,9 @@ impl MonitoredServer for RedisClient {
         Ok(PositionReading {
             identity: get("run_id").unwrap_or_default().into(),
             position: ReplicationPosition::at(&stream, offset),
-            commits: get("rdb_changes_since_last_save"),
+            commits: get("rdb_changes_since_last_save").and_then(|it| it.parse().ok()),
+            // A promotion starts a new stream.
+            term: stream,
         })
     }
 

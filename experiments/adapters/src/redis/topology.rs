@@ -40,7 +40,12 @@ pub(super) async fn inspect(
     let (mut all, expiry) = (Vec::new(), setup.expiry);
     for shard in shards {
         let latest_clock = Arc::default();
-        let dial = |address| {
+        let dial = |mut address: Address| {
+            // All databases share one offset, and a user for monitoring may have no right to `SELECT`.
+            address
+                .login
+                .database
+                .take_if(|_| setup.poll_every.is_some());
             Ok(RedisClient::measured(
                 address,
                 expiry,

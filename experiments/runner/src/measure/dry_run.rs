@@ -1,6 +1,7 @@
 //! Says what a measurement would do to servers that have been checked, or is about to do.
 
 use super::Measurement;
+use super::follow::POSITIONS_PER_SECOND;
 use serde_json::json;
 use std::sync::Arc;
 use tidemark_stats::words::{counted, number};
@@ -15,7 +16,9 @@ pub(super) fn intent(
     let (survey, length) = (shard.survey(), measuring.length);
     match survey.is_read_only {
         true => format!(
-            "It {verb} ask each server for its replication position for {length}, and write nothing."
+            "It {verb} ask each server for its replication position for {length}, and write nothing. \
+             That takes at most {} queries a second at the primary, and {POSITIONS_PER_SECOND} at a replica.",
+            number(measuring.polls_per_second().ceil())
         ),
         false => format!(
             "It {verb} write {} times a second for {length}, to {}.",

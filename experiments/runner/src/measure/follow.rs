@@ -105,12 +105,10 @@ impl LagFollower {
 
     /// The address of a replica that is still worth waiting for.
     pub(super) fn awaited(&self, patience: WaitLimit) -> Option<String> {
-        let (beats, now) = (
-            self.shared.beats_before(self.shared.measured.end),
-            self.shared.clock.elapsed(),
-        );
+        let (all, now) = (self.shared.beats.borrow(), self.shared.clock.elapsed());
+        let beats = &all[..all.partition_point(|beat| beat.made < self.shared.measured.end)];
         let is_awaited = |trail: &ReplicaLagTracker| {
-            trail.awaited(&beats).is_some() && trail.trouble(&beats, now, patience).is_none()
+            trail.awaited(beats).is_some() && trail.trouble(beats, now, patience).is_none()
         };
         let mut addresses = self.shared.addresses.iter();
         let (server, _) = addresses.find(|(_, trails)| locked(trails).iter().any(is_awaited))?;
@@ -275,25 +273,28 @@ impl FollowerState {
 
     /// Each heartbeat waits for the one before. Their times vary, so that they meet a periodic flush in every phase.
     async fn beat(self: Arc<Self>, period: Duration) {
+        let is_read_only = self.store.survey().is_read_only;
         for number in 1_u64.. {
-            let share = xxh3_64(&number.to_le_bytes()) as f64 / u64::MAX as f64;
-            sleep(period.mul_f64(0.5 + share)).await;
+            if !is_read_only {
+                let share = xxh3_64(&number.to_le_bytes()) as f64 / u64::MAX as f64;
+                sleep(period.mul_f64(0.5 + share)).await;
+            }
             let begun = self.clock.elapsed();
-            let is_seen = self.store.beat(number).await.is_ok();
+            let Ok(writes) = self.store.beat(number).await else {
+                if is_read_only {
+                    sleep(AFTER_FAILURE).await;
+                }
+                continue;
+            };
             let acknowledged = self.clock.elapsed();
             // The application may write long after the wait for that began.
-            let made = if self.store.survey().is_read_only {
-                acknowledged
-            } else {
-                begun
-            };
-            if is_seen {
-                *locked(&self.last_answer) = acknowledged;
-            }
-            if is_seen && made >= self.measured.start {
+            let made = if is_read_only { acknowledged } else { begun };
+            *locked(&self.last_answer) = acknowledged;
+            if made >= self.measured.start {
                 self.beats.send_modify(|beats| {
                     beats.push(Heartbeat {
                         number,
+                        writes,
                         made,
                         acknowledged,
                     })
@@ -305,8 +306,9 @@ impl FollowerState {
     /// Reads the heartbeat at an address as long as a server there has not shown one.
     async fn read(self: Arc<Self>, index: usize) {
         let ((server, trails), mut beats) = (&self.addresses[index], self.beats.subscribe());
+        let mut next_read = Duration::ZERO;
         loop {
-            let is_answered = self.round(*server, trails).await;
+            let is_answered = self.round(*server, trails, &mut next_read).await;
             let pause = {
                 let (beats, trails) = (beats.borrow_and_update(), locked(trails));
                 let awaited = trails.iter().filter_map(|trail| trail.awaited(&beats));
@@ -322,7 +324,13 @@ impl FollowerState {
     }
 
     /// Reads until every server behind an address has answered that has a heartbeat to show. Returns `false` if none has.
-    async fn round(&self, server: usize, trails: &Mutex<Vec<ReplicaLagTracker>>) -> bool {
+    /// `next_read` is the earliest time for a read.
+    async fn round(
+        &self,
+        server: usize,
+        trails: &Mutex<Vec<ReplicaLagTracker>>,
+        next_read: &mut Duration,
+    ) -> bool {
         let (begun, mut is_answered) = (self.clock.elapsed(), false);
         let tries = if locked(trails).len() > 1 {
             READS_A_ROUND
@@ -330,6 +338,12 @@ impl FollowerState {
             1
         };
         for left in (0..tries).rev() {
+            if let Some(early) = next_read.checked_sub(self.clock.elapsed()) {
+                sleep(early).await;
+            }
+            if self.store.survey().is_read_only {
+                *next_read = self.clock.elapsed() + Duration::from_secs(1) / POSITIONS_PER_SECOND;
+            }
             let sight = self.store.look(server, self.clock).await;
             let (beats, mut trails) = (self.beats.borrow(), locked(trails));
             if let Ok(sight) = &sight {
@@ -371,7 +385,8 @@ impl FollowerState {
             if server == 0 {
                 *locked(&self.last_answer) = self.clock.elapsed();
             }
-            if server == 0 && facts.is_demoted(survey.primary()) {
+            let is_deposed = survey.is_read_only && survey.primary().is_leader && !facts.is_leader;
+            if server == 0 && (is_deposed || facts.is_demoted(survey.primary())) {
                 self.is_demoted.store(true, Ordering::Relaxed);
                 for (_, trails) in &self.addresses {
                     locked(trails)
@@ -439,6 +454,8 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 pub(super) const BEATS_PER_SECOND: f64 = 10.0;
+/// How often the address of a replica is asked for its position, at most.
+pub(super) const POSITIONS_PER_SECOND: u32 = 500;
 /// Behind a balancer, the connections take turns. This many reads use each of them.
 const READS_A_ROUND: usize = 12;
 const AFTER_FAILURE: Duration = Duration::from_millis(100);

@@ -12,6 +12,8 @@ use tidemark_store::ServerStatus;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Heartbeat {
     pub(super) number: u64,
+    /// How many writes it stands for. The application may commit many between two polls.
+    pub(super) writes: u64,
     /// When it was sent, or when the application's write was seen.
     pub(super) made: Duration,
     pub(super) acknowledged: Duration,
@@ -171,9 +173,11 @@ impl ReplicaLagTracker {
             && still > SAID_TO_BE_STOPPED_FOR
             && is_long(still, STILL_FOR)
         {
-            let words = match self.moved > active {
+            // Its status is asked for only once a second, so its last move may be that of the last heartbeat.
+            let unmoved = still.min(now.saturating_sub(self.moved));
+            let words = match unmoved < still / 2 {
                 true => "applies other writes, but not those that were followed; it may filter them, or follow another primary".to_owned(),
-                false => format!("stands still: it has applied nothing in the last {} s", still.as_secs()),
+                false => format!("stands still: it has applied nothing in the last {} s", unmoved.as_secs()),
             };
             return trouble(ProblemKind::StandsStill, words);
         }
@@ -207,14 +211,22 @@ impl ReplicaLagTracker {
         }
         let later = self.next - beats.len();
         self.times.truncate(self.times.len().saturating_sub(later));
-        let mut times: Vec<_> = self.times.iter().flatten().copied().collect();
-        times.sort_by(|one, other| one.ms.total_cmp(&other.ms));
+        let each = self.times.iter().rev().zip(beats.iter().rev());
+        let mut times: Vec<_> = each
+            .filter_map(|(time, beat)| Some(((*time)?, beat.writes as f64)))
+            .collect();
+        times.sort_by(|one, other| one.0.ms.total_cmp(&other.0.ms));
+        let mut total = 0.0;
+        for (_, writes) in &mut times {
+            total += *writes;
+            *writes = total;
+        }
         let quantile = |share: f64| {
-            let rank = (times.len() as f64 * share).ceil() as usize;
+            let index = times.partition_point(|(_, so_far)| *so_far < total * share);
             LagTime {
-                ms: times[rank - 1].ms,
+                ms: times[index].0.ms,
                 // Any of those may belong further up.
-                is_lower_bound: times[..rank].iter().any(|time| time.is_lower_bound),
+                is_lower_bound: times[..=index].iter().any(|(time, _)| time.is_lower_bound),
             }
         };
         let lag = (!times.is_empty()).then(|| Lag {
@@ -268,6 +280,7 @@ mod tests {
     fn beats() -> Vec<Heartbeat> {
         let beat = |number| Heartbeat {
             number,
+            writes: 1,
             made: ms(900 + 100 * number),
             acknowledged: ms(900 + 100 * number),
         };
@@ -327,6 +340,40 @@ mod tests {
                     "{lag:?}"
                 );
             }
+        }
+    }
+
+    /// If this fails, a few single writes hide the many of a burst.
+    #[test]
+    fn a_burst_counts_with_all_its_writes() {
+        let mut beats = beats()[..3].to_vec();
+        beats[2].writes = 10;
+        let mut trail = ReplicaLagTracker::default();
+        for (number, at) in [(1, 1_000), (2, 1_100), (3, 1_500)] {
+            trail.on_read(&beats, Some(number), ms(at));
+        }
+        assert_eq!(trail.end(&beats).0.unwrap().p50, time(ms(300), false));
+    }
+
+    /// If this fails, a replica whose link is silent is said to filter writes, or the reverse.
+    #[test]
+    fn only_a_position_that_keeps_moving_shows_a_filter() {
+        for (moved, words) in [(2_900, "stands still"), (29_500, "applies other writes")] {
+            let (beats, mut trail) = (beats(), ReplicaLagTracker::default());
+            let facts = ServerStatus {
+                position: Some("7".to_owned()),
+                lag: Some(ms(0)),
+                ..ServerStatus::default()
+            };
+            trail.on_read(&beats, Some(11), ms(2_000));
+            trail.on_status(facts, None, ms(moved));
+            trail.on_read(&beats, Some(11), ms(30_000));
+            let patience = WaitLimit {
+                at_most: ms(4_000),
+                is_asked_for: true,
+            };
+            let trouble = trail.trouble(&beats, ms(30_000), patience).unwrap();
+            assert!(trouble.words.starts_with(words), "{trouble:?}");
         }
     }
 

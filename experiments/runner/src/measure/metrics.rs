@@ -157,10 +157,16 @@ fn of_replicas(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
         "The greatest lag of a replica.",
         each(&|it| Some(seconds(it.lag.as_ref()?.max.ms)), ""),
     );
+    let is_idle = |it: &Replica| {
+        servers.poll_ms.is_some() && it.lag.is_none() && it.trouble.is_none() && it.unjudged == 0
+    };
     gauge(
         "replica_following",
         "Whether a replica showed every write.",
-        each(&|it| Some(u8::from(it.is_following()).into()), ""),
+        each(
+            &|it| (!is_idle(it)).then(|| u8::from(it.is_following()).into()),
+            "",
+        ),
     );
     gauge(
         "replica_failed_ratio",

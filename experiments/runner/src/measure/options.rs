@@ -37,9 +37,14 @@ impl Measurement {
         (rate * self.duration().as_secs_f64()) as u64
     }
 
+    /// How often a read-only measurement asks for the primary's position, at most.
+    pub(super) fn polls_per_second(&self) -> f64 {
+        2.0 * self.rate.clamp(1.0, MOST_RATE)
+    }
+
     /// For a read-only measurement, the pause between two questions for the primary's position.
     pub(super) fn poll_every(&self, options: &MeasureOptions) -> Option<Duration> {
-        let pause = || Duration::from_secs_f64(0.5 / self.rate.clamp(1.0, MOST_RATE));
+        let pause = || Duration::from_secs_f64(1.0 / self.polls_per_second());
         options.read_only.then(pause)
     }
 

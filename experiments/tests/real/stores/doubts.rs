@@ -128,6 +128,23 @@ fn the_table_stays_while_a_standby_has_a_long_query() {
     assert_eq!(primary.tables().len(), 1);
 }
 
+/// If this fails, only one of the standbys behind a balancer is checked before the drop.
+#[test]
+fn the_table_stays_for_any_standby_behind_a_balancer() {
+    let Some(primary) = Postgres::primary("") else {
+        return;
+    };
+    let (idle, busy) = (primary.standby(""), primary.standby(""));
+    let _query = busy.hold("SELECT 1");
+    let port = super::servers::balancer(vec![idle.port, busy.port]);
+    let urls = [
+        primary.url("postgres"),
+        format!("postgres://postgres@127.0.0.1:{port}/postgres"),
+    ];
+    of(&urls, "").measures(&["stays, because", "a long query"]);
+    assert_eq!(primary.tables().len(), 1);
+}
+
 /// If this fails, repetitions fill a store, or evicted keys count as stale reads.
 #[test]
 fn writes_keep_to_the_budget_and_leave_room() {

@@ -40,6 +40,9 @@ fn postgres_is_followed_by_its_lsn() {
         std::fs::read_to_string(ended.home.path().join("results/latest/report.html")).unwrap();
     assert!(page.contains(&slowest));
 
+    primary.sql("CREATE USER app; ALTER USER app SET synchronous_commit = off");
+    watch(&urls[..2], "--dry-run").says(0, &["synchronous_commit = off, as for the role app"]);
+
     // Checkpoints move the LSN too.
     beside(|| drop(primary.sql("CHECKPOINT")), watch(&urls[..2], ""))
         .says(10, &["wrote too little"]);
@@ -87,6 +90,14 @@ fn mysql_and_mariadb_are_followed_with_and_without_gtids() {
                 .ask("SHOW GRANTS FOR watcher@'127.0.0.1'")
                 .is_ok_and(|it| it.contains(right))
         });
+        if primary
+            .ask("SELECT @@gtid_mode")
+            .is_ok_and(|it| it == "OFF")
+        {
+            // The GTIDs that a replica assigns say nothing about the primary's log.
+            replica.sql("STOP REPLICA; SET GLOBAL enforce_gtid_consistency = ON; SET GLOBAL gtid_mode = OFF_PERMISSIVE; \
+                SET GLOBAL gtid_mode = ON_PERMISSIVE; SET GLOBAL gtid_mode = ON; CHANGE REPLICATION SOURCE TO ASSIGN_GTIDS_TO_ANONYMOUS_TRANSACTIONS = LOCAL");
+        }
         replica.sql(&format!("STOP {change}_DELAY = 3; START REPLICA"));
         let urls = [&primary, &replica].map(|server| server.url("watcher"));
         let write = || drop(primary.sql("INSERT INTO shop.orders VALUES ()"));
@@ -131,6 +142,12 @@ fn redis_is_followed_by_its_offset() {
     let ended = watch(&urls, "--metrics m.prom")
         .says(10, &["wrote too little", "0 writes could be followed"]);
     assert!(ended.metrics().contains("} NaN\n"), "{}", ended.metrics());
+    assert!(
+        !ended.metrics().contains("replica_following{"),
+        "{}",
+        ended.metrics()
+    );
+    watch(&urls.clone().map(|url| url + "/2"), "").passes();
     let readers = url(balancer(vec![near.port, free_port()]));
     beside(write, watch(&[&urls[0], &readers], "")).says(10, &["a server behind", "is down"]);
     watch(&urls[..1], "").says(2, &["there is no replica"]);
@@ -187,6 +204,81 @@ fn the_leader_of_etcd_counts_as_its_primary() {
     let urls = [&etcd.urls[follower], &etcd.urls[1 - follower]];
     let leader = urls[1].replace("etcd://", "a write to ");
     watch(&urls, "--for 1s").says(10, &[&leader]);
+
+    let members = etcd.ask("member list").unwrap();
+    let endpoints = format!("--endpoints {}", etcd.urls[1].replace("etcd", "http"));
+    let hand_over = || {
+        for (id, _) in members.lines().filter_map(|line| line.split_once(',')) {
+            let _ = etcd.ask(&format!("{endpoints} move-leader {id}"));
+        }
+    };
+    let port = urls[0].rsplit(':').next().unwrap().parse().unwrap();
+    let again = format!("etcd://127.0.0.1:{}", balancer(vec![port]));
+    watch(&[urls[0], &again], "").says(6, &["list the leader too"]);
+    let measuring = watch(&urls, "--for 10m --every 1s --metrics m.prom").begin();
+    let file = measuring.home.path().join("m.prom");
+    until("it follows writes", || {
+        etcd.ask("put orders 1").is_ok() && file.exists()
+    });
+    hand_over();
+    for _ in 0..4 {
+        until("it goes on", || std::fs::remove_file(&file).is_ok());
+    }
+    measuring.signal(rustix::process::Signal::INT);
+    measuring.says(130, &["an election was held"]);
+}
+
+/// If this fails, the last write of a burst is left out, or a transaction counts as applied once it is received.
+#[test]
+fn a_streamed_transaction_at_the_end_of_a_burst_is_awaited() {
+    let Some(primary) = Postgres::primary(
+        "wal_level = logical\nlogical_decoding_work_mem = 64kB\nautovacuum = off",
+    ) else {
+        return;
+    };
+    let subscriber = Postgres::primary("").unwrap();
+    for server in [&primary, &subscriber] {
+        server.sql("CREATE TABLE orders (id int); CREATE TABLE items (id int); CREATE USER watcher IN ROLE pg_monitor");
+    }
+    primary.sql("CREATE PUBLICATION everything FOR ALL TABLES");
+    subscriber.sql(&format!("CREATE SUBSCRIPTION copy CONNECTION 'host=127.0.0.1 port={} user=postgres' PUBLICATION everything WITH (copy_data = false, streaming = on)", primary.port));
+    let _lock = subscriber.hold("LOCK items");
+    until("it subscribes", || {
+        subscriber.sql("SELECT count(received_lsn) FROM pg_stat_subscription") == "1"
+    });
+    let urls = [primary.url("watcher"), subscriber.url("watcher")];
+    let measuring = watch(&urls, "--for 10m --every 1s --metrics m.prom").begin();
+    until("it follows writes", || {
+        primary.sql("INSERT INTO orders VALUES (1)");
+        measuring.home.path().join("m.prom").exists()
+    });
+    until_metric(&measuring, "replica_following{", 1);
+    primary.sql("DO 'BEGIN INSERT INTO orders VALUES (2); COMMIT; PERFORM pg_sleep(0.03); INSERT INTO items SELECT generate_series(1, 2000); END'");
+    until_metric(&measuring, "replica_following{", 0);
+}
+
+/// If this fails, a secondary stands for the primary, and its lag vanishes.
+#[test]
+fn a_read_only_member_of_a_group_is_no_primary() {
+    let group = [
+        "--plugin-load-add=group_replication.so",
+        "--group-replication-start-on-boot=off",
+        "--group-replication-group-name=11111111-2222-3333-4444-555555555555",
+        "--gtid-mode=ON",
+        "--enforce-gtid-consistency",
+    ];
+    let Some((primary, secondary)) = MySql::oracle(&group).zip(MySql::oracle(&group)) else {
+        return;
+    };
+    secondary.sql("SET GLOBAL super_read_only = ON");
+    watch(&[secondary.url("root"), primary.url("root")], "").says(6, &["list the primary first"]);
+    let list = [format!(
+        "mysql://root@127.0.0.1:{},127.0.0.1:{}",
+        secondary.port, primary.port
+    )];
+    watch(&list, "--for 1s").says(10, &[&format!("a write to 127.0.0.1:{}", primary.port)]);
+    primary.sql("SET GLOBAL group_replication_single_primary_mode = OFF");
+    watch(&list, "").says(6, &["one of several primaries"]);
 }
 
 /// If this fails, a subscriber that lacks a whole table seems to follow, because its position moves.

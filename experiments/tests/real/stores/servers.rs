@@ -191,6 +191,17 @@ impl Postgres {
         output(psql.arg(self.folder.path()).args(["-c", statement]))
     }
 
+    /// Runs a statement in a transaction that stays open.
+    pub(super) fn hold(&self, statement: &str) -> Server {
+        let hold = format!("BEGIN; {statement}; SELECT pg_sleep(600)");
+        let session =
+            Server::start(Command::new("psql").args(["-Xc", &hold, &self.url("postgres")]));
+        until("the transaction is open", || {
+            self.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1"
+        });
+        session
+    }
+
     /// The names of the tables of measurements.
     pub(super) fn tables(&self) -> Vec<String> {
         let names = self.sql("SELECT tablename FROM pg_tables WHERE tablename LIKE 'tidemark\\_%'");
