@@ -162,4 +162,6 @@ pub enum ReasonKind {
     Overload,
     /// A server ended by itself after a fault.
     ExitAfterFault,
+    /// A server did not answer after a fault had restarted it.
+    HangAfterFault,
 }

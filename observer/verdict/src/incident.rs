@@ -81,6 +81,17 @@ pub enum Incident {
         /// What it had printed last.
         last_lines: Vec<String>,
     },
+    /// A server was restarted after a fault, and gave no answer in the time that it may take to start.
+    HangAfterFault {
+        /// Its node.
+        node: String,
+        /// When it was restarted, in seconds since the run began.
+        at_s: f64,
+        /// The name of the fault that best explains it.
+        fault: String,
+        /// The kind of that fault.
+        kind: String,
+    },
 }
 
 /// How a machine fell behind.
@@ -121,7 +132,7 @@ impl Incident {
             | Self::IneffectiveFault { .. }
             | Self::FailedFault { .. } => (false, false),
             // That is how the store takes the fault.
-            Self::ExitAfterFault { .. } => (false, false),
+            Self::ExitAfterFault { .. } | Self::HangAfterFault { .. } => (false, false),
             // Timeouts are longer than that.
             Self::Overload(Overload::LateMessages { ms, .. }) if *ms < SHORTEST_TIMEOUT_MS => {
                 (false, matches!(property, ClaimKind::Bound))
@@ -212,6 +223,15 @@ impl Incident {
             } => (
                 ReasonKind::ExitAfterFault,
                 format!("the server of {node} exited at {at_s:.1} s, after “{fault}”"),
+                "read its log",
+            ),
+            Self::HangAfterFault {
+                node, at_s, fault, ..
+            } => (
+                ReasonKind::HangAfterFault,
+                format!(
+                    "the server of {node} was restarted at {at_s:.1} s, after “{fault}”, and answered no read at the end"
+                ),
                 "read its log",
             ),
         };
