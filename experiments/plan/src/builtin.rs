@@ -1,5 +1,6 @@
 //! The built-in plans, and how a plan is found by its name, its file, or the results that it left.
 
+use crate::sources::ProtocolSources;
 use serde_json::Value;
 use std::io::Error;
 use std::path::Path;
@@ -92,6 +93,13 @@ fn recorded(manifest: &Path) -> std::io::Result<(String, String)> {
         name.to_owned(),
         backend + &mended(text) + &String::from_iter(goals),
     ))
+}
+
+/// The sources that these results hold; `None` if the plan is not a folder of results.
+pub(super) fn stored_sources(plan: &str) -> Option<ProtocolSources> {
+    let manifest = read_at_most(&Path::new(plan).join(MANIFEST), OF_RESULTS).ok()?;
+    let manifest = serde_json::from_slice(&manifest).ok()?;
+    Some(ProtocolSources::of_manifest(&manifest).unwrap_or_default())
 }
 
 /// The name of the folder for the plan's results: always a valid one, whatever the file is called.

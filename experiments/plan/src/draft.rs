@@ -1,7 +1,7 @@
 //! A plan as written: its files, with the changes from the command line. Each back-end makes its own [`Plan`] of it.
 
 use super::backends::SIM;
-use super::builtin::{is_built_in, read};
+use super::builtin::{is_built_in, read, stored_sources};
 use super::layers::{Layers, PlanOverride, in_source, parse, set};
 use super::samples::{LatencyColumn, columns, place_files, read_files};
 use super::{
@@ -9,6 +9,7 @@ use super::{
 };
 use crate::backends::backends;
 use crate::keys::{ASIDE, DEFAULT_KINDS, MAX, ORACLE, PRECISION, SEED, VARY};
+use crate::sources::{self, ProtocolSources};
 use crate::workload::place_file;
 use std::path::Path as FilePath;
 use std::sync::Arc;
@@ -45,6 +46,27 @@ impl UnresolvedPlan {
         columns(serde_json::to_value(&self.whole.table).unwrap_or_default())
     }
 
+    /// A warning if the plan is a result, and its protocol may differ from the files on disk.
+    #[must_use]
+    pub fn source_warning(&self) -> Option<String> {
+        let stored = self
+            .whole
+            .sources
+            .as_ref()
+            .filter(|_| !self.sets("replication.file"))?;
+        let kind = self.whole.table.get("replication")?.get("kind")?.as_str()?;
+        if stored.is_empty() && kind == sources::KIND {
+            return Some(
+                "this result holds no sources, so the protocol runs as it is on disk now"
+                    .to_owned(),
+            );
+        }
+        let file = stored.edited()?;
+        Some(format!(
+            "{file} has changed, but the result's own copy runs; for the new code, run the plan's file"
+        ))
+    }
+
     /// A plan that is part of the program, but cannot be run by its name.
     pub fn inner(name: &str, text: &str, sets: &[String]) -> anyhow::Result<Self> {
         let text = Source::new(name.to_owned(), text.to_owned(), SourceKind::File);
@@ -59,6 +81,9 @@ impl UnresolvedPlan {
         for text in sets {
             let change = set(text)?;
             whole.change(&change)?;
+            if let Some(sources) = &mut files.sources {
+                sources.forget(&change.value);
+            }
             changes.push(change);
         }
         let mut draft = Self {
@@ -116,7 +141,8 @@ impl UnresolvedPlan {
             layers.change(change)?;
         }
         layers.table.retain(|key, _| !ASIDE.contains(&key));
-        let mut plan = resolve(&layers.table).map_err(|errors| layers.locate(errors))?;
+        let mut plan = resolve(&layers.table, layers.sources.as_ref())
+            .map_err(|errors| layers.locate(errors))?;
         if backend == SIM.0
             && let Some(modelled) = modelled(&plan)
         {
@@ -170,10 +196,13 @@ fn lay(
     let source = Arc::new(source);
     let mut table = parse(&source)?;
     let is_built_in = is_built_in(plan);
+    let stored = stored_sources(plan).filter(|_| !is_built_in);
     if !is_built_in {
         place_file(FilePath::new(plan), &mut table);
         place_files(FilePath::new(plan), &mut table);
-        plugins::place_python_files(FilePath::new(plan), &mut table);
+        if stored.is_none() {
+            plugins::place_python_files(FilePath::new(plan), &mut table);
+        }
         plan_folder::fill_in(FilePath::new(plan), &mut table);
     }
     if let Some(base) = table.remove("extends") {
@@ -212,6 +241,7 @@ fn lay(
         return Err(in_source(&source, error));
     }
     layers.lay(source, table, origin);
+    layers.sources = stored.or(layers.sources.take());
     Ok(())
 }
 
@@ -274,7 +304,7 @@ fn change_for(layers: &mut Layers, backend: &str) -> Result<(), PlanErrors> {
     Ok(())
 }
 
-fn resolve(table: &Table) -> Result<Plan, Vec<PlanError>> {
+fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<PlanError>> {
     let unreadable = |path: Path, reason: String| vec![PlanError::new(path, reason)];
     let mut value = serde_json::to_value(table)
         .map_err(|error| unreadable(Path::default(), error.to_string()))?;
@@ -301,7 +331,12 @@ fn resolve(table: &Table) -> Result<Plan, Vec<PlanError>> {
             &OptionError::of_text(&path, reason),
         )]
     })?;
+    let written = plan.replication.options.clone();
+    if let Some(stored) = stored {
+        stored.restore(&mut plan.replication.options);
+    }
     let errors = check::resolve(&mut plan);
+    sources::keep_written(&mut plan.replication.options, &written);
     if errors.is_empty() {
         Ok(plan)
     } else {

@@ -2,6 +2,7 @@
 
 use super::schema;
 use super::validation::meanings;
+use crate::sources::ProtocolSources;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tidemark_support::diagnostic::error::{LocatedError, PlanError, PlanErrors};
@@ -12,6 +13,8 @@ use toml::{Table, Value as Toml};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Layers {
     pub(super) table: Table,
+    /// `None` unless the lowest layer is a result.
+    pub(super) sources: Option<ProtocolSources>,
     /// From the lowest to the highest.
     layers: Vec<Layer>,
 }
@@ -39,6 +42,9 @@ pub(super) struct PlanOverride {
 
 impl Layers {
     pub(super) fn lay(&mut self, source: Arc<Source>, table: Table, origin: Option<String>) {
+        if let Some(sources) = &mut self.sources {
+            table.values().for_each(|it| sources.forget(it));
+        }
         lay_over(&mut self.table, table);
         self.layers.push(Layer {
             source,

@@ -39,6 +39,7 @@ pub mod setting;
 mod short_forms;
 mod sim_options;
 mod sites;
+pub mod sources;
 pub mod starter;
 mod sweep_schema;
 pub mod text;

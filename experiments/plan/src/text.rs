@@ -3,6 +3,7 @@
 use super::machine::{Injection, injections};
 use super::members::steps;
 use super::{Plan, schema, validation};
+use crate::sources;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -206,6 +207,11 @@ fn conditions(plan: &Plan) -> String {
 
 pub(super) fn value(plan: &Plan) -> anyhow::Result<Value> {
     let mut value = serde_json::to_value(plan)?;
+    if let Value::Object(replication) = &mut value["replication"]
+        && plan.replication.kind == sources::KIND
+    {
+        replication.shift_remove(sources::KEY);
+    }
     drop_nulls(&mut value);
     Ok(value)
 }

@@ -7,10 +7,12 @@ mod seeds;
 use super::draft::UnresolvedPlan;
 use super::{Plan, backend_choice, oracle, plot, precision, text, to_toml};
 use crate::keys::{ASIDE, GOAL, ORACLE, PLOT, REPORT, SEED, VARY};
+use crate::sources::{ProtocolSources, drop_defaults};
 use anyhow::Context as _;
 use check::{alike, contradiction};
 use name::{CellName, number_alike};
 use seeds::listed;
+use tidemark_core::registry::Options;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_support::diagnostic::error::{PlanError, PlanErrors};
 use tidemark_support::diagnostic::path::{Path, PathSegment};
@@ -96,7 +98,9 @@ impl Sweep {
 
     /// The sweep as TOML: the plan with every default filled in, what it varies, and what is expected.
     pub fn to_toml(&self) -> anyhow::Result<String> {
-        let plan = to_toml(&self.plan)?;
+        let mut plan = self.plan.clone();
+        drop_defaults(&mut plan.replication.options, self.replications());
+        let plan = to_toml(&plan)?;
         let (values, tables) = text::values_and_tables(&self.aside)?;
         let report = match self.report.as_slice() {
             [] => String::new(),
@@ -106,6 +110,17 @@ impl Sweep {
         Ok(format!(
             "backend = {backend}\n{report}{values}{plan}\n{tables}"
         ))
+    }
+
+    /// The sources of its protocols in Python.
+    #[must_use]
+    pub fn sources(&self) -> ProtocolSources {
+        ProtocolSources::of(self.replications())
+    }
+
+    fn replications(&self) -> impl Iterator<Item = &Options> {
+        let plans = self.cells.iter().map(|it| &it.plan).chain([&self.plan]);
+        plans.map(|it| &it.replication.options)
     }
 
     /// The figures that have a precision become part of the report, so that other goals cannot change what it is about.

@@ -5,9 +5,7 @@ The other side is `experiments/adapters/src/replication/python/`.
 
 from __future__ import annotations
 
-import functools
 import json
-import linecache
 import os
 import random
 import signal
@@ -15,10 +13,10 @@ import sys
 import traceback
 from collections.abc import Callable
 from datetime import timedelta
-from importlib.util import decode_source
-from types import CodeType, ModuleType
+from importlib import import_module
 from typing import Any, NoReturn
 
+from ._modules import MAIN, Collector, Modules
 from .protocol import Protocol, Request, Version
 
 CPU_SECONDS = 10
@@ -136,21 +134,10 @@ def unpack(tagged: dict[str, Any]) -> Any:
     )
 
 
-@functools.cache
-def compiled(file: str, source: str) -> CodeType:
-    text = decode_source(source.encode("latin-1"))
-    linecache.cache[file] = (len(text), None, text.splitlines(True), file)
-    sys.path.insert(0, os.path.dirname(file))
-    return compile(text, file, "exec", dont_inherit=True)
-
-
-def instance(
-    file: str, source: str, given: list[Any]
-) -> tuple[Protocol, dict[str, Any]]:
-    """Runs the file anew, so that nodes share no globals. Also returns the options."""
-    module = sys.modules["__protocol__"] = ModuleType("__protocol__")
-    module.__file__ = file
-    exec(compiled(file, source), vars(module))  # noqa: S102
+def instance(modules: Modules, given: list[Any]) -> tuple[Protocol, dict[str, Any]]:
+    """Loads the protocol into these modules. Also returns the options."""
+    modules.activate()
+    module = import_module(MAIN)
     classes = {it for it in vars(module).values() if isinstance(it, type)}
     classes = {it for it in classes if issubclass(it, Protocol) and it is not Protocol}
     classes -= {base for it in classes for base in it.__mro__[1:]}
@@ -192,8 +179,8 @@ def declared(protocol: Protocol, name: str) -> Any:
     return value() if callable(value) else value
 
 
-def describe(file: str, source: str, given: list[Any]) -> dict[str, Any]:
-    protocol, options = instance(file, source, given)
+def describe(sources: list[list[str]], given: list[Any]) -> dict[str, Any]:
+    protocol, options = instance(Modules(sources), given)
     placement, promises = (
         declared(protocol, "placement"),
         declared(protocol, "promises"),
@@ -210,17 +197,22 @@ def describe(file: str, source: str, given: list[Any]) -> dict[str, Any]:
     }
 
 
-def handle(pipes: Pipes, nodes: dict[int, Protocol], line: list[Any]) -> None:
+def handle(
+    pipes: Pipes, nodes: dict[int, tuple[Protocol, Modules]], line: list[Any]
+) -> None:
     kind, number, now, wall_clock, *rest = line
     if kind == "start":
-        code, name, sites, incarnation, seed = rest
+        (sources, given), name, sites, incarnation, seed = rest
         random.seed(seed ^ 1)
-        node = nodes[number] = instance(*code)[0]
+        modules = Modules(sources)
+        node = instance(modules, given)[0]
+        nodes[number] = node, modules
         has_siblings = "keeps-concurrent" in declared(node, "promises")
         node._link = Link(pipes, dict(sites), has_siblings)
         node.id, node.nodes, node.incarnation = name, list(dict(sites)), incarnation
         node.random = random.Random(seed)
-    node = nodes[number]
+    node, modules = nodes[number]
+    modules.activate()
     node.now, node.wall_clock = now, wall_clock
     if kind == "message":
         sender, name, values = rest
@@ -240,7 +232,8 @@ def handle(pipes: Pipes, nodes: dict[int, Protocol], line: list[Any]) -> None:
 def report(error: BaseException) -> str:
     """The traceback, without the frames of this package."""
     told = traceback.TracebackException.from_exception(error)
-    told.stack[:] = [it for it in told.stack if not it.filename.startswith("tidemark.")]
+    own = ("tidemark.", "<frozen importlib", import_module.__code__.co_filename)
+    told.stack[:] = [it for it in told.stack if not it.filename.startswith(own)]
     return "".join(told.format()).rstrip().encode(errors="replace").decode()
 
 
@@ -256,19 +249,21 @@ def serve() -> NoReturn:
     signal.signal(signal.SIGVTALRM, on_overrun)
     sys.dont_write_bytecode = True
     pipes = Pipes()
-    nodes: dict[int, Protocol] = {}
+    nodes: dict[int, tuple[Protocol, Modules]] = {}
     while True:
         line = pipes.exchange()
         signal.setitimer(signal.ITIMER_VIRTUAL, CPU_SECONDS)
         try:
             if line[0] == "describe":
                 pipes.commands = ["class", describe(*line[1:])]
+            elif line[0] == "collect":
+                pipes.commands = ["sources", Collector([[MAIN, *line[1:]]]).collect()]
             elif line[0] == "stop":
                 nodes.pop(line[1], None)
             else:
                 handle(pipes, nodes, line)
         except BaseException as error:  # noqa: BLE001
-            if line[0] != "describe":
+            if line[0] not in ("describe", "collect"):
                 pipes.commands = [["error", report(error)]]
             elif isinstance(error, OptionError):
                 pipes.commands = ["bad option", *error.args]

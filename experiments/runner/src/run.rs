@@ -133,6 +133,9 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
     for (file, column) in draft.latencies() {
         warn_of(&file, &column);
     }
+    if let Some(warning) = draft.source_warning() {
+        eprintln!("warning: {}", escaped(&warning));
+    }
     let named = request.backends.iter();
     let mut carriers: Vec<_> = named
         .filter_map(|name| BackendChoice::whole(name))

@@ -279,6 +279,9 @@ released_struct! {
         has_run_reports: bool,
         manifest: Manifest,
     }
+    drops {
+        sources: tidemark_plan::sources::ProtocolSources::default(),
+    }
 }
 
 released_traits!(SweepRecord: Serialize, Deserialize);

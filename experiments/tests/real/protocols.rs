@@ -86,6 +86,42 @@ fn an_exception_names_its_line_the_seed_and_the_command_that_replays_it() {
     );
 }
 
+/// If this fails, nodes can talk through a global, or a cell's figures depend on the cells before it.
+#[test]
+fn nodes_runs_and_cells_share_no_module() {
+    let folder = Folder::with_two_protocols();
+    folder.ends_with(0, "run two.toml --jobs 1");
+    assert!(folder.figure("one", "stale") > 0.0);
+    assert!(folder.figure("two", "stale") <= 0.0);
+}
+
+/// If this fails, a result repeats with other code than it ran, or not at all.
+#[test]
+fn a_result_repeats_from_its_own_sources() {
+    let folder = Folder::with_two_protocols();
+    let path = |name: &str| folder.0.path().join(name);
+    for (name, flags) in [("sweep", ""), ("single", " --cell one")] {
+        folder.ends_with(0, &format!("run two.toml{flags}"));
+        fs::rename(path("results/latest").canonicalize().unwrap(), path(name)).unwrap();
+    }
+    let repeat = |name: &str| {
+        let text = folder.ends_with(0, &format!("run {name}"));
+        let [old, new] = [name, "results/latest"].map(|it| fs::read(path(it).join("summary.csv")));
+        assert!(old.unwrap() == new.unwrap(), "{name}: {text}");
+        text
+    };
+    folder.write("q1/settings.py", "QUORUM = 1 / 0");
+    assert!(repeat("single").contains("settings.py has changed"));
+    folder.ends_with(3, "run single --set replication.file=q1/idea.py");
+    for name in ["q1", "q2"] {
+        fs::remove_dir_all(path(name)).unwrap();
+    }
+    repeat("single");
+    repeat("sweep");
+    folder.ends_with(0, "run sweep/runs/one-7");
+    folder.ends_with(0, "why single");
+}
+
 #[test]
 fn mistakes_are_named() {
     let mistakes = [
@@ -221,6 +257,36 @@ impl Folder {
         folder
     }
 
+    /// They differ only in an imported file. A node fails if another has used its modules.
+    fn with_two_protocols() -> Self {
+        let folder = Self::with_starter();
+        folder.edit("from tidemark", "import settings\nfrom tidemark");
+        folder.edit(" = 2\n", " = settings.QUORUM\n");
+        folder.edit(
+            "written = []",
+            "written = []; from parts import check; check.once(self)",
+        );
+        for quorum in [1, 2] {
+            let home = folder.0.path().join(format!("q{quorum}"));
+            fs::create_dir_all(home.join("parts/inner")).unwrap();
+            fs::copy(home.with_file_name("idea.py"), home.join("idea.py")).unwrap();
+            for (name, text) in [
+                ("settings.py", &*format!("QUORUM = {quorum}")),
+                ("parts/__init__.py", ""),
+                ("parts/check.py", CHECK),
+                (
+                    "parts/inner/state.py",
+                    "users = __import__('la' + 'te').users",
+                ),
+                ("late.py", "users = set()"),
+            ] {
+                fs::write(home.join(name), text).unwrap();
+            }
+        }
+        folder.write("two.toml", TWO);
+        folder
+    }
+
     fn ends_with(&self, code: i32, arguments: &str) -> String {
         let (found, text) = tidemark(self.0.path(), &Vec::from_iter(arguments.split(' ')));
         assert_eq!(found, Some(code), "{arguments}: {text}");
@@ -250,6 +316,20 @@ impl Folder {
     }
 }
 
+const CHECK: &str = "
+def once(node):
+    from .inner.state import users
+    users.add(node)
+    assert len(users) == 1 and vars(node).setdefault('users', users) is users
+";
+const TWO: &str = r#"
+extends = "short.toml"
+backend = "sim"
+fault = [{ at = "1s", for = "3s", links = "peers", loss = 0.3 }]
+replication.file = "q1/idea.py"
+vary.seed = { count = 2 }
+vary.code = { one = {}, two = { "replication.file" = "q2/idea.py" } }
+"#;
 const SHORT: &str = r#"
 extends = "quickstart"
 duration = "4s"

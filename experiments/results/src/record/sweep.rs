@@ -15,6 +15,7 @@ use tidemark_metrics::figures::Figures;
 use tidemark_metrics::hlog;
 use tidemark_plan::mended;
 use tidemark_plan::setting::varies_settings;
+use tidemark_plan::sources::ProtocolSources;
 use tidemark_plan::{Cell, Plan, Sweep};
 use tidemark_report::pages::{sweep_markdown, sweep_page};
 use tidemark_report::preface::PlanSummary;
@@ -35,6 +36,9 @@ pub struct SweepManifest {
     /// Whether each run gets a report even if its history is removed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_run_reports: bool,
+    /// The sources of its protocols in Python.
+    #[serde(default, skip_serializing_if = "ProtocolSources::is_empty")]
+    pub sources: ProtocolSources,
     /// Its origin, as the report shows it.
     #[serde(flatten)]
     pub manifest: Manifest,
@@ -47,6 +51,7 @@ impl SweepManifest {
             sweep: sweep.facts(),
             history,
             has_run_reports: false,
+            sources: sweep.sources(),
             manifest: manifest(Path::new(""), utc_now(), sweep.to_toml()?, replay),
         })
     }

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -92,22 +93,43 @@ impl Drop for Interpreter {
     }
 }
 
-/// The text of a file when this process first read it, so that an edit changes no sweep halfway.
-pub(super) fn source_of(file: &str) -> Result<Arc<str>, String> {
-    static SOURCES: Mutex<BTreeMap<String, Arc<str>>> = Mutex::new(BTreeMap::new());
-    let mut sources = SOURCES.lock().unwrap_or_else(PoisonError::into_inner);
-    if !sources.contains_key(file) {
-        let mut bytes = Vec::new();
-        let read = File::open(file).and_then(|it| it.take(MOST_BYTES + 1).read_to_end(&mut bytes));
-        if read.map_err(|error| format!("it cannot be read: {error}"))? as u64 > MOST_BYTES {
-            return Err(format!(
-                "it has more than {MOST_BYTES} bytes, which is the limit"
-            ));
-        }
-        // Python finds the encoding itself.
-        sources.insert(file.to_owned(), super::value::latin1(&bytes).into());
+/// The name, the file and the bytes of each module that the user wrote. The protocol's own comes first.
+pub(super) type Sources = Vec<[String; 3]>;
+
+/// The sources of a protocol when this process first read them, so that an edit changes no sweep halfway.
+pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
+    static SOURCES: Mutex<BTreeMap<PathBuf, Sources>> = Mutex::new(BTreeMap::new());
+    let unreadable = |error| format!("it cannot be read: {error}");
+    let path = std::fs::canonicalize(file).map_err(unreadable)?;
+    let mut known = SOURCES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(sources) = known.get(&path) {
+        return Ok(sources.clone());
     }
-    Ok(Arc::clone(&sources[file]))
+    let mut bytes = Vec::new();
+    let read = File::open(&path).and_then(|it| it.take(MOST_BYTES + 1).read_to_end(&mut bytes));
+    if read.map_err(unreadable)? as u64 > MOST_BYTES {
+        return Err(format!(
+            "it has more than {MOST_BYTES} bytes, which is the limit"
+        ));
+    }
+    // Python finds the encoding itself. In a new interpreter, the imports of other protocols hide no module.
+    let question = json!([
+        "collect",
+        path.to_string_lossy(),
+        super::value::latin1(&bytes)
+    ]);
+    let sources: Sources = match Interpreter::start()?.ask(&question)?.pop() {
+        Some(Value::String(reason)) => return Err(format!("it cannot be used:\n{reason}")),
+        answer => {
+            serde_json::from_value(answer.unwrap_or_default()).map_err(|it| it.to_string())?
+        }
+    };
+    if sources.iter().map(|it| it[2].len()).sum::<usize>() > MOST_BYTES_IN_ALL {
+        return Err(format!(
+            "its modules have more than {MOST_BYTES_IN_ALL} bytes, which is the limit; install the large ones with pip"
+        ));
+    }
+    Ok(known.entry(path).or_insert(sources).clone())
 }
 
 thread_local! {
@@ -115,20 +137,25 @@ thread_local! {
 }
 
 const MOST_BYTES: u64 = 1_000_000;
+const MOST_BYTES_IN_ALL: usize = 8_000_000;
 const PROGRAM: &str = "python3";
 /// They come with the program, so nothing needs to be installed, and their version is the right one.
-const MODULES: [(&str, &str); 3] = [
+const MODULES: [(&str, &str); 4] = [
     ("tidemark", ""),
     ("tidemark.protocol", include_str!("protocol.py")),
+    ("tidemark._modules", include_str!("modules.py")),
     ("tidemark._lockstep", include_str!("lockstep.py")),
 ];
 const BOOTSTRAP: &str = r#"
-import json, sys, types
+import sys
+path, sys.path = sys.path, [it for it in sys.path if it]
+import json, types
 sys.version_info >= (3, 10) or sys.exit("protocols need Python 3.10 or later")
 for name, text in json.loads(sys.stdin.buffer.readline()):
     sys.modules[name] = module = types.ModuleType(name)
     module.__package__ = "tidemark"
     setattr(sys.modules["tidemark"], name.rpartition(".")[2], module)
     exec(compile(text, name, "exec"), vars(module))
+sys.modules["tidemark._modules"].PATH = path
 module.serve()
 "#;

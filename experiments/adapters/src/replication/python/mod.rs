@@ -4,7 +4,7 @@ mod interpreter;
 mod node;
 mod value;
 
-use interpreter::{Interpreter, source_of};
+use interpreter::{Interpreter, Sources, sources_of};
 use node::PythonProtocol;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -34,11 +34,28 @@ struct PythonOptions {
     /// Values for the attributes of that class.
     #[serde(default)]
     options: Options,
+    /// Only a resolved plan has them.
+    #[serde(default)]
+    #[schemars(skip)]
+    sources: StoredSources,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct StoredSources {
+    modules: Sources,
 }
 
 impl plugin::Options for PythonOptions {}
 
 impl PythonOptions {
+    /// The sources that the plan holds of its file, or else those on disk.
+    fn sources(&self) -> Result<Sources, String> {
+        match self.sources.modules.first() {
+            Some([_, file, _]) if *file == self.file => Ok(self.sources.modules.clone()),
+            _ => sources_of(&self.file),
+        }
+    }
+
     /// The options for Python, each with its seconds if it is a time.
     fn with_seconds(&self) -> Value {
         let seconds = |value: &Value| Some(value.as_str()?.parse::<Span>().ok()?.0.as_secs_f64());
@@ -63,12 +80,9 @@ fn resolve(table: &Options) -> Result<Options, OptionError> {
     let given: PythonOptions = own_options(table)?;
     let of_file =
         |reason: String| OptionError::of("file", format!("file is {:?}, but {reason}", given.file));
-    let path = std::fs::canonicalize(&given.file)
-        .map_err(|error| of_file(format!("it cannot be read: {error}")))?;
-    let file = path.to_string_lossy().into_owned();
-    let source = source_of(&file).map_err(of_file)?;
+    let sources = given.sources().map_err(of_file)?;
     let answer = Interpreter::of_this_thread()
-        .and_then(|it| it.ask(&json!(["describe", file, &*source, given.with_seconds()])));
+        .and_then(|it| it.ask(&json!(["describe", sources, given.with_seconds()])));
     let mut described = match answer.map_err(of_file)?.as_slice() {
         [kind, Value::String(option), Value::String(reason)] if kind == "bad option" => {
             return Err(OptionError::of(
@@ -92,9 +106,11 @@ fn resolve(table: &Options) -> Result<Options, OptionError> {
         *value = time.map_or_else(|| value.take(), |it| it.to_string().into());
     }
     let mut resolved = Options::from_iter([
-        ("file".to_owned(), file.into()),
+        ("file".to_owned(), sources[0][1].clone().into()),
         ("options".to_owned(), described.options.into()),
+        ("sources".to_owned(), json!({ "modules": sources })),
     ]);
+    let source = Vec::from_iter(sources.iter().map(|it| it[2].as_str())).join("\0");
     let source_hash = Some(format!("{:016x}", xxh3_64(source.as_bytes())));
     Declaration {
         source_hash,

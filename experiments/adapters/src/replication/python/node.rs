@@ -4,7 +4,7 @@
 //! one is a query, its result is the next line, and more commands follow.
 
 use super::PythonOptions;
-use super::interpreter::{Interpreter, source_of};
+use super::interpreter::Interpreter;
 use super::value::{self, PythonValue, latin1};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -36,8 +36,9 @@ impl Protocol for PythonProtocol {
     fn start(options: PythonOptions, node: &mut Node<'_>) -> Self {
         static NODES: AtomicU64 = AtomicU64::new(0);
         let file = &options.file;
-        let source =
-            source_of(file).unwrap_or_else(|reason| fail(node, &format!("{file}: {reason}")));
+        let sources = options
+            .sources()
+            .unwrap_or_else(|reason| fail(node, &format!("{file}: {reason}")));
         let mut protocol = Self {
             interpreter: Interpreter::of_this_thread().unwrap_or_else(|reason| fail(node, &reason)),
             number: NODES.fetch_add(1, Ordering::Relaxed),
@@ -51,7 +52,7 @@ impl Protocol for PythonProtocol {
             .collect();
         let seed = node.random().to_bits();
         let arguments = [
-            json!([file, &*source, options.with_seconds()]),
+            json!([sources, options.with_seconds()]),
             json!(node.id()),
             sites.into(),
             node.incarnation().into(),
