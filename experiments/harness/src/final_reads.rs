@@ -46,6 +46,11 @@ impl FinalReads {
         })))
     }
 
+    /// The writes that any node was last found to hold.
+    pub fn writes(&self) -> impl Iterator<Item = &OperationId> {
+        self.0.values().flatten()
+    }
+
     /// Whether all nodes were last found to hold the same.
     pub fn is_equal(&self) -> bool {
         let mut neighbours = self.0.iter().zip(self.0.iter().skip(1));

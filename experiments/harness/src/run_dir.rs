@@ -181,4 +181,6 @@ fn every<T>(open: impl FnMut(&&str) -> anyhow::Result<T>) -> anyhow::Result<[T; 
 
 /// The file with the incidents that only the runner can know of.
 pub const INCIDENTS: &str = "incidents.json";
+/// The file with the servers that did not answer after a restart, each with the second of that restart.
+pub const HANGS: &str = "hangs.json";
 const NOTES: &str = "notes.json";

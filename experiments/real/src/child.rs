@@ -30,6 +30,7 @@ use tidemark_server::{
 use tokio::io::{AsyncBufReadExt as _, BufReader, Stdin};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
+use tokio::sync::Notify;
 
 /// The role that a process gets from its parent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -236,8 +237,17 @@ pub async fn node(
         data: start.data,
         conditions,
     };
-    ready()?;
-    let served = server::serve(listener, settings, notes, shutdown).await;
+    let started = if start.epoch_ns == OPEN_EPOCH_NS {
+        Some(async {
+            // An error means that the parent is gone, which ends this process.
+            let _ = ready();
+            EPOCH_IS_SET.notified().await;
+        })
+    } else {
+        ready()?;
+        None
+    };
+    let served = server::serve_after(started, listener, settings, notes, shutdown).await;
     finish(line).await;
     Ok(served?)
 }
@@ -384,7 +394,7 @@ async fn finish(line: Option<ObserverConnection>) {
     }
 }
 
-/// Returns when the parent closes this process's standard input or dies; until then, each line sets the machine's conditions.
+/// Returns when the parent closes this process's standard input or dies; until then, each line sets the epoch or the machine's conditions.
 async fn closed(mut orders: BufReader<Stdin>, conditions: SharedConditions) {
     let mut line = String::new();
     // An error means that the parent is gone.
@@ -393,10 +403,14 @@ async fn closed(mut orders: BufReader<Stdin>, conditions: SharedConditions) {
         .await
         .is_ok_and(|length| length > 0)
     {
-        let Ok(order) = serde_json::from_str(&line) else {
+        if let Ok(epoch_ns) = serde_json::from_str::<u64>(&line) {
+            Clock::shift((OPEN_EPOCH_NS - epoch_ns).cast_signed());
+            EPOCH_IS_SET.notify_one();
+        } else if let Ok(order) = serde_json::from_str(&line) {
+            conditions.set(order);
+        } else {
             return;
-        };
-        conditions.set(order);
+        }
         line.clear();
     }
 }
@@ -408,6 +422,11 @@ fn say(said: ChildStatus) -> anyhow::Result<()> {
     Ok(out.flush()?)
 }
 
+static EPOCH_IS_SET: Notify = Notify::const_new();
+
+/// An epoch so far ahead that a node's clock shows 0. The node starts its protocol, reports ready, and then gets the true epoch, to which
+/// it shifts its clock.
+pub(crate) const OPEN_EPOCH_NS: u64 = 1 << 62;
 /// The variable in which an agent tells a node how far its clock is behind the runner's.
 pub(crate) const SHIFT: &str = "TIDEMARK_CLOCK_SHIFT_NS";
 const CLOSED_WITHIN: Duration = Duration::from_secs(1);

@@ -16,7 +16,7 @@ use foreign::ForeignServers;
 use server_faults::FileDamage;
 use wiring::NetworkBackend;
 
-use super::child::{ChildRole, NodeStartup, ReportingConfig};
+use super::child::{ChildRole, NodeStartup, OPEN_EPOCH_NS, ReportingConfig};
 use super::client::ClientPrograms;
 use super::deploy::{Host, Hosts};
 use super::node_addresses::NodeAddresses;
@@ -56,6 +56,10 @@ pub struct Cluster {
     /// The node, the fault's place in the plan, and its name.
     commands_to_undo: Vec<(NodeId, usize, String)>,
     damage: Vec<FileDamage>,
+    /// The power losses that struck all nodes before any had synced, with their times.
+    total_losses: Vec<(String, Duration)>,
+    /// When each member was last restarted.
+    restarts: BTreeMap<NodeId, Duration>,
     pub(crate) faults: FaultLog,
     /// `None` unless clients are programs.
     clients: Option<Arc<ClientPrograms>>,
@@ -139,6 +143,8 @@ impl Cluster {
             commands: Vec::new(),
             commands_to_undo: Vec::new(),
             damage: Vec::new(),
+            total_losses: Vec::new(),
+            restarts: BTreeMap::new(),
             faults: FaultLog::default(),
             clients: None,
             wiring,
@@ -181,14 +187,28 @@ impl Cluster {
         self.open(&addresses)?;
         self.start_foreign(&mut processes, &addresses, &run.progress)?;
         self.ready_machines(&processes)?;
+        // A protocol may take long to start, so the epoch is chosen afterwards.
+        let starts_early =
+            plan.replication.is_protocol() && self.foreign.is_none() && self.hosts.is_empty();
+        if starts_early {
+            self.clock = Clock::since(OPEN_EPOCH_NS);
+            for (id, process) in &mut processes {
+                process.send_orders(&self.orders(*id, 1, MachineConditions::default()))?;
+            }
+            processes
+                .values_mut()
+                .try_for_each(|it| it.await_ready(STARTED_WITHIN))?;
+        }
         // The nodes get their orders before the epoch; each order takes a few milliseconds.
         let ahead = START_AHEAD + ORDER_TIME * u32::try_from(processes.len())?;
-        self.clock =
-            Clock::since(self.clock.epoch_ns() + nanoseconds(self.clock.elapsed() + ahead));
+        self.clock = Clock::since(Clock::start().epoch_ns() + nanoseconds(ahead));
         self.load()?;
         for (id, mut process) in processes {
             if self.foreign.is_none() {
-                process.order(&self.orders(id, 1, MachineConditions::default()))?;
+                match starts_early {
+                    true => process.send_epoch(self.clock.epoch_ns())?,
+                    false => process.order(&self.orders(id, 1, MachineConditions::default()))?,
+                }
                 self.open_fronts(id, &process)?;
             }
             self.members.insert(
@@ -424,6 +444,7 @@ impl Cluster {
 /// The clock shows 0 until the epoch, so a wait for a moment just after it checks again at this interval.
 const SHORTEST_WAIT: Duration = Duration::from_millis(1);
 const START_AHEAD: Duration = Duration::from_millis(200);
+const STARTED_WITHIN: Duration = Duration::from_secs(60);
 const ORDER_TIME: Duration = Duration::from_millis(20);
 const ENDED_WITHIN: Duration = Duration::from_secs(10);
 const FOREIGN_ENDED_WITHIN: Duration = Duration::from_secs(2);

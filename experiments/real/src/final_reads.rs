@@ -1,13 +1,15 @@
 //! What the servers of a store hold, for stores that report nothing themselves: every key is read from every server.
 
 use super::cluster::{Cluster, EventSink};
+use super::process::wait;
 use bytes::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_core::clock::Clock;
-use tidemark_core::event::Event;
+use tidemark_core::event::{Event, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
+use tidemark_harness::backend::Progress;
 use tidemark_harness::client::writer_of;
 use tidemark_harness::final_reads::FinalReads;
 use tidemark_replica::request::{Reply, Request, RequestKind};
@@ -22,6 +24,10 @@ pub(super) struct FinalReader {
     note: EventSink,
     runtime: Handle,
     written: Arc<Mutex<BTreeSet<Bytes>>>,
+    /// When each write was acknowledged.
+    acknowledged: Arc<Mutex<BTreeMap<OperationId, Duration>>>,
+    /// The nodes that have had their time to answer, and are asked no more.
+    given_up: BTreeSet<NodeId>,
     census: FinalReads,
     /// More keys than this are read only once, at the end, because reading them would hold up the end of the faults.
     most_at_once: usize,
@@ -46,6 +52,8 @@ impl FinalReader {
             note: cluster.noted(),
             runtime: runtime.clone(),
             written: Arc::default(),
+            acknowledged: Arc::default(),
+            given_up: BTreeSet::new(),
             census: FinalReads::default(),
             next: None,
         })
@@ -54,7 +62,14 @@ impl FinalReader {
     /// Passes events on, and remembers the keys that are written.
     pub(super) fn listening(&self) -> EventSink {
         let (written, note) = (Arc::clone(&self.written), Arc::clone(&self.note));
+        let acknowledged = Arc::clone(&self.acknowledged);
         Arc::new(move |event| {
+            if let Event::Returned(it) = &event
+                && (it.kind, it.outcome) == (OperationKind::Put, Outcome::Ok)
+            {
+                let mut times = acknowledged.lock().unwrap_or_else(PoisonError::into_inner);
+                times.insert(it.id, it.returned);
+            }
             if let Event::Invoked(invocation) = &event {
                 let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
                 written.insert(invocation.key.clone());
@@ -87,11 +102,63 @@ impl FinalReader {
         }
     }
 
+    /// Waits until every restarted server answers a read, or has had its time. Returns those that hang, each with the second of its restart.
+    pub(super) fn await_restarted(
+        &mut self,
+        cluster: &mut Cluster,
+        progress: &Progress,
+    ) -> BTreeMap<NodeId, f64> {
+        let (mut silent, keys) = (cluster.restarted(), self.written().clone());
+        let earliest = self.clock.elapsed() + READ_WITHIN;
+        let deadline = silent.iter().map(|it| it.2).fold(earliest, Duration::max);
+        for key in keys.iter().cycle() {
+            let left = deadline.saturating_sub(self.clock.elapsed());
+            // A server may rightly refuse reads while another one is dead.
+            let has_dead = cluster.running().len() < self.nodes.len();
+            if silent.is_empty()
+                || has_dead
+                || progress.is_stopped()
+                || cluster.check_clients().is_err()
+            {
+                break;
+            }
+            if left.is_zero() {
+                self.given_up.extend(silent.iter().map(|it| it.0));
+                return silent.iter().map(|it| (it.0, it.1.as_secs_f64())).collect();
+            }
+            silent.retain(|(node, ..)| {
+                let within = left.clamp(SOON, READ_WITHIN);
+                let answer = async { held(read(&*self.store, key.clone(), *node, within)?.await) };
+                self.runtime.block_on(answer).is_none()
+            });
+            if !silent.is_empty() {
+                wait(LOOK_EVERY);
+                cluster.note_deaths();
+            }
+        }
+        BTreeMap::new()
+    }
+
+    /// When the oldest write that a node holds was acknowledged.
+    pub(super) fn oldest_kept(&self) -> Option<Duration> {
+        let times = self
+            .acknowledged
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        self.census
+            .writes()
+            .filter_map(|it| times.get(it))
+            .min()
+            .copied()
+    }
+
     /// Looks one last time. Where a node does not answer, it is unknown what it holds.
     pub(super) fn look_last(&mut self) {
         let deadline = self.clock.elapsed() + READ_WITHIN;
         let mut unread = self.look(READ_WITHIN);
-        while !unread.is_empty() && self.clock.elapsed() < deadline {
+        while unread.iter().any(|it| !self.given_up.contains(&it.1))
+            && self.clock.elapsed() < deadline
+        {
             unread = self.look(READ_WITHIN);
         }
         for (key, node) in unread {
@@ -113,7 +180,7 @@ impl FinalReader {
         let store = Arc::clone(&self.store);
         let found = self.runtime.block_on(async {
             let (mut reads, mut found) = (JoinSet::new(), Vec::new());
-            let mut silent = BTreeSet::new();
+            let mut silent = self.given_up.clone();
             for (key, node) in places {
                 if reads.len() == AT_ONCE {
                     let read = reads.join_next().await;

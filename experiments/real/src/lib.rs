@@ -13,6 +13,7 @@ pub mod deploy;
 mod descriptors;
 mod final_reads;
 mod intact;
+mod janitor;
 mod load;
 pub(crate) mod log;
 pub mod machine;
@@ -41,7 +42,7 @@ use std::time::Duration;
 use tidemark_core::event::{Event, Milestone};
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::{LiveFaultInjector, RunContext};
-use tidemark_harness::run_dir::{INCIDENTS, RunDir};
+use tidemark_harness::run_dir::{HANGS, INCIDENTS, RunDir};
 use tidemark_history::service::Reporter;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tokio::runtime::{Handle, Runtime};
@@ -95,14 +96,22 @@ fn run_at(
         let changes = MembershipTask::start(administrator, cluster, runtime.handle())?;
         steering.begin(cluster.clock(), cluster.addresses())?;
         let ended = execute(run, schedule, cluster, &mut inventory, steering);
-        let ended = steering.end(cluster).and(ended);
+        let mut ended = steering.end(cluster).and(ended);
         changes.end();
         load.end();
+        if let (Ok(Milestone::Ended), Some(inventory)) = (&ended, &mut inventory) {
+            let hangs = inventory.await_restarted(cluster, &run.progress);
+            if run.progress.is_stopped() {
+                ended = Ok(Milestone::Interrupted);
+            } else if !hangs.is_empty() {
+                folder.write_json(HANGS, &hangs)?;
+            }
+        }
         if ended.is_ok() {
             inventory.as_mut().map(FinalReader::look_last);
         }
         cluster.note_deaths();
-        cluster.conclude_faults();
+        cluster.conclude_faults(inventory.as_ref().and_then(FinalReader::oldest_kept));
         let incidents = cluster.faults.incidents();
         if !incidents.is_empty() {
             folder.write_json(INCIDENTS, &incidents)?;

@@ -8,6 +8,7 @@
 
 use super::child::{ChildRole, ChildStatus};
 use super::deploy::{Host, NodeCommand, RemoteNode};
+use super::janitor::Janitor;
 use super::namespaces::Namespace;
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
@@ -33,6 +34,10 @@ pub struct Process {
     fronts: Vec<(Protocol, SocketAddr)>,
     /// If it has a network namespace, all processes in there count as a part of it.
     namespace: Option<Arc<Namespace>>,
+    /// `None` on another host or in a namespace, where it needs no janitor.
+    mark: Option<String>,
+    /// It has one once it has become another program.
+    pub(super) janitor: Option<Janitor>,
 }
 
 /// Where a process runs, and what is added to its environment.
@@ -61,6 +66,8 @@ impl Process {
             said,
             fronts: Vec::new(),
             namespace: None,
+            mark: None,
+            janitor: None,
         })
     }
 
@@ -82,6 +89,7 @@ impl Process {
         command.envs(surroundings.variables.iter().cloned());
         let mut process = Self::spawn(command, "node", name, None)?;
         process.namespace.clone_from(&surroundings.namespace);
+        process.mark.take_if(|_| surroundings.namespace.is_some());
         Ok(process)
     }
 
@@ -107,6 +115,7 @@ impl Process {
         listen: Option<SocketAddr>,
     ) -> anyhow::Result<Self> {
         let program = command.get_program().to_owned();
+        let mark = Janitor::mark(&mut command);
         let mut child = command
             .arg(role)
             .arg("--supervised")
@@ -145,12 +154,17 @@ impl Process {
             said,
             fronts: Vec::new(),
             namespace: None,
+            mark: Some(mark),
+            janitor: None,
         })
     }
 
     /// The address at which it listens, which is the first thing it says.
     pub fn address(&mut self) -> anyhow::Result<SocketAddr> {
-        match self.receive_status().class(ErrorClass::Process)? {
+        match self
+            .receive_status(HEARD_WITHIN)
+            .class(ErrorClass::Process)?
+        {
             ChildStatus::Listening(address) => Ok(address),
             ChildStatus::Ready | ChildStatus::Front(..) => {
                 bail!("{} reported ready before it was listening", self.name)
@@ -161,12 +175,30 @@ impl Process {
 
     /// Sends it its orders, and waits until it is ready.
     pub fn order(&mut self, start: &ChildRole) -> anyhow::Result<()> {
+        self.send_orders(start)?;
+        self.await_ready(HEARD_WITHIN)
+    }
+
+    pub(super) fn send_orders(&mut self, start: &ChildRole) -> anyhow::Result<()> {
+        if let (ChildRole::Program { .. }, Some(mark)) = (start, &self.mark) {
+            self.janitor = Some(Janitor::start(self.id(), mark)?);
+        }
         self.send_line(start, || match start {
             ChildRole::Node(start) => NodeCommand::Start(start.clone()),
             _ => unreachable!("other hosts run only nodes"),
-        })?;
+        })
+    }
+
+    /// Tells a node on this host the epoch that its orders left open.
+    pub(super) fn send_epoch(&mut self, epoch_ns: u64) -> anyhow::Result<()> {
+        self.send_line(&epoch_ns, || {
+            unreachable!("other hosts get it with their orders")
+        })
+    }
+
+    pub(super) fn await_ready(&mut self, within: Duration) -> anyhow::Result<()> {
         loop {
-            match self.receive_status().class(ErrorClass::Process)? {
+            match self.receive_status(within).class(ErrorClass::Process)? {
                 ChildStatus::Ready => return Ok(()),
                 ChildStatus::Front(protocol, address) => self.fronts.push((protocol, address)),
                 ChildStatus::Listening(_) => bail!("{} listened twice", self.name),
@@ -325,17 +357,13 @@ impl Process {
         false
     }
 
-    fn receive_status(&mut self) -> anyhow::Result<ChildStatus> {
-        match self.said.recv_timeout(HEARD_WITHIN) {
+    fn receive_status(&mut self, within: Duration) -> anyhow::Result<ChildStatus> {
+        match self.said.recv_timeout(within) {
             Ok(line) => {
                 serde_json::from_str(&line).with_context(|| format!("{} said {line:?}", self.name))
             }
             Err(RecvTimeoutError::Timeout) => {
-                bail!(
-                    "{} has not responded for {} s",
-                    self.name,
-                    HEARD_WITHIN.as_secs()
-                )
+                bail!("{} has not responded for {} s", self.name, within.as_secs())
             }
             Err(RecvTimeoutError::Disconnected) => {
                 let status = self

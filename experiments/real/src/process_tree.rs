@@ -2,8 +2,10 @@
 
 #![expect(clippy::disallowed_methods, reason = "a shell: it waits for processes")]
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
-use std::time::{Duration, Instant};
+use rustix::process::{Pid, Signal, kill_process};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime};
 use std::{fs, thread};
 
 /// A process, and all below it.
@@ -37,11 +39,21 @@ pub(crate) fn await_end(all: &[u32]) {
     }
 }
 
-/// Kills what is left of the process group of a child that has just ended.
-pub(crate) fn kill_group(leader: u32) {
-    // An error means that nothing is left.
-    let _ =
-        Pid::from_raw(leader.cast_signed()).map(|group| kill_process_group(group, Signal::KILL));
+/// A file outside `folder` that a process has open for writing, and that has changed since then. Its output does not count.
+pub(crate) fn file_written_outside(
+    process: u32,
+    folder: &Path,
+    since: SystemTime,
+) -> Option<PathBuf> {
+    let link = |number: u32| format!("/proc/{process}/fd/{number}");
+    let output = [1, 2].map(|it| fs::read_link(link(it)).unwrap_or_default());
+    numbers_in(&format!("/proc/{process}/fd")).find_map(|number| {
+        let file = fs::read_link(link(number)).ok();
+        let file = file.filter(|it| !it.starts_with(folder) && !output.contains(it))?;
+        let may_write = fs::symlink_metadata(link(number)).ok()?.mode() & 0o200 != 0;
+        let about = fs::metadata(&file).ok()?;
+        (may_write && about.is_file() && about.modified().ok()? > since).then_some(file)
+    })
 }
 
 pub(crate) fn numbers_in(folder: &str) -> impl Iterator<Item = u32> + use<> {

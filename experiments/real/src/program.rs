@@ -271,6 +271,10 @@ impl Drop for Program {
         if let Some(group) = self.pid().filter(|_| !self.process.has_namespace()) {
             // An error means that all of them have ended.
             let _ = kill_process_group(group, Signal::KILL);
+            // A sweep ends thousands of programs, too many to search `/proc` for each.
+            if let Some(janitor) = self.process.janitor.take() {
+                janitor.dismiss();
+            }
             self.await_log();
         }
     }

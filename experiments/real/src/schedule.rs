@@ -9,7 +9,7 @@ use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, Milestone};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_network::Network;
-use tidemark_plan::machine::{Injection, injections};
+use tidemark_plan::machine::{FaultEffect, Injection, injections};
 use tidemark_plan::{Fault, Plan};
 use tidemark_stats::words::seconds;
 use tidemark_store::Store;
@@ -77,7 +77,12 @@ impl<'a> Schedule<'a> {
         let (now, last) = (cluster.clock().elapsed(), self.plan.duration.0);
         match self.steps.pop_first().context("the run has ended")?.1 {
             Step::Begin(span) => cluster.note(Event::Fault(Box::new(span))),
-            Step::Strike(injection) => cluster.strike(&injection)?,
+            Step::Strike(injection) => {
+                let struck = cluster.strike(&injection);
+                let now = cluster.clock().elapsed();
+                cluster.note(struck_fault(injection.span, injection.effect, now));
+                struck?;
+            }
             Step::Mend(injection) => cluster.mend(&injection)?,
             Step::Ask(occurrence) => {
                 let store = self.store.take().map_or_else(|| cluster.store(), Ok)?;
@@ -166,7 +171,6 @@ impl<'a> Schedule<'a> {
 
     fn add_injection(&mut self, injection: Injection) {
         let FaultSpan { from, until, .. } = injection.span;
-        self.add(from, Step::Begin(injection.span.clone()));
         self.add(from, Step::Strike(injection.clone()));
         self.add(until, Step::Mend(injection));
     }
@@ -176,6 +180,16 @@ impl<'a> Schedule<'a> {
         let is_milestone = matches!(step, Step::Milestone(_));
         self.steps.insert((at, is_milestone, self.added), step);
     }
+}
+
+/// The event of a fault that has just struck. Killing a process or damaging files can take longer than the fault was to last.
+pub(crate) fn struck_fault(mut span: FaultSpan, effect: FaultEffect, now: Duration) -> Event {
+    if let FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe | FaultEffect::Rot(_) =
+        effect
+    {
+        span.until = span.until.max(now);
+    }
+    Event::Fault(Box::new(span))
 }
 
 fn missed(cluster: &mut Cluster, occurrence: &RoleOccurrence, why: String) {

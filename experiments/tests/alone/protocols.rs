@@ -1,4 +1,4 @@
-//! Protocols in Python on real processes. Nodes have a low priority, so beside other tests Python may not start before the load ends.
+//! Protocols in Python on real processes. Nodes have a low priority, so beside other tests Python may not keep up with the load.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -27,6 +27,21 @@ fn an_exception_ends_the_run_and_is_named() {
         code == Some(5) && text.contains("ZeroDivisionError"),
         "{text}"
     );
+}
+
+/// If this fails, the time that a protocol takes to start counts as failed or slow operations.
+#[test]
+fn the_load_waits_until_every_protocol_has_started() {
+    let _turn = crate::alone();
+    let start = "    def start(self):\n";
+    assert!(PROTOCOL.contains(start));
+    // Longer than the whole run.
+    let slow = format!("{start}        __import__('time').sleep(12)\n");
+    let (code, text, folder) = run(&PROTOCOL.replace(start, &slow));
+    let figures = fs::read(folder.path().join("results/latest/metrics.json")).unwrap();
+    let figures: serde_json::Value = serde_json::from_slice(&figures).unwrap();
+    let served = figures["whole"]["availability"]["count"].as_u64();
+    assert!(code == Some(0) && served > Some(0), "{text}");
 }
 
 fn run(protocol: &str) -> (Option<i32>, String, TempDir) {

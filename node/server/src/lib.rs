@@ -16,7 +16,8 @@ use link::PeerLinks;
 use queue::Queue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::future::{Future, ready};
+use std::convert::Infallible;
+use std::future::{Future, Ready, ready};
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -122,6 +123,17 @@ pub async fn serve(
     note: Option<Arc<dyn EventSink>>,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
+    serve_after(None::<Ready<()>>, listener, settings, note, shutdown).await
+}
+
+/// Like [`serve`]. It awaits `started` once the replica has handled its first input, and sends nothing until then.
+pub async fn serve_after(
+    started: Option<impl Future<Output = ()>>,
+    listener: TcpListener,
+    settings: Settings,
+    note: Option<Arc<dyn EventSink>>,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), ServeError> {
     let Settings {
         mut config,
         fronts,
@@ -146,7 +158,7 @@ pub async fn serve(
     let limit = config.limits.queue;
     // Room for a reply to every open request, plus the messages bound for the links.
     let outbox = Arc::new(Queue::new(limit.saturating_add(config.limits.requests)));
-    outbox::start(Arc::clone(&outbox), outgoing, &mut lanes);
+    let deliveries = Arc::clone(&outbox);
     let driver = Driver::new(replica, limit, outbox, reporter.clone(), conditions.clone());
     let mut bells = JoinSet::new();
     let (inbox, thread, died) = driver
@@ -188,7 +200,17 @@ pub async fn serve(
         stop.send_replace(true);
         closed
     };
+    let opening = async {
+        if let Some(started) = started {
+            // Any input starts a protocol, and the answer to this one bypasses the outbox.
+            let _members = inbox.request_members(None).ok()?.await.ok()?;
+            started.await;
+        }
+        outbox::start(deliveries, outgoing, &mut lanes);
+        None::<Infallible>
+    };
     let _closed = tokio::select! {
+        Some(never) = opening => match never {},
         closed = closing => closed,
         () = &mut server => return Err(ServeError::Ended("listener", id)),
         _ = died => return Err(ended(thread.join(), id)),

@@ -3,7 +3,7 @@
 use super::Cluster;
 use crate::child::ChildRole;
 use crate::process::{Process, ProcessEnvironment};
-use crate::process_tree::{kill_group, kill_trees};
+use crate::process_tree::kill_trees;
 use anyhow::Context as _;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -98,12 +98,7 @@ impl Cluster {
     /// Notes the commands that have failed, and forgets all that have ended.
     pub(super) fn check_commands(&mut self) {
         for mut command in std::mem::take(&mut self.commands) {
-            let ended = command.process.ended();
-            // A namespace ends with the run, but on this host nothing else would end what the command has left.
-            if ended.is_some() && self.namespace(command.node).is_none() {
-                kill_group(command.process.id());
-            }
-            match ended {
+            match command.process.ended() {
                 None => self.commands.push(command),
                 Some(status) if status.success() => {}
                 Some(status) => self.note_failure(&command, &format!("failed ({status})")),

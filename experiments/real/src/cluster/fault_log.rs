@@ -26,7 +26,10 @@ struct FaultRecord {
 impl FaultLog {
     /// Adds a clause about one occurrence, like `struck n2 at 5 s`.
     pub(crate) fn tell(&mut self, fault: &str, detail: String) {
-        self.of(fault).details.push(detail);
+        let details = &mut self.of(fault).details;
+        if !details.contains(&detail) {
+            details.push(detail);
+        }
     }
 
     pub(super) fn add(
@@ -44,6 +47,13 @@ impl FaultLog {
         if !has_effect {
             record.obstacle.get_or_insert([cause, remedy.to_owned()]);
         }
+    }
+
+    /// Notes that a fault has had no effect, whatever its occurrences seemed to do.
+    pub(super) fn refute(&mut self, fault: &str, cause: &str, remedy: &str) {
+        let record = self.of(fault);
+        record.has_had_effect = false;
+        record.obstacle = Some([cause, remedy].map(str::to_owned));
     }
 
     pub(crate) fn found_role(&mut self, fault: &str, found: Result<(), String>) {

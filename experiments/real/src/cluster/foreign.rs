@@ -134,6 +134,16 @@ impl Cluster {
             .collect())
     }
 
+    /// The running servers that were restarted, each with that time and the time by which it must answer.
+    pub(crate) fn restarted(&self) -> Vec<(NodeId, Duration, Duration)> {
+        let times = |id| {
+            let (at, hosting) = (*self.restarts.get(&id)?, &self.foreign.as_ref()?.hosting);
+            // Other faults may hold it up until the load ends.
+            Some((id, at, at.max(self.plan.duration.0) + hosting.ready_within))
+        };
+        self.running().into_iter().filter_map(times).collect()
+    }
+
     pub(crate) fn has_client_programs(&self) -> bool {
         self.clients.is_some()
     }
@@ -375,7 +385,7 @@ impl StartingCluster<'_> {
                             (false, _) => "",
                             (true, Some(_)) => "; it must stay in the foreground",
                             (true, None) => {
-                                "; it must stay in the foreground, and what it has left in the background still runs"
+                                "; it must stay in the foreground, and what it has left in the background may still run"
                             }
                         };
                         bail!(

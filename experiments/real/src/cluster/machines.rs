@@ -1,6 +1,7 @@
 //! Machine faults on the processes of a run, and their end.
 
 use super::{Cluster, Member};
+use crate::machine::Disk;
 use crate::process::Process;
 use crate::process_tree::{await_end, kill_trees};
 use anyhow::{Context as _, bail};
@@ -28,6 +29,10 @@ impl Cluster {
                 return self.change(nodes, |conditions| effect.worsen(conditions));
             }
         };
+        // Finding a server's processes takes longer than a sync.
+        if effect == FaultEffect::PowerLoss {
+            self.disks(nodes).for_each(Disk::hold_syncs);
+        }
         // A planned crash must not hide a death just before it.
         self.note_deaths();
         let mut below = Vec::new();
@@ -56,10 +61,7 @@ impl Cluster {
                 self.note_machine(*id, change);
             }
         }
-        let disks = nodes
-            .iter()
-            .filter_map(|id| self.machines.get(id)?.disk.as_ref());
-        for disk in disks.filter(|_| signal == Signal::KILL) {
+        for disk in self.disks(nodes).filter(|_| signal == Signal::KILL) {
             if effect == FaultEffect::PowerLoss {
                 disk.cut_power();
             }
@@ -74,6 +76,12 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn disks<'a>(&'a self, nodes: &'a [NodeId]) -> impl Iterator<Item = &'a Disk> {
+        nodes
+            .iter()
+            .filter_map(|id| self.machines.get(id)?.disk.as_ref())
     }
 
     /// Undoes a machine fault on the nodes where it is still in force.
@@ -151,6 +159,7 @@ impl Cluster {
             let is_kept = self.has_data(id);
             // Taken before the order, so that the restart precedes the events in which the node lists what it holds.
             let at = self.clock.elapsed();
+            self.restarts.insert(id, at);
             self.pids.insert(id, process.id());
             let opened = BTreeMap::from([(id, address)]);
             if self.foreign.is_some() {

@@ -4,7 +4,7 @@ use super::Cluster;
 use super::commands::CommandStep;
 use crate::machine::{Disk, FakeClock, flip_bits, ignores_faketime};
 use crate::process::Process;
-use crate::process_tree::descendants;
+use crate::process_tree::{descendants, file_written_outside};
 use anyhow::{Context as _, anyhow};
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,6 +37,9 @@ impl Cluster {
                 }
             }
         }
+        if *effect == FaultEffect::PowerLoss && self.foreign.is_some() {
+            self.note_unseen_storage(nodes, name)?;
+        }
         if self.foreign.is_none() || effect.stops_process() {
             self.inject(nodes, *effect)?;
         }
@@ -49,24 +52,7 @@ impl Cluster {
             match *effect {
                 FaultEffect::Crash | FaultEffect::Pause => {}
                 FaultEffect::Wipe => self.judge_damage(|node| node == id),
-                FaultEffect::PowerLoss => {
-                    let files = self
-                        .disk(id)?
-                        .discard_unsynced()
-                        .with_context(|| format!("the disk of {id}"))?;
-                    self.faults
-                        .add(name, ("discarded unsynced writes to", files, "files"));
-                    let (cause, was_written) = (
-                        format!("{id} had written nothing to its data folder"),
-                        self.disk(id)?.was_written(),
-                    );
-                    self.faults.judge(
-                        name,
-                        was_written,
-                        cause,
-                        "have the store keep its data within {data}, or choose crash",
-                    );
-                }
+                FaultEffect::PowerLoss => self.finish_power_loss(id, name)?,
                 FaultEffect::FillDisk => _ = self.disk(id)?.set_full(true),
                 FaultEffect::SlowSync(by) => _ = self.disk(id)?.set_sync_delay(by),
                 FaultEffect::Skew(skew) => {
@@ -81,6 +67,48 @@ impl Cluster {
             if let Some(change) = effect.change().filter(|_| !effect.stops_process()) {
                 self.note_machine(id, change);
             }
+        }
+        Ok(())
+    }
+
+    /// Notes the signs that servers store data in a way that a power loss gets wrong.
+    fn note_unseen_storage(&mut self, nodes: &[NodeId], fault: &str) -> anyhow::Result<()> {
+        let since = fs::metadata(self.data.path().join(LOAD_BEGINS))?.modified()?;
+        for id in nodes {
+            let data = self.data(*id).canonicalize().unwrap_or_default();
+            let processes = self.members[id].process.iter().flat_map(server_processes);
+            let mut outside = processes.filter_map(|it| file_written_outside(it, &data, since));
+            if let Some(file) = outside.next() {
+                let detail = format!(
+                    "did not affect {}, which {id} writes outside {{data}}",
+                    file.display()
+                );
+                self.faults.tell(fault, detail);
+            }
+        }
+        if self.disks(nodes).any(Disk::was_written) && !self.disks(nodes).any(Disk::was_synced) {
+            let detail = "came before any fsync in {data} (Tidemark cannot see sync or syncfs)";
+            self.faults.tell(fault, detail.to_owned());
+            if self.plan.nodes().iter().all(|id| nodes.contains(id)) {
+                self.total_losses
+                    .push((fault.to_owned(), self.clock.elapsed()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Discards what a killed server has left in its machine's memory.
+    fn finish_power_loss(&mut self, id: NodeId, fault: &str) -> anyhow::Result<()> {
+        let files = self.disk(id)?.discard_unsynced();
+        let files = files.with_context(|| format!("the disk of {id}"))?;
+        self.faults
+            .add(fault, ("discarded unsynced writes to", files, "files"));
+        let cause = format!("{id} had written nothing to its data folder");
+        let was_written = self.disk(id)?.was_written();
+        self.faults
+            .judge(fault, was_written, cause, KEEP_DATA_WITHIN);
+        if let Some(namespace) = self.namespace(id) {
+            namespace.destroy_sockets()?;
         }
         Ok(())
     }
@@ -173,8 +201,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Judges the faults whose effect shows only at the end of the run.
-    pub(crate) fn conclude_faults(&mut self) {
+    /// Judges the faults whose effect shows only at the end of the run. `oldest_kept` is when the oldest write that a node still
+    /// holds was acknowledged.
+    pub(crate) fn conclude_faults(&mut self, oldest_kept: Option<Duration>) {
+        for (fault, at) in &self.total_losses {
+            if oldest_kept.is_some_and(|kept| kept < *at) {
+                let cause = "it discarded all that the nodes had written to {data}, yet older writes survived";
+                self.faults.refute(fault, cause, KEEP_DATA_WITHIN);
+            }
+        }
         // A run that was cut short may leave faults in force.
         for disk in self.machines.values().filter_map(|it| it.disk.as_ref()) {
             disk.set_sync_delay(Duration::ZERO);
@@ -253,4 +288,5 @@ fn fetch_mapped_pages(disk: &Disk, server: &Process) {
     }
 }
 
+const KEEP_DATA_WITHIN: &str = "have the store keep its data within {data}, or choose crash";
 const LOAD_BEGINS: &str = "load-begins";

@@ -64,12 +64,26 @@ impl Disk {
 
     /// To be called before the first fault. All that has reached the disk so far counts as synced.
     pub(crate) fn sync_all(&self) {
-        *lock(&self.state) = DiskState::default();
+        let mut state = lock(&self.state);
+        *state = DiskState {
+            reserved: mem::take(&mut state.reserved),
+            ..DiskState::default()
+        };
     }
 
     /// Whether any file was written since then.
     pub(crate) fn was_written(&self) -> bool {
         lock(&self.state).was_written
+    }
+
+    /// Whether any sync has arrived since then.
+    pub(crate) fn was_synced(&self) -> bool {
+        lock(&self.state).was_synced
+    }
+
+    /// No sync returns until the power is cut. If it failed instead, the server could react before it is killed.
+    pub(crate) fn hold_syncs(&self) {
+        lock(&self.state).holds_syncs = true;
     }
 
     /// Ends the delay of the syncs that are under way. A killed server cannot end before them.
@@ -79,7 +93,8 @@ impl Disk {
 
     /// From now on, nothing that the present server does reaches the disk.
     pub(crate) fn cut_power(&self) {
-        lock(&self.state).power_losses += 1;
+        let mut state = lock(&self.state);
+        (state.power_losses, state.holds_syncs) = (state.power_losses + 1, false);
     }
 
     /// Discards what was not synced when the power was cut, and returns in how many files.
@@ -103,3 +118,30 @@ impl Disk {
 }
 
 const LAUNCHED_WITHIN: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::super::disk_state::complete_sync;
+    use super::*;
+    use tidemark_support::scratch::ScratchFolder;
+
+    /// If this fails, a store that acknowledges before it syncs finishes that sync while it is being killed.
+    #[test]
+    fn a_sync_does_not_finish_once_a_power_loss_has_begun() {
+        let folder = ScratchFolder::new().unwrap();
+        let disk = Disk::new(folder.path());
+        let file = fs::File::create_new(folder.path().join("file")).unwrap();
+        let sync = lock(&disk.state).pending_sync(1);
+        disk.hold_syncs();
+        thread::scope(|scope| {
+            let held = scope.spawn(|| complete_sync(&disk.state, &file, &sync));
+            // Another disk finishes many syncs meanwhile.
+            for _ in 0..100 {
+                complete_sync(&Mutex::default(), &file, &sync).unwrap();
+                thread::yield_now();
+            }
+            disk.cut_power();
+            held.join().unwrap().unwrap_err();
+        });
+    }
+}

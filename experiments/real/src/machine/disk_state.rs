@@ -5,6 +5,7 @@
 use super::unsynced::{PAGE, UnsyncedFiles};
 use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
@@ -20,6 +21,12 @@ pub(super) struct DiskState {
     pub(super) power_losses: u64,
     /// Whether any file was written since the load began.
     pub(super) was_written: bool,
+    /// Whether any sync has arrived since then.
+    pub(super) was_synced: bool,
+    /// Whether the power is about to be cut. No sync finishes meanwhile.
+    pub(super) holds_syncs: bool,
+    /// Up to which byte `fallocate` has reserved space, by inode.
+    pub(super) reserved: BTreeMap<u64, u64>,
     pub(super) is_full: bool,
     /// How much longer a sync takes.
     pub(super) sync_delay: Duration,
@@ -39,7 +46,8 @@ pub(super) struct PendingSync {
 }
 
 impl DiskState {
-    pub(super) fn pending_sync(&self, inode: u64) -> PendingSync {
+    pub(super) fn pending_sync(&mut self, inode: u64) -> PendingSync {
+        self.was_synced = true;
         PendingSync {
             inode,
             due: Instant::now() + self.sync_delay,
@@ -63,7 +71,13 @@ impl DiskState {
                 })
             }
             // Blocks beyond the end may only be the guess of the file system below.
-            _ => about.len().next_multiple_of(PAGE),
+            size => {
+                let reserved = self
+                    .reserved
+                    .get(&about.ino())
+                    .map_or(0, |it| size.min(*it));
+                about.len().max(reserved).next_multiple_of(PAGE)
+            }
         };
         match allocated {
             _ if allocated >= bytes.end => Ok(bytes.end),
@@ -95,7 +109,12 @@ pub(super) fn complete_sync(
         thread::sleep(left.min(Duration::from_millis(2)));
     }
     file.sync_data()?;
-    let mut disk = lock(disk);
+    let mut disk = loop {
+        if let Some(state) = Some(lock(disk)).filter(|it| !it.holds_syncs) {
+            break state;
+        }
+        thread::sleep(Duration::from_millis(1));
+    };
     if disk.power_losses != sync.power_losses {
         return Err(Errno::IO.into());
     }

@@ -381,7 +381,12 @@ impl Filesystem for DiskMount {
             let erases = mode.intersects(FallocateFlags::PUNCH_HOLE | FallocateFlags::ZERO_RANGE);
             disk.unsynced
                 .keep(inode.0, &file, if erases { offset..end } else { 0..0 })?;
-            Ok(system::fallocate(&file, mode, offset, length)?)
+            system::fallocate(&file, mode, offset, length)?;
+            if !mode.contains(FallocateFlags::PUNCH_HOLE) {
+                let reserved = disk.reserved.entry(inode.0).or_default();
+                *reserved = end.max(*reserved);
+            }
+            Ok(())
         });
         done(allocated, reply);
     }

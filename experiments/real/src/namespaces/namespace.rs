@@ -2,7 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a shell: it waits for processes")]
 
-use super::owner::{NamespaceOwner, tool};
+use super::owner::{NamespaceOwner, OldSockets, tool};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
 use std::net::SocketAddr;
@@ -68,8 +68,17 @@ impl Namespace {
 
     /// Connects from here.
     pub(crate) async fn dial(self: Arc<Self>, to: SocketAddr) -> io::Result<TcpStream> {
-        let socket = tokio::task::spawn_blocking(move || self.keeper.socket(self.place)).await??;
+        let socket =
+            tokio::task::spawn_blocking(move || self.keeper.socket(self.place, OldSockets::Keep))
+                .await??;
         TcpSocket::from_std_stream(socket.into()).connect(to).await
+    }
+
+    /// Removes the TCP sockets that killed processes have left in here.
+    pub(crate) fn destroy_sockets(&self) -> io::Result<()> {
+        self.keeper
+            .socket(self.place, OldSockets::Destroy)
+            .map(drop)
     }
 
     /// The IPv4 addresses at which anything in here listens for TCP.

@@ -1,8 +1,8 @@
 //! The process that makes the namespaces of a run and keeps them alive, and how the runner talks to it.
 //!
 //! Its standard input is a Unix socket. It first sends the files of its own user, PID and mount namespaces, and then for each
-//! participant those of its network namespace and its packet socket. After that, it answers each byte, the place of a participant, with a
-//! TCP socket of that participant's namespace.
+//! participant those of its network namespace and its packet socket. After that, it answers each pair of bytes, the place of a
+//! participant and an `OldSockets`, with a TCP socket of that participant's namespace.
 
 use crate::descriptors::{receive, send};
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -32,6 +32,13 @@ pub(super) struct NamespaceOwner {
     pub(super) user: Option<OwnedFd>,
     pub(super) pid: OwnedFd,
     pub(super) mount: OwnedFd,
+}
+
+/// What becomes of the TCP sockets that a namespace already has.
+#[derive(Clone, Copy)]
+pub(super) enum OldSockets {
+    Keep,
+    Destroy,
 }
 
 /// The network namespace and the packet socket of each participant.
@@ -117,9 +124,9 @@ impl NamespaceOwner {
     }
 
     /// A new TCP socket in the namespace of the participant at this place.
-    pub(super) fn socket(&self, index: usize) -> io::Result<OwnedFd> {
+    pub(super) fn socket(&self, index: usize, old: OldSockets) -> io::Result<OwnedFd> {
         let line = &mut self.line().0;
-        line.write_all(&[u8::try_from(index).map_err(io::Error::other)?])?;
+        line.write_all(&[u8::try_from(index).map_err(io::Error::other)?, old as u8])?;
         receive(line)
     }
 
@@ -164,13 +171,17 @@ pub fn keep(addresses: &str) -> anyhow::Result<()> {
         send(&line, packet_socket(&device)?.as_fd())?;
         networks.push(network);
     }
-    let mut place = [0];
-    while line.read_exact(&mut place).is_ok() {
+    let mut request = [0; 2];
+    while line.read_exact(&mut request).is_ok() {
         let network = networks
-            .get(usize::from(place[0]))
+            .get(usize::from(request[0]))
             .context("there is no such namespace")?;
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let socket = within(network, &home, || {
+            if request[1] == OldSockets::Destroy as u8 {
+                // A kernel without `INET_DIAG_DESTROY` keeps them.
+                let _ = tool("ss").map(|ss| Command::new(ss).args(["--kill", "-tan"]).output());
+            }
             Ok(socket_with(
                 AddressFamily::INET,
                 SocketType::STREAM,

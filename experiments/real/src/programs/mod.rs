@@ -23,6 +23,7 @@ pub use handshake::introduce;
 pub use host::{NO_LOCKSTEP, TimeMode};
 pub use wrong_answers::WrongAnswer;
 
+use crate::schedule::struck_fault;
 use anyhow::{anyhow, bail};
 use encoding::KeyValueEncoding;
 use final_reads::FinalReadState;
@@ -158,7 +159,7 @@ enum ScheduledEvent {
     /// The clients' alarm goes off.
     Clients,
     Begin(Box<FaultSpan>),
-    Inject(Vec<NodeId>, FaultEffect),
+    Inject(Vec<NodeId>, FaultEffect, Box<FaultSpan>),
     Recover(Vec<NodeId>, FaultEffect),
     /// The nodes are asked again what they hold.
     Look,
@@ -231,8 +232,10 @@ impl<'a> World<'a> {
         } in injections(self.plan)
         {
             let (from, until) = (span.from, span.until);
-            push(from, ScheduledEvent::Begin(Box::new(span)));
-            push(from, ScheduledEvent::Inject(nodes.clone(), effect));
+            push(
+                from,
+                ScheduledEvent::Inject(nodes.clone(), effect, Box::new(span)),
+            );
             push(until, ScheduledEvent::Recover(nodes, effect));
         }
         let healed = self.plan.duration.0;
@@ -329,7 +332,10 @@ impl<'a> World<'a> {
                 }
             }
             ScheduledEvent::Begin(span) => (self.note)(Event::Fault(span)),
-            ScheduledEvent::Inject(nodes, effect) => self.inject(&nodes, effect)?,
+            ScheduledEvent::Inject(nodes, effect, span) => {
+                (self.note)(struck_fault(*span, effect, self.host.now()));
+                self.inject(&nodes, effect)?;
+            }
             ScheduledEvent::Recover(nodes, effect) => self.recover(&nodes, effect)?,
             ScheduledEvent::Look => return self.look_again(),
             ScheduledEvent::Milestone(milestone) => self.reach(milestone)?,

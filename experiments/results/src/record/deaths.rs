@@ -1,19 +1,20 @@
-//! The processes that ended by themselves, and the faults that can have made a server of another store do so.
+//! The processes that ended by themselves or hang, and the faults that can have made a server of another store do so.
 
 use super::RunFolder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, MachineChange};
 use tidemark_core::id::NodeId;
-use tidemark_harness::run_dir::RunManifest;
 use tidemark_harness::run_dir::logs::last_lines;
+use tidemark_harness::run_dir::{HANGS, RunManifest};
 use tidemark_history::EventReader;
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_store::system::OWN;
 use tidemark_verdict::Incident;
 
 impl RunFolder {
-    /// The first unplanned death of each node after each kind of fault. Only real servers have them: a node's program that ends stops its run.
+    /// The first unplanned death of each node after each kind of fault, and the hangs. Only real servers have them:
+    /// a node's program that ends stops its run.
     pub(super) fn deaths(&self, record: &RunManifest) -> anyhow::Result<Vec<Incident>> {
         let (mut past, mut told, mut deaths) =
             (FaultHistory::default(), BTreeSet::new(), Vec::new());
@@ -55,6 +56,17 @@ impl RunFolder {
                 },
             });
         }
+        if self.path().join(HANGS).exists() {
+            for (node, at_s) in self.read_json::<BTreeMap<NodeId, f64>>(HANGS)? {
+                let cause = past.cause_of_hang(node, Duration::try_from_secs_f64(at_s)?);
+                deaths.extend(cause.map(|it| Incident::HangAfterFault {
+                    node: node.to_string(),
+                    at_s,
+                    fault: it.name.clone(),
+                    kind: it.kind.clone(),
+                }));
+            }
+        }
         Ok(deaths)
     }
 }
@@ -65,6 +77,8 @@ struct FaultHistory {
     /// When a fault last killed each node, and how.
     killed: BTreeMap<NodeId, (Duration, MachineChange)>,
     wiped: BTreeMap<NodeId, Duration>,
+    /// The nodes that have died in their first life after a wipe.
+    died_empty: BTreeSet<NodeId>,
     deaths: Vec<(NodeId, Duration)>,
 }
 
@@ -79,6 +93,12 @@ impl FaultHistory {
                 change: MachineChange::Died,
             } => {
                 self.deaths.push((node, at));
+                if self
+                    .last_of(node, &KILLING)
+                    .is_some_and(|it| it.kind == "wipe")
+                {
+                    self.died_empty.insert(node);
+                }
                 return Some((node, at));
             }
             Event::Machine { at, node, change } if change.is_death() => {
@@ -115,7 +135,28 @@ impl FaultHistory {
         .or_else(|| last(&["disk_full", "clock", "slow_sync"], &has_ended_it))
         // A command can do anything to any node.
         .or_else(|| last(&[FaultSpan::COMMAND], &|_| true))
+        .or_else(|| {
+            self.last_of(node, &["wipe"])
+                .filter(|_| self.died_empty.contains(&node))
+        })
         .or_else(|| self.power_loss(node, at))
+    }
+
+    /// The same for a server that has hung since its restart at this time. A wiped one may wait until it is added again.
+    fn cause_of_hang(&self, node: NodeId, at: Duration) -> Option<&FaultSpan> {
+        // Damage or a command may also have come after the restart.
+        let excuse = self
+            .cause(node, Duration::MAX)
+            .filter(|it| it.kind != "power_loss");
+        excuse
+            .or_else(|| self.last_of(node, &["wipe"]))
+            .or_else(|| self.power_loss(node, at))
+            .or_else(|| self.last_of(node, &KILLING))
+    }
+
+    fn last_of(&self, node: NodeId, kinds: &[&str]) -> Option<&FaultSpan> {
+        let mut own = self.faults.iter().filter(|it| it.concerns(node));
+        own.rfind(|it| kinds.contains(&it.kind.as_str()))
     }
 
     /// The power loss from which a node has had to recover, unless another fault has killed it since.
@@ -131,6 +172,7 @@ impl FaultHistory {
     }
 }
 
+const KILLING: [&str; 3] = ["crash", "power_loss", "wipe"];
 /// How long after the end of a fault a server may still end because of it.
 const NOTICED_WITHIN: Duration = Duration::from_secs(2);
 
@@ -147,6 +189,8 @@ mod tests {
             ("bit_rot power_loss", &[21], Some("bit_rot")),
             ("bit_rot wipe power_loss", &[31], Some("power_loss")),
             ("power_loss command", &[21], Some("command")),
+            ("wipe", &[11], Some("wipe")),
+            ("wipe crash", &[21], None),
             ("clock", &[12], Some("clock")),
             ("clock", &[19], None),
             ("disk_full", &[10, 19], Some("disk_full")),

@@ -4,6 +4,7 @@
 `journal.py client [TRAIT]` its client program.
 """
 
+import ctypes
 import json
 import mmap
 import os
@@ -23,6 +24,9 @@ def appender(path, how):
     if how in ("mmap", "msync"):
         os.ftruncate(file, 1 << 20)
         pages = mmap.mmap(file, 1 << 20)
+    if how == "reserves":
+        keep_size, length = 1, ctypes.c_long(1 << 20)
+        assert not ctypes.CDLL(None).fallocate(file, keep_size, ctypes.c_long(), length)
 
     def append(line):
         if how in ("mmap", "msync"):
@@ -42,14 +46,16 @@ def appender(path, how):
             pages.flush()
         if how == "late":
             threading.Thread(target=os.fsync, args=[file]).start()
-        if how in ("fsync", "checksum"):
+        if how in ("fsync", "checksum", "hangs", "slow", "plain-bind"):
             os.fsync(file)
 
     return text[: end[0]].splitlines(), append
 
 
 def server(host, port, data, how):
-    path = data + ".journal" if how == "elsewhere" else data + "/journal"
+    path = data + ".journal" if "elsewhere" in how else data + "/journal"
+    if how in ("hangs", "slow") and os.path.exists(path):
+        threading.Event().wait(3 if how == "slow" else None)
     lines, append = appender(path, how)
     if how == "fragile" and os.path.exists(data + "/running"):
         sys.exit("the last shutdown was not clean")
@@ -73,9 +79,12 @@ def server(host, port, data, how):
                     entry = json.dumps([key, value]).encode()
                     append(b"%d %s\n" % (zlib.crc32(entry), entry))
                     values.append(value)
+                if how == "elsewhere-with-log":
+                    with open(data + "/log", "a") as log:
+                        print(do, file=log)
                 self.wfile.write(json.dumps([writes, values]).encode())
 
-    socketserver.ThreadingTCPServer.allow_reuse_address = True
+    socketserver.ThreadingTCPServer.allow_reuse_address = how != "plain-bind"
     socketserver.ThreadingTCPServer.request_queue_size = 128
     socketserver.ThreadingTCPServer((host, int(port)), Handler).serve_forever()
 

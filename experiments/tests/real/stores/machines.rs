@@ -23,6 +23,7 @@ fn a_power_loss_takes_exactly_what_was_not_synced() {
         ("rename-unsynced", "real", 9),
         ("fsync", "real", 0),
         ("fsync", "namespaces", 0),
+        ("plain-bind", "namespaces", 0),
         ("dsync", "real", 0),
         ("msync", "real", 0),
         ("rename", "real", 0),
@@ -41,6 +42,10 @@ fn a_power_loss_takes_exactly_what_was_not_synced() {
                 "{said}"
             );
             assert!(!said.contains("overwritten"), "{said}");
+            assert!(
+                said.contains("syncfs") && !said.contains("not tested"),
+                "{said}"
+            );
         }
     }
 }
@@ -134,6 +139,58 @@ fn a_server_that_does_not_recover_has_broken_a_promise() {
     }
 }
 
+/// If this fails, a server that never comes back passes, or one that takes a while is blamed.
+#[test]
+fn a_server_hangs_only_if_it_has_had_its_time_to_start() {
+    for (how, within, expected) in [("hangs", "10s", true), ("slow", "60s", false)] {
+        let within = format!("system.ready_within={within}");
+        let (_, said, out) =
+            journal(&[&syncs(how), &within, "fault=[{ at = '3s', crash = 'n1' }]"]);
+        let hangs = read(&out, "verdict.json").contains("hang-after-fault");
+        assert_eq!(hangs, expected, "{how}: {said}");
+    }
+}
+
+/// If this fails, a fault that ends before the kill is complete “hit nothing”.
+#[test]
+fn a_crash_counts_however_soon_the_restart_is_due() {
+    let (code, said, _) = journal(&["fault=[{ at = '2s', crash = 'n1', restart_after = '1us' }]"]);
+    assert_eq!(code, 0, "{said}");
+}
+
+/// If this fails, what a server or a command has started keeps running after `kill -9` of the run.
+#[test]
+fn no_child_outlives_a_run_that_is_killed() {
+    let out = TempDir::new().unwrap();
+    let file = out.path().join("children");
+    let children = format!(
+        "env -i sleep 99 & echo $! >>{0}; setsid sleep 99 & echo $! >>{0}",
+        file.display()
+    );
+    let server = "python3 tests/real/stores/journal.py {host} {port} {data} fsync";
+    let command = format!("node = 'n1', run = ['sh', '-c', '{children}; wait']");
+    let mut run = tidemark();
+    run.args(["run", JOURNAL, "--set=duration=10m", "--out"])
+        .arg(out.path())
+        .arg(format!(
+            "--set=system.command=['sh', '-c', '{children}; {server}']"
+        ))
+        .arg(format!(
+            "--set=fault=[{{ at = '1s', command = {{ {command} }} }}]"
+        ));
+    let run = Server::start(&mut run);
+    let running = || {
+        let ids = fs::read_to_string(&file).unwrap_or_default();
+        let runs = |id: &&str| {
+            fs::read(format!("/proc/{id}/cmdline")).is_ok_and(|it| it.starts_with(b"sleep"))
+        };
+        ids.lines().filter(runs).count()
+    };
+    until("the children run", || running() == 4);
+    drop(run);
+    until("the children are gone", || running() == 0);
+}
+
 /// If this fails, a fault that cannot have reached the store lets a goal pass.
 #[test]
 fn a_fault_that_the_store_cannot_have_noticed_is_not_judged() {
@@ -146,6 +203,12 @@ fn a_fault_that_the_store_cannot_have_noticed_is_not_judged() {
             "power_loss = 'n1', restart_after = '1s'",
             "had written nothing to its data folder",
         ),
+        (
+            "elsewhere-with-log",
+            "power_loss = 'n1', restart_after = '1s'",
+            "yet older writes survived",
+        ),
+        ("reserves", "disk_full = 'n1'", "needed no new space"),
         ("elsewhere", "bit_rot = 'n1'", "had written no file"),
         ("fsync", "bit_rot = 'n1'", "was not restarted"),
         ("msync", "disk_full = 'n1'", "needed no new space"),
