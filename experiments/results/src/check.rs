@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a shell: it keeps to a time")]
 
+mod evidence;
 mod json;
 mod notes;
 mod source;
@@ -126,7 +127,13 @@ pub fn carry_out_and_tell(
         None => error.into(),
     })?;
     let is_linearizable = report.valid == Verdict::True;
-    let emptiness = reading.emptiness().filter(|_| is_linearizable);
+    let emptiness = reading
+        .emptiness()
+        .or_else(|| {
+            evidence::missing_evidence(&reading, format, &(model.entry().initial)())
+                .map(str::to_owned)
+        })
+        .filter(|_| is_linearizable);
     let causal = (model.is_register() && emptiness.is_none())
         .then(|| causal::check(recording, model.initial(), &mut budget));
     let is_contradicted = is_linearizable

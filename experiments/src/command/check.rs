@@ -13,7 +13,7 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::{escaped, print};
 
 const AFTER: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
-The verdict is “unknown” if no operation succeeded.
+The verdict is “unknown” if no read could have contradicted a write.
 Keys whose reads returned siblings cannot be judged. The verdict is then “unknown”, or “invalid” if another key fails.
 The first broken key is named on standard error as soon as it is found.";
 

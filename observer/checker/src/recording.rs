@@ -106,6 +106,28 @@ impl Call {
     /// The names of the functions, as recordings use them.
     pub const FUNCTIONS: [&str; 5] = ["read", "write", "cas", "append", "add"];
 
+    /// A compare-and-set that was refused because the register did not hold `expected`. It is a read of any other value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn refused_cas(expected: Value) -> Self {
+        Self::Read(Some(Value::List(vec![
+            Value::Text(OTHER_THAN.into()),
+            expected,
+        ])))
+    }
+
+    /// What a [refused compare-and-set](Self::refused_cas) had expected.
+    pub(crate) fn refused_value(&self) -> Option<&Value> {
+        match self {
+            Self::Read(Some(Value::List(parts)))
+                if let [Value::Text(tag), expected] = &parts[..] =>
+            {
+                (**tag == *OTHER_THAN).then_some(expected)
+            }
+            _ => None,
+        }
+    }
+
     /// The name of its function.
     #[must_use]
     pub fn function(&self) -> &'static str {
@@ -150,6 +172,9 @@ impl Display for Value {
 
 impl Display for Call {
     fn fmt(&self, f: &mut Formatter<'_>) -> Formatted {
+        if let Some(expected) = self.refused_value() {
+            return write!(f, "cas that did not find {expected}");
+        }
         f.write_str(self.function())?;
         match self {
             Self::Read(None) => f.write_str(" ?"),
@@ -163,3 +188,6 @@ impl Display for Call {
         }
     }
 }
+
+/// Tags a refused compare-and-set. [`Call`] is released, so it cannot get another variant.
+const OTHER_THAN: &str = "\0other than";

@@ -1,6 +1,6 @@
 //! Registers with `read`, `write` and `cas`, whose values are 0 to 4.
 //!
-//! Departs from Maelstrom: a read that finds no key is judged too.
+//! Departs from Maelstrom: the errors 20 (no such key) and 22 (another value) are results, and are judged too.
 
 use super::{ClientStep, NodeReply, Workload, WorkloadEntry, meant};
 use crate::history::{CheckResult, Operation, Violation};
@@ -67,6 +67,12 @@ impl Registers {
                 Call::Read(Some(self.results.get(&id).cloned().unwrap_or(Value::Nil))),
                 Outcome::Ok,
             ),
+            ("cas", _) if operation.code() == Some(20) => {
+                (Call::Read(Some(Value::Nil)), Outcome::Ok)
+            }
+            ("cas", _) if operation.code() == Some(22) => {
+                (Call::refused_cas(number("from")), Outcome::Ok)
+            }
             ("read", _) | (_, Outcome::Failed) => return None,
             ("write", outcome) => (Call::Write(number("value")), outcome),
             (_, outcome) => (Call::Cas(number("from"), number("to")), outcome),
@@ -341,6 +347,29 @@ mod tests {
             [first, last].concat(),
         )
         .1
+    }
+
+    /// If this fails, a node may refuse a cas that matches, or is blamed for one that need not have matched.
+    #[test]
+    fn a_refused_cas_must_have_found_another_value() {
+        let cas = |from: i64, code: u64| {
+            (
+                0,
+                (10, 11),
+                json!({ "type": "cas", "key": 0, "from": from, "to": 3 }),
+                json!(code),
+            )
+        };
+        for wrong in [cas(2, 22), cas(2, 20), cas(1, 20)] {
+            assert_eq!(shown(&judge(vec![wrong]), "No order"), [3, 4]);
+        }
+        for right in [
+            vec![cas(1, 22)],
+            vec![cas(2, 11)],
+            vec![write(8, 4, Json::Null), cas(2, 22)],
+        ] {
+            assert_eq!(judge(right), CheckResult::Right);
+        }
     }
 
     /// If this fails, a wrong history passes, or its evidence is long or proves nothing.

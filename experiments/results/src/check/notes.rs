@@ -1,7 +1,10 @@
 //! What a verdict leaves out, or rests on.
 
 use super::CheckResult;
+use super::evidence::{could_be_stale, tied_reads};
+use std::collections::BTreeSet;
 use tidemark_checker::Verdict;
+use tidemark_checker::recording::{Call, Value};
 use tidemark_stats::words::{count, counted};
 
 impl CheckResult {
@@ -33,9 +36,26 @@ impl CheckResult {
                 never.join(" and no ")
             ));
         }
-        let has_cas = self.model.entry().functions.contains(&"cas") && !never.contains(&"cas");
-        if counts.ok > 0 && counts.reads == 0 && !has_cas && !never.contains(&"read") {
-            notes.push("there are no reads, so nothing can contradict the writes".to_owned());
+        if self.valid() == Verdict::True && !could_be_stale(reading) {
+            notes.push(
+                "no read began after a write of its key had succeeded, so none could miss one"
+                    .to_owned(),
+            );
+        }
+        if let tied @ 1.. = tied_reads(reading, self.format) {
+            let reads = counted(tied, "reads");
+            notes.push(format!(
+                "taken as concurrent with a write because of equal times: {reads}"
+            ));
+        }
+        let operations = reading.recording.operations.iter();
+        if self.model.entry().name == "set"
+            && let reads @ 1.. = operations.filter(|it| has_duplicates(&it.call)).count()
+        {
+            notes.push(format!(
+                "duplicates: {} returned an element more than once",
+                of_reads(reads as u64)
+            ));
         }
         let fields: Vec<_> = reading.ignored.names().collect();
         if !fields.is_empty() {
@@ -62,4 +82,8 @@ impl CheckResult {
         }
         notes
     }
+}
+
+fn has_duplicates(call: &Call) -> bool {
+    matches!(call, Call::Read(Some(Value::List(all))) if BTreeSet::from_iter(all).len() < all.len())
 }

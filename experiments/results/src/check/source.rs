@@ -75,7 +75,7 @@ fn run(
     let (folder, record) = RunFolder::open(path)?;
     Ok(HistorySource {
         path: path.to_owned(),
-        reading: ParsedHistory::of(folder.recording(&record)?),
+        reading: ParsedHistory::of(folder.run_operations(&record)?.recording_with_refusals()),
         format: of_runs,
         run: Some((folder, record)),
     })

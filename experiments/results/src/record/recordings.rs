@@ -14,6 +14,10 @@ use tidemark_plan::workload::ObjectKind;
 impl RunFolder {
     /// The operations of the run, with those in flight at its end.
     pub fn recording(&self, record: &RunManifest) -> anyhow::Result<Recording> {
+        Ok(self.run_operations(record)?.recording())
+    }
+
+    pub(crate) fn run_operations(&self, record: &RunManifest) -> anyhow::Result<RunOperations> {
         let [returned, begun, ..] = self.history(record)?;
         let mut run = match record.plan.object() {
             ObjectKind::Register => RunOperations::default(),
@@ -28,7 +32,7 @@ impl RunFolder {
         };
         run.returned(returned).map_err(at(0))?;
         run.begun(begun).map_err(at(1))?;
-        Ok(run.recording())
+        Ok(run)
     }
 
     /// Writes the operations in these formats, unless some rows cannot be read.

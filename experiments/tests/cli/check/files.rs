@@ -24,7 +24,11 @@ fn says(output: Output, code: i32, texts: &[&str]) {
 fn every_sample_gets_its_answer_without_an_option() {
     let two_keys = "3 operations on 2 keys";
     let samples: [(&str, i32, &[&str]); 17] = [
-        ("bom.jsonl", 0, &["2 operations", "there are no reads"]),
+        (
+            "bom.jsonl",
+            2,
+            &["2 operations", "no read has a known result"],
+        ),
         ("escape.edn", 0, &["1 ok, 0 failed, 1 unknown"]),
         ("flat-cas.edn", 0, &["checked as cas-register"]),
         (
@@ -37,7 +41,7 @@ fn every_sample_gets_its_answer_without_an_option() {
         ("history.txt", 0, &[two_keys, "read as jepsen-txt"]),
         ("history.txt.gz", 0, &[two_keys, "read as jepsen-txt"]),
         ("independent-keys.log", 0, &[two_keys]),
-        ("jepsen.json", 0, &["read as jepsen-json"]),
+        ("jepsen.json", 2, &["read as jepsen-json"]),
         ("jepsen.log", 0, &[two_keys, "read as jepsen-log"]),
         (
             "never-written.edn",
@@ -46,7 +50,7 @@ fn every_sample_gets_its_answer_without_an_option() {
         ),
         (
             "nil-read.edn",
-            0,
+            2,
             &["not judged: 1 of 1 successful read", "--nil not-found"],
         ),
         (

@@ -27,7 +27,7 @@ fn the_model_is_chosen_from_the_operations() {
         assert_eq!((code, &json["model"]), (0, &model.into()), "{text}");
     }
     let add = ["add", "2", "2"];
-    for (operations, code) in [([NIL, add], 0), ([add, NIL], 1)] {
+    for (operations, code) in [([NIL, add], 2), ([add, NIL], 1)] {
         assert_eq!(
             check("h", &history(&operations), &["--nil", "not-found"]).0,
             code
@@ -158,7 +158,7 @@ fn a_function_that_never_succeeded_is_named() {
         json!({"ok": 1, "failed": 1, "unknown": 0, "not_judged": 0})
     );
     assert!(
-        code == 0 && json["notes"].to_string().contains("no cas succeeded"),
+        code == 2 && json["notes"].to_string().contains("no cas succeeded"),
         "{json}"
     );
 }
@@ -216,11 +216,11 @@ fn letter_case_and_signs_in_the_names_of_fields_do_not_count() {
     let steps = r#"{"Process":0,"Type":"invoke","F":"write","Key":"x","Value":1}
         {"Process":0,"Type":"ok","F":"write","Key":"x","Value":1}
         {"Process":0,"Type":"invoke","F":"write","Key":"y","Value":1}"#;
-    for text in [lines, steps] {
+    for (text, expected) in [(lines, 0), (steps, 2)] {
         let (code, json) = check("h", text, &[]);
         assert_eq!(
             (code, json["keys"].as_object().unwrap().len()),
-            (0, 2),
+            (expected, 2),
             "{json}"
         );
     }
@@ -231,4 +231,73 @@ fn a_time_of_minus_one_is_no_time() {
     let untimed = STALE.replace("{:process", "#jepsen.history.Op{:time -1, :process");
     assert_eq!(check("h", &untimed, &[]), check("h", STALE, &[]));
     refuse("h", untimed.replace("-1", "-2"), &[], ":time -2 is not");
+}
+
+/// If this fails, a history is called valid although nothing in it could have been wrong.
+#[test]
+fn a_valid_history_needs_a_read_that_could_contradict_a_write() {
+    let write = history(&[["write", "1", "1"]]);
+    let at_once = [(0, "write", "1"), (1, "write", "2"), (2, "read", "1")]
+        .map(|it| line(it, 0))
+        .concat();
+    for text in [
+        write.clone() + "[1 :invoke :read nil] [1 :fail :read nil]",
+        write.clone() + &history(&[NIL]),
+        write,
+        line((0, "write", "1"), 0).replace("ok", "failed") + &line((1, "read", "null"), 5),
+        at_once.clone(),
+    ] {
+        assert_eq!(check("h", &text, &[]).0, 2, "{text}");
+    }
+    let (code, json) = check("h", &(at_once + &line((2, "read", "1"), 1)), &[]);
+    assert!(
+        code == 0 && json["notes"].to_string().contains("equal times"),
+        "{json}"
+    );
+}
+
+/// If this fails, two long numbers are rounded to the same one.
+#[test]
+fn numbers_keep_all_their_digits() {
+    for form in [
+        "10000000000000000000#",
+        "-10000000000000000000#",
+        "0.10000000000000000000#",
+        "[10000000000000000000#]",
+    ] {
+        let [old, new] = ["1", "2"].map(|digit| form.replace('#', digit));
+        for (read, code) in [(&old, 1), (&new, 0)] {
+            let json = line((0, "write", &old), 0)
+                + &line((0, "write", &new), 2)
+                + &line((1, "read", read), 4);
+            let edn = history(&[
+                ["write", &old, &old],
+                ["write", &new, &new],
+                ["read", "nil", read],
+            ]);
+            for text in [json, edn] {
+                assert_eq!(check("h", &text, &[]).0, code, "{text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_element_that_a_set_has_twice_is_named() {
+    let (code, json) = check(
+        "h",
+        &history(&[["add", "1", "1"], ["read", "nil", "[1 1 1]"]]),
+        &[],
+    );
+    assert!(
+        code == 1 && json["notes"].to_string().contains("duplicates: 1 of 1"),
+        "{json}"
+    );
+}
+
+/// An operation in `jsonl` that takes no time.
+fn line((process, function, value): (u8, &str, &str), at: u8) -> String {
+    format!(
+        r#"{{"process":{process},"f":"{function}","value":{value},"start_ns":{at},"end_ns":{at},"outcome":"ok"}}"#
+    ) + "\n"
 }

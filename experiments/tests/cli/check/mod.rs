@@ -178,8 +178,8 @@ fn what_failed_did_not_happen_what_is_unknown_may_have_and_a_read_of_nil_matches
             &STALE.replace(":read, :value 1", ":read, :value nil"),
             &[]
         )
-        .0,
-        0
+        .1["keys"][""]["linearizable"],
+        true
     );
     assert_eq!(
         check(

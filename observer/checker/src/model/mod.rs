@@ -208,6 +208,7 @@ impl Model {
         let calls: Vec<_> = calls.map(|(_, operation)| &operation.call).collect();
         let is_holdable = (self.entry.holdable)(&self.initial, &calls);
         let invented = all().filter(|(_, operation)| match &operation.call {
+            call if call.refused_value().is_some() => false,
             Call::Read(Some(found)) | Call::Cas(found, _) => {
                 operation.outcome == Outcome::Ok && !is_holdable(found)
             }

@@ -5,7 +5,7 @@
 
 use super::format::{RecordingError, RowLimitReader};
 use super::{Call, RecordedOperation, Recording, TimeBase, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +23,8 @@ pub struct RunOperations {
     /// Whether these are certainly all writes of the run.
     has_all_writes: bool,
     writes: WriteMeaning,
+    /// The lines of the updates that were answered but not applied.
+    refusals: BTreeSet<u64>,
 }
 
 #[derive(Default)]
@@ -129,6 +131,8 @@ impl RunOperations {
             return Err(RecordingError::new(line, what));
         }
         self.writes.note(*id, operation.context_from);
+        self.refusals
+            .extend((operation.status == Operation::NOT_APPLIED).then_some(line));
         self.operations.push((*id, finished(line, operation)));
         Ok(())
     }
@@ -151,6 +155,22 @@ impl RunOperations {
             operations: operations.collect(),
             times: TimeBase::Nanoseconds,
         }
+    }
+
+    /// Builds a recording in which a refused compare-and-set has a result. No file format can hold that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn recording_with_refusals(mut self) -> Recording {
+        let refusals = std::mem::take(&mut self.refusals);
+        let mut recording = self.recording();
+        for it in &mut recording.operations {
+            if let (Call::Cas(expected, _), Outcome::Failed) = (&it.call, it.outcome)
+                && refusals.contains(&it.line)
+            {
+                (it.call, it.outcome) = (Call::refused_cas(expected.clone()), Outcome::Ok);
+            }
+        }
+        recording
     }
 
     /// Adds writes that are known only because they were read, so that the store is not blamed for what the tables lack.

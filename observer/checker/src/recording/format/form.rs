@@ -3,6 +3,7 @@
 //! Reference: Hickey, extensible data notation (`edn-format`).
 
 use super::RecordingError;
+use super::numbers::quote_long_numbers;
 use super::split::{extent, quotation, token};
 use crate::recording::Value;
 use clojure_reader::edn::{self, Edn};
@@ -36,7 +37,8 @@ pub(super) fn parse(form: &str) -> Result<Value, String> {
         Ok(_) => Err(None),
         Err(error) => Err(Some(error.code)),
     };
-    let value = read(form).or_else(|_| read(&plain(form).ok_or(None)?));
+    let exact = quote_long_numbers(form);
+    let value = read(&exact).or_else(|_| read(&plain(&exact).ok_or(None)?));
     value.map_err(|code| match code {
         Some(Code::HashMapDuplicateKey) => "a map has a key twice".to_owned(),
         Some(Code::SetDuplicateKey) => "a set has a value twice".to_owned(),

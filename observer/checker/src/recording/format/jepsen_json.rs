@@ -6,6 +6,7 @@
 
 use super::entry::{Entries, Entry};
 use super::json::{fields, has_steps, is_json, value_of};
+use super::numbers::quote_long_numbers;
 use super::split::TopLevelForms;
 use super::{Format, Options, ParsedHistory, RecordingError};
 use std::io::BufRead;
@@ -23,7 +24,8 @@ fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, Reco
     let mut entries = Entries::new(options);
     while let Some((line, form)) = forms.next()? {
         let parse = |json| Ok(value_of(json));
-        let entry = fields(form).and_then(|fields| Entry::of(line, fields, NAMES, parse));
+        let form = quote_long_numbers(form);
+        let entry = fields(&form).and_then(|fields| Entry::of(line, fields, NAMES, parse));
         let added = entry.and_then(|entry| entry.map_or(Ok(()), |entry| entries.add(entry)));
         added.map_err(|what| RecordingError::new(line, what))?;
     }

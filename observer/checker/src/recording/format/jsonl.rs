@@ -9,6 +9,7 @@ use super::entry::too_early;
 use super::fields::Fields;
 use super::json::{fields, has_steps, is_json, value_of};
 use super::keys::KeyLines;
+use super::numbers::quote_long_numbers;
 use super::order::by_process;
 use super::split::TopLevelForms;
 use super::{Format, IgnoredFields, NilMeaning, Options, ParsedHistory, RecordingError};
@@ -37,7 +38,7 @@ fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, Reco
     let mut names = BTreeMap::new();
     let (mut ignored, mut keys) = (IgnoredFields::default(), KeyLines::default());
     while let Some((line, form)) = forms.next()? {
-        let operation = recorded(line, form, &mut ignored, &mut keys);
+        let operation = recorded(line, &quote_long_numbers(form), &mut ignored, &mut keys);
         let mut operation = operation.map_err(|what| RecordingError::new(line, what))?;
         if let Some(name) = &operation.name
             && let Some(before) = names.insert(name.clone(), line)

@@ -14,6 +14,7 @@ mod json;
 mod jsonl;
 mod keys;
 mod lines;
+mod numbers;
 mod ops_csv;
 mod order;
 mod porcupine_kv;

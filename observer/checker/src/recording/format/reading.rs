@@ -185,7 +185,7 @@ impl ParsedHistory {
             let mut operations = self.recording.operations.iter();
             operations.any(|operation| is_it(&operation.call))
         };
-        if any(|call| matches!(call, Call::Cas(..))) {
+        if any(|call| matches!(call, Call::Cas(..)) || call.refused_value().is_some()) {
             return "cas-register";
         }
         if any(|call| matches!(call, Call::Append(_))) {
