@@ -85,9 +85,11 @@ pub(super) async fn execute(
         return Ok(Reply::Written(answer));
     }
     let (key, mut versions) = (text(&request.key), said.versions.unwrap_or_default());
-    // A store may hold a write twice that it has applied twice.
+    // A store may hold a write twice that it has applied twice. Only a client's read of a set reports that.
     versions.sort();
-    versions.dedup();
+    if !is_set || matches!(request.call, RequestKind::Probe) {
+        versions.dedup();
+    }
     if versions.len() > 1 && !allowed.siblings && !is_set {
         let count = versions.len();
         return Err(wrong(format!(

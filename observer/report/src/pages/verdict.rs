@@ -60,7 +60,7 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     sentences.extend(kept.map(|kept| sentence(&hints(&kept, figures))));
     sentences.extend(lost);
     sentences.extend(overwritten(figures));
-    sentences.extend(wrong(figures));
+    sentences.extend(wrong(figures).chain(duplicates(figures)));
     sentences.extend(guarantees(&figures.guarantees));
     sentences.extend(effects(figures));
     sentences.extend(members::verdict(figures));
@@ -439,6 +439,17 @@ fn wrong(figures: &Figures) -> impl Iterator<Item = String> {
             }
             _ => None,
         }
+    })
+}
+
+/// Only for sets. A register may rightly keep a retried write as two siblings.
+fn duplicates(figures: &Figures) -> Option<String> {
+    let reads = figures.lifecycle.duplicates;
+    (reads > 0 && figures.shows_every_loss).then(|| {
+        format!(
+            "Reads that returned an element more than once: {}.",
+            count(reads)
+        )
     })
 }
 
