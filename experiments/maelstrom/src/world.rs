@@ -33,6 +33,8 @@ pub(crate) struct World<'a> {
     storm: MessageStormDetector,
     /// From the start of the load on, in real time.
     monitor: Option<OverloadMonitor>,
+    /// By how much the timeout of each request before the load was postponed.
+    extensions: BTreeMap<usize, Duration>,
     is_over: bool,
 }
 
@@ -57,6 +59,7 @@ impl<'a> World<'a> {
             self_callers: BTreeSet::new(),
             storm: MessageStormDetector::default(),
             monitor: None,
+            extensions: BTreeMap::new(),
             is_over: false,
         })
     }
@@ -68,7 +71,7 @@ impl<'a> World<'a> {
             return Ok(false);
         }
         match self.host.step()? {
-            Some(HostEvent::Alarm(due, alarm)) => self.clients.ring(self.host.now(), due, alarm),
+            Some(HostEvent::Alarm(due, alarm)) => self.ring(due, alarm),
             Some(HostEvent::Answer(post)) => self.answer(&post)?,
             Some(HostEvent::Message(post)) => {
                 self.inspect(&post)?;
@@ -76,10 +79,34 @@ impl<'a> World<'a> {
             }
             Some(HostEvent::Bounce(_)) | None => {}
         }
-        self.clients
-            .suspicions
-            .judge(self.host.now())
-            .map(|()| true)
+        match self.clients.suspicions.judge(self.host.now()) {
+            Err(mistake) if !self.has_stalled() => Err(mistake),
+            Ok(()) | Err(_) => Ok(true),
+        }
+    }
+
+    /// Passes an alarm to the clients. Before the load, a node gets back the time for which the machine stalled.
+    fn ring(&mut self, due: Duration, alarm: ClientTimer) {
+        if let ClientTimer::Timeout { operation, .. } = alarm
+            && self.monitor.is_none()
+            && !self.host.is_virtual()
+        {
+            let stalled = self.host.stalled();
+            let granted = self
+                .extensions
+                .insert(operation, stalled)
+                .unwrap_or_default();
+            if stalled > granted {
+                return self
+                    .host
+                    .set_alarm(due + stalled.saturating_sub(granted), alarm);
+            }
+        }
+        self.clients.ring(self.host.now(), due, alarm);
+    }
+
+    fn has_stalled(&self) -> bool {
+        matches!(self.overload(), Some(Overload::Stall { .. }))
     }
 
     /// How this machine has fallen behind so far, if it has.
@@ -115,8 +142,7 @@ impl<'a> World<'a> {
                 }
                 ClientAction::Heal => self.network.heal(self.host.now()),
                 // The verdict will say that the machine may be the cause.
-                ClientAction::Silence(_)
-                    if matches!(self.overload(), Some(Overload::Stall { .. })) => {}
+                ClientAction::Silence(_) if self.has_stalled() => {}
                 ClientAction::Silence(operation) => return Err(self.silence(operation)),
                 ClientAction::End => self.is_over = true,
             }

@@ -22,6 +22,7 @@ pub mod monitor;
 pub mod namespaces;
 mod node_addresses;
 mod observer;
+mod patience;
 pub mod process;
 mod process_tree;
 pub(crate) mod program;

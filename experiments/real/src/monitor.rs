@@ -119,7 +119,7 @@ impl CpuSamples {
 }
 
 /// How long a thread has waited for a core since it began.
-fn core_wait(thread: u32) -> Option<Duration> {
+pub(crate) fn core_wait(thread: u32) -> Option<Duration> {
     let line = fs::read_to_string(format!("/proc/{thread}/schedstat")).ok()?;
     line.split(' ')
         .nth(1)?
@@ -130,6 +130,6 @@ fn core_wait(thread: u32) -> Option<Duration> {
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 const WINDOW: Duration = Duration::from_secs(2);
-const LONGEST_STALL: Duration = Duration::from_millis(250);
+pub(crate) const LONGEST_STALL: Duration = Duration::from_millis(250);
 /// A thread that always has work waits at least a third of the time once every core has another such thread.
 const MOST_WAIT: f64 = 0.25;

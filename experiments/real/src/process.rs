@@ -10,6 +10,7 @@ use super::child::{ChildRole, ChildStatus};
 use super::deploy::{Host, NodeCommand, RemoteNode};
 use super::janitor::Janitor;
 use super::namespaces::Namespace;
+use crate::patience::receive_patiently;
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
@@ -358,7 +359,7 @@ impl Process {
     }
 
     fn receive_status(&mut self, within: Duration) -> anyhow::Result<ChildStatus> {
-        match self.said.recv_timeout(within) {
+        match receive_patiently(within, &self.said) {
             Ok(line) => {
                 serde_json::from_str(&line).with_context(|| format!("{} said {line:?}", self.name))
             }

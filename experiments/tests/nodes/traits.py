@@ -6,6 +6,7 @@ simulator.
 """
 
 import json
+import os
 import struct
 import sys
 import threading
@@ -51,6 +52,11 @@ def start(request):
     me, nodes = request["dest"], request["body"]["node_ids"]
     if "slow-start" in traits:
         time.sleep(1.5)
+    if "waits-for-go" in traits and not os.path.exists("go"):
+        os.makedirs("started", exist_ok=True)
+        while not os.path.exists("go"):
+            time.sleep(0.1)
+        time.sleep(0.3)
     if "debug-print" in traits:
         print("got init", flush=True)
     if "init-error" in traits:

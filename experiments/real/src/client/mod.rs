@@ -15,6 +15,7 @@ pub use measured::MeasurementClient;
 use super::namespaces::Namespace;
 use super::process::{MOST_UNREAD, ProcessEnvironment};
 use super::program::{Command, Program, ProgramOutput, last_words};
+use crate::patience::patiently;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -189,10 +190,14 @@ impl ClientProgram {
             }
             id
         };
-        let answer = timeout(within, answer).await;
+        // Only requests to a server have a deadline in real time.
+        let answer = match request.get("node") {
+            Some(_) => timeout(within, answer).await.ok(),
+            None => patiently(within, answer).await,
+        };
         self.state().waiting.remove(&id);
-        let answer =
-            answer.map_err(|_| Refusal::new(StatusCode::DeadlineExceeded, "no answer in time"))?;
+        let answer = answer
+            .ok_or_else(|| Refusal::new(StatusCode::DeadlineExceeded, "no answer in time"))?;
         let broken = |_| {
             Refusal::new(
                 StatusCode::Unavailable,

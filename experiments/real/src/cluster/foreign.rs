@@ -9,6 +9,7 @@ use crate::client::ClientPrograms;
 use crate::intact::{IntactValues, may_damage_values};
 use crate::machine::{ServerMachine, check_host};
 use crate::namespaces::{self, Namespace};
+use crate::patience::patiently;
 use crate::process::{Process, ProcessEnvironment};
 use crate::program::last_words;
 use anyhow::{Context as _, anyhow, bail};
@@ -32,7 +33,7 @@ use tidemark_store::system::{
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tokio::net::TcpSocket;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 pub(super) struct ForeignServers {
     system: Box<dyn ForeignSystem>,
@@ -401,7 +402,7 @@ impl StartingCluster<'_> {
         };
         let waited = cluster.runtime.block_on(async {
             tokio::select! {
-                done = timeout(within, step) => done.unwrap_or_else(|_| bail!("after {}, {}", Span(within), why())),
+                done = patiently(within, step) => done.unwrap_or_else(|| bail!("after {}, {}", Span(within), why())),
                 failed = watch => failed,
             }
         });

@@ -5,6 +5,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
+use tidemark_testing::wait_for;
 
 const LIN_KV: &str = "test -w lin-kv --concurrency 2n --rate 50 --time-limit 8 traits.py lockstep";
 
@@ -213,5 +214,29 @@ fn a_stall_sets_a_missed_goal_aside_but_no_wrong_answer() {
         let last = lines.last().unwrap().unwrap();
         assert_eq!(child.wait().unwrap().code(), Some(code), "{last}");
         assert_eq!(last.contains("stood still"), code == 10, "{last}");
+    }
+}
+
+/// If this fails, a node is blamed for a late start, although Tidemark itself stood still.
+#[test]
+fn a_stall_does_not_count_against_the_start_of_a_node() {
+    for options in [
+        "-w lin-kv --node-count 1 --rate 50 --time-limit 3",
+        "--no-crashes --promise linearizable",
+    ] {
+        let Some(place) = Place::new() else { return };
+        let test = format!("test {options} --init-timeout 4 traits.py lockstep waits-for-go");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tidemark"));
+        command.current_dir(place.path()).args(test.split(' '));
+        let mut child = command.stdout(Stdio::null()).spawn().unwrap();
+        wait_for("a node has started", || {
+            place.path().join("started").metadata().ok()
+        });
+        kill_process(Pid::from_child(&child), Signal::STOP).unwrap();
+        // This is the stall.
+        assert!(Command::new("sleep").arg("4").status().unwrap().success());
+        kill_process(Pid::from_child(&child), Signal::CONT).unwrap();
+        fs::write(place.path().join("go"), "").unwrap();
+        assert_eq!(child.wait().unwrap().code(), Some(0), "{test}");
     }
 }

@@ -11,6 +11,7 @@ use super::journal::{self, Journal, ms};
 use super::message::{Message, SIMULATOR, clipped, is_client};
 use super::mistakes::hints_at_silence;
 use super::services::KeyValueServices;
+use crate::patience::PatientClock;
 use crate::process::MOST_UNREAD;
 use crate::program::{Command, ProgramOutput};
 use anyhow::ensure;
@@ -57,6 +58,8 @@ pub struct ProgramHost<'a, A> {
     clock: Clock,
     /// Until then, time stands still and messages take none.
     has_begun: bool,
+    /// Measures how long nodes take to start, and for their turns.
+    patience: PatientClock,
     now: Duration,
     queue: EventQueue<DueEvent<A>>,
     /// What is delivered before anything in the queue.
@@ -131,6 +134,7 @@ impl<'a, A> ProgramHost<'a, A> {
             places: options.names.iter().cloned().zip(0..).collect(),
             clock: Clock::start(),
             has_begun: false,
+            patience: PatientClock::start(),
             now: Duration::ZERO,
             queue: EventQueue::default(),
             express: VecDeque::new(),
@@ -165,6 +169,12 @@ impl<'a, A> ProgramHost<'a, A> {
     #[must_use]
     pub const fn now(&self) -> Duration {
         self.now
+    }
+
+    /// For how much real time this machine has kept Tidemark, or a node that it waited for, from running.
+    pub fn stalled(&mut self) -> Duration {
+        self.tick();
+        self.patience.stalled
     }
 
     #[must_use]
@@ -223,6 +233,7 @@ impl<'a, A> ProgramHost<'a, A> {
 
     /// Goes on for a moment. In virtual time, nothing else happens while a node works on a message.
     pub fn step(&mut self) -> anyhow::Result<Option<HostEvent<A>>> {
+        self.tick();
         if self.turn.is_some() {
             self.check_turn()?;
             return self.listen(LOOK_EVERY);
@@ -267,6 +278,14 @@ impl<'a, A> ProgramHost<'a, A> {
         self.journal.take().map_or(Ok(()), Journal::close)
     }
 
+    fn tick(&mut self) {
+        self.patience.tick(|| {
+            let working = self.turn.as_ref().map(|turn| &self.nodes[turn.node]);
+            let awaited = working.or_else(|| self.nodes.iter().find(|it| !it.is_ready))?;
+            Some(awaited.program.as_ref()?.id())
+        });
+    }
+
     fn listen(&mut self, within: Duration) -> anyhow::Result<Option<HostEvent<A>>> {
         let program_output = self.program_output.recv_timeout(within).ok();
         if self.has_begun && !self.is_virtual() {
@@ -274,7 +293,7 @@ impl<'a, A> ProgramHost<'a, A> {
         }
         self.needs_hint = self.needs_hint
             && program_output.is_none()
-            && !hints_at_silence(self.clock.elapsed(), self.options.init_timeout);
+            && !hints_at_silence(self.patience.elapsed(), self.options.init_timeout);
         program_output.map_or(Ok(None), |program_output| self.on_output(program_output))
     }
 

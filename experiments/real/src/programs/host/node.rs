@@ -8,7 +8,6 @@ use anyhow::{anyhow, bail};
 use rustix::process::Signal;
 use serde_json::json;
 use std::time::Duration;
-use tidemark_core::clock::Clock;
 use tidemark_core::id::NodeId;
 
 #[derive(Default)]
@@ -31,7 +30,7 @@ pub(super) struct Node {
 pub(super) struct LockstepTurn {
     pub(super) node: usize,
     letter: Envelope,
-    pub(super) since: Clock,
+    pub(super) since: Duration,
 }
 
 impl Node {
@@ -156,7 +155,7 @@ impl<A> ProgramHost<'_, A> {
         self.turn = is_virtual.then(|| LockstepTurn {
             node: place,
             letter,
-            since: Clock::start(),
+            since: self.patience.elapsed(),
         });
         None
     }
@@ -182,12 +181,13 @@ impl<A> ProgramHost<'_, A> {
         let Node {
             is_ready, program, ..
         } = &self.nodes[*node];
+        let waited = self.patience.elapsed().saturating_sub(*since);
         match is_ready {
-            false if since.elapsed() > self.options.init_timeout => {
+            false if waited > self.options.init_timeout => {
                 Err(self.silence(*node, ("init", ""), ""))
             }
-            true if since.elapsed() > IDLE_WITHIN && !self.has_lockstep => bail!(NO_LOCKSTEP),
-            true if since.elapsed() > IDLE_WITHIN => bail!(
+            true if waited > IDLE_WITHIN && !self.has_lockstep => bail!(NO_LOCKSTEP),
+            true if waited > IDLE_WITHIN => bail!(
                 "after {:?}, {} has not said that it is idle, which the simulator requires; look for an endless loop; {}",
                 text(
                     &serde_json::from_str(letter.body.get()).unwrap_or_default(),
@@ -206,7 +206,7 @@ impl<A> ProgramHost<'_, A> {
     /// Fails if a node takes too long for `init` before time has begun.
     pub(super) fn check_start(&mut self) -> anyhow::Result<()> {
         match self.nodes.iter().position(|node| !node.is_ready) {
-            Some(node) if self.clock.elapsed() > self.options.init_timeout => {
+            Some(node) if self.patience.elapsed() > self.options.init_timeout => {
                 Err(self.silence(node, ("init", ""), ""))
             }
             _ => Ok(()),

@@ -4,7 +4,6 @@ use super::{DueEvent, HOP, HostEvent, LATEST, OutgoingMessage, ProgramHost};
 use crate::program::ProgramOutput;
 use crate::programs::message::{Message, SERVICES, SIMULATOR, is_client, misaddressed, text};
 use std::time::Duration;
-use tidemark_core::clock::Clock;
 
 impl<A> ProgramHost<'_, A> {
     pub(super) fn on_output(
@@ -48,7 +47,7 @@ impl<A> ProgramHost<'_, A> {
             self.nodes[index].is_ready = true;
             self.turn
                 .iter_mut()
-                .for_each(|turn| turn.since = Clock::start());
+                .for_each(|turn| turn.since = self.patience.elapsed());
             self.release(index);
         }
         Ok(Some(HostEvent::of(OutgoingMessage {
