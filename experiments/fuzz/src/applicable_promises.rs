@@ -20,6 +20,8 @@ pub(super) enum Guarantee {
     OfLevel(LevelPromise),
     /// Convergence, if only a plugin promises it.
     ReplicasAgree,
+    /// Linearizability, if a plugin promises it.
+    Linearizable,
     RunEnds,
     NoPanic,
     Deterministic,
@@ -36,6 +38,7 @@ impl Guarantee {
             Self::OfStrategy(promise) => promise.text(),
             Self::OfLevel(promise) => promise.text(),
             Self::ReplicasAgree => REPLICAS_AGREE,
+            Self::Linearizable => "every key is linearizable, unless a node loses its storage",
             Self::RunEnds => "every run ends",
             Self::NoPanic => "no node panics",
             Self::Deterministic => "the same seed gives the same run",
@@ -79,7 +82,7 @@ impl Guarantee {
         match self {
             Self::OfStrategy(promise) => has_feature(trial, promise),
             Self::ReplicasAgree => has_feature(trial, Promise::Converges),
-            Self::OfLevel(LevelPromise::Recovers) => true,
+            Self::Linearizable | Self::OfLevel(LevelPromise::Recovers) => true,
             Self::OfLevel(LevelPromise::StaysAvailable) => {
                 plan.client.route == RoutingPolicy::Sticky
                     && plan.client.move_after.is_none()
@@ -114,6 +117,7 @@ pub(super) fn promised(trial: &TrialRun<'_>) -> Vec<Guarantee> {
     }
     let of_strategies = of_strategies.into_iter().map(|promise| match promise {
         Promise::Converges if converges_by_plugin(plan) => Guarantee::ReplicasAgree,
+        Promise::Linearizable if plan.log().is_none() => Guarantee::Linearizable,
         promise => Guarantee::OfStrategy(promise),
     });
     let of_levels = level_promises(&config, deletes).into_iter();

@@ -69,6 +69,13 @@ impl CheckContext<'_> {
                 consistency_levels::check(trial, promise, &self.replicas)
             }
             Guarantee::ReplicasAgree => self.of_strategy(Promise::Converges),
+            // Unlike a log, a plugin takes a damaged copy for a missing one.
+            Guarantee::Linearizable => {
+                let exclusions = lost_storage(trial)
+                    .into_iter()
+                    .chain([corrupt_calls(trial)]);
+                judge_outside(trial, exclusions, logs::linearizable)
+            }
             Guarantee::RunEnds => CheckResult::held(),
             Guarantee::NoPanic | Guarantee::Deterministic => {
                 unreachable!("they are promises of the simulator, not of a plan")
@@ -96,7 +103,7 @@ impl CheckContext<'_> {
     fn of_strategy(&self, promise: Promise) -> CheckResult {
         let (trial, plan) = (self.trial, self.trial.plan);
         let of_replicas = |part: &TrialRun<'_>| self.of_replicas(part, promise);
-        let forgotten = || forgotten_writes(self.replicas.forgetful_keys.iter());
+        let forgotten = || forgotten_writes(trial, &self.replicas.forgetful_keys);
         let losses = || {
             lost_storage(trial)
                 .into_iter()

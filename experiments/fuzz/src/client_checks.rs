@@ -4,6 +4,7 @@ use super::check_result::CheckResult;
 use super::history::Ancestry;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
+use super::write_order::is_replaced;
 use std::collections::BTreeSet;
 use tidemark_core::event::{Event, Operation};
 use tidemark_core::id::OperationId;
@@ -44,9 +45,18 @@ pub(super) fn stale(trial: &TrialRun<'_>) -> CheckResult {
 /// Checks that some node holds every acknowledged write at the end, or one that supersedes it.
 pub(super) fn lost(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> CheckResult {
     let judge = observe(trial, |_, _, _| {});
+    let mut obstacle = None;
     let broken = judge.keys().find_map(|key| {
-        let (gone, _) = judge.lost(key, &replicas.versions(key));
-        let (write, key) = (gone.first()?.write, String::from_utf8_lossy(key));
+        let held = replicas.versions(key);
+        let mut gone = judge.lost(key, &held).0.into_iter();
+        let lost = gone.find(|it| match is_replaced(trial, it.write, &held) {
+            Ok(is_replaced) => !is_replaced,
+            Err(doubt) => {
+                obstacle = Some(doubt);
+                false
+            }
+        });
+        let (write, key) = (lost?.write, String::from_utf8_lossy(key));
         Some(format!(
             "no node holds {write} of {key}, which was acknowledged"
         ))
@@ -54,6 +64,7 @@ pub(super) fn lost(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> Chec
     CheckResult {
         chances: judge.acknowledged(),
         broken,
+        obstacle,
         ..CheckResult::default()
     }
 }

@@ -5,14 +5,15 @@ use super::check_result::CheckResult;
 use super::client_checks::observe;
 use super::exclusions::{
     bit_rot, collected_tombstones, corrupt_calls, forgotten_writes, full_token, judge_outside,
-    lost_storage, lost_writes, own_quorums, restamped_writes, wrong_clock,
+    lost_storage, lost_writes, own_quorums, repeated_writes, restamped_writes, wrong_clock,
+    wrong_timestamps,
 };
 use super::features::time;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_core::span::Span;
 use tidemark_metrics::judge::{ConflictModel, GuaranteeResult, StalenessJudge, Verdict};
@@ -31,7 +32,7 @@ pub(super) fn check(
     let has_quorums = plan.quorums().is_some();
     if has_quorums {
         exclusions.extend([
-            forgotten_writes(replicas.forgetful_keys.iter()),
+            forgotten_writes(trial, &replicas.forgetful_keys),
             restamped_writes(trial),
             collected_tombstones(trial),
         ]);
@@ -50,8 +51,10 @@ pub(super) fn check(
     let is_fresh_by_time =
         has_quorums && plan.view() == ConflictModel::OneValue && promise != LevelPromise::Session;
     let may_use_time = promise == LevelPromise::Fresh && plan.view() == ConflictModel::OneValue;
-    if promise == LevelPromise::Bounded || is_fresh_by_time || may_use_time {
+    if promise == LevelPromise::Bounded {
         exclusions.push(wrong_clock(trial));
+    } else if is_fresh_by_time || may_use_time {
+        exclusions.push(wrong_timestamps(trial));
     }
     judge_outside(trial, exclusions, |part| record(part, promise))
 }
@@ -130,7 +133,39 @@ fn session(trial: &TrialRun<'_>) -> CheckResult {
             record.add(|| broken.map(|(_, name)| format!("{} broke {name}", read.id)));
         }
     });
+    record.broken = record.broken.or_else(|| revived(trial));
     record
+}
+
+/// Finds a client that knew a value, then read nothing, and then that value again. The judge cannot tell which delete an empty read met.
+fn revived(trial: &TrialRun<'_>) -> Option<String> {
+    let repeated: BTreeSet<_> = repeated_writes(trial).map(|it| it.id).collect();
+    let (mut first_seen, mut empty_reads) =
+        (BTreeMap::new(), BTreeMap::<_, Vec<&Operation>>::new());
+    trial
+        .operations()
+        .filter(|it| it.outcome == Outcome::Ok)
+        .find_map(|read| {
+            let client = read.id.issuer();
+            if !read.is_replica_read() {
+                first_seen.entry((client, read.id)).or_insert(read.returned);
+                return None;
+            }
+            let empty = empty_reads.entry((client, &read.key)).or_default();
+            empty.extend(read.versions.is_empty().then_some(read));
+            let gap = empty.iter().rfind(|it| it.returned < read.invoked);
+            read.versions
+                .iter()
+                .filter(|it| !repeated.contains(it))
+                .find_map(|write| {
+                    let seen = *first_seen.entry((client, *write)).or_insert(read.returned);
+                    let gap = gap.filter(|it| seen < it.invoked)?;
+                    Some(format!(
+                        "{} returned {write}, which {} had found deleted",
+                        read.id, gap.id
+                    ))
+                })
+        })
 }
 
 /// Checks that no read missed a complete write for which `counts` is true.

@@ -2,6 +2,8 @@
 //!
 //! An exclusion begins at a time, and covers one key or all. A violation before it breaks the promise. A violation after it may be the
 //! fault's, so the promise is not judged. Without a violation, the promise has held if the rest of the run could have broken it.
+//!
+//! An exclusion needs an event of the run. A rule that might cause the event is enough only if the run does not record its messages.
 
 use super::check_result::{CheckResult, outside};
 use super::features::{departures, destructive_changes, says};
@@ -10,14 +12,17 @@ use super::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Direction, Event, MachineChange, Operation, OperationKind};
+use tidemark_core::event::{
+    DeliveryOutcome, DetailLevel, Direction, Event, MachineChange, MessageRecord, Operation,
+    OperationKind,
+};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_network::RuleSpec;
-use tidemark_plan::machine::FaultKind;
+use tidemark_plan::machine::{ClockFault, FaultKind};
 use tidemark_plan::{Fault, Plan, workload};
 use tidemark_replica::refusals::SESSION_FORGOT_KEY;
 use tidemark_replica::replication::log::ReadMode;
@@ -57,7 +62,7 @@ impl Exclusion {
         })
     }
 
-    fn covers(&self, event: &Event) -> bool {
+    pub(super) fn covers(&self, event: &Event) -> bool {
         let key = match event {
             Event::Invoked(it) => Some(&it.key),
             Event::Returned(it) => Some(&it.key),
@@ -83,10 +88,7 @@ pub(super) fn judge_outside(
     let Some(Exclusion { obstacle, .. }) = exclusions.first() else {
         return whole;
     };
-    let is_left = |event: &&Event| {
-        !matches!(event, Event::Sent { .. } | Event::Fate(_))
-            && !exclusions.iter().any(|it| it.covers(event))
-    };
+    let is_left = |event: &&Event| !exclusions.iter().any(|it| it.covers(event));
     let events = trial.events.iter().filter(is_left).cloned().collect();
     let rest = check(&TrialRun::of(trial.plan, events));
     match (&whole.broken, &rest.broken) {
@@ -134,7 +136,11 @@ pub(super) fn lost_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
 /// From when bits first flipped on a disk.
 pub(super) fn bit_rot(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let cause = "bits flipped on a disk";
-    first_fault(trial, "bit_rot", cause)
+    let planned = first_fault(trial, "bit_rot", cause)?;
+    match &trial.aftermath {
+        Some(disks) => Some(Exclusion::from(disks.first_damage?, planned.obstacle)),
+        None => Some(planned),
+    }
 }
 
 /// From when a replica first lost data, or left the cluster with it.
@@ -148,29 +154,48 @@ pub(super) fn wrong_clock(trial: &TrialRun<'_>) -> Option<Exclusion> {
     first_fault(trial, "clock", "a clock went wrong")
 }
 
+/// From when a clock first gave wrong timestamps.
+pub(super) fn wrong_timestamps(trial: &TrialRun<'_>) -> Option<Exclusion> {
+    let from = first_clock_fault(trial, |it| {
+        it.offset.is_some() || it.drift.is_some() || it.strobe.is_some()
+    })?;
+    Some(Exclusion::from(from, wrong_clock(trial)?.obstacle))
+}
+
 /// From when a clock first drifted beyond the bound that lease reads depend on.
 pub(super) fn excess_drift(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let log = trial
         .plan
         .log()
         .filter(|log| log.reads == ReadMode::Lease)?;
-    let drifts = |fault: &Fault| {
-        matches!(fault, Fault::Machine(fault) if matches!(&fault.kind, FaultKind::Clock(clock)
-            if clock.steady_drift.is_some_and(|drift| drift.abs() > log.max_drift)))
-    };
+    let from = first_clock_fault(trial, |it| {
+        it.steady_drift
+            .is_some_and(|drift| drift.abs() > log.max_drift)
+    })?;
     let cause = "a clock drifted more than leases allow for";
-    let exclusion = wrong_clock(trial).filter(|_| trial.plan.fault.iter().any(drifts))?;
-    Some(Exclusion {
-        obstacle: outside(cause, "raise `replication.max_drift`"),
-        ..exclusion
-    })
+    Some(Exclusion::from(
+        from,
+        outside(cause, "raise `replication.max_drift`"),
+    ))
 }
 
-/// From when a rule could first flip bits in client calls. Unlike messages between nodes, these have no checksum over the key and the
+/// From when bits first flipped in a call of a client. Unlike messages between nodes, these have no checksum over the key and the
 /// context, so the store may do what no client asked for.
 pub(super) fn corrupt_calls(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    let from = first_rule_on_calls(trial.plan, "corrupt")?;
-    let cause = "a rule began to flip bits in the calls of clients";
+    let mut from = first_rule_on_calls(trial.plan, "corrupt")?;
+    if has_all_messages(trial) {
+        let named = (1..).zip(rules(trial.plan, "corrupt"));
+        let names: BTreeSet<_> = named
+            .map(|(number, (rule, _))| rule.name.unwrap_or_else(|| format!("corrupt-{number}")))
+            .collect();
+        let calls = messages(trial)
+            .filter(|it| it.from.role() == Role::Client && it.verdict != DeliveryOutcome::Lost);
+        from = calls
+            .filter(|it| it.rules.split('+').any(|name| names.contains(name)))
+            .map(|it| it.at)
+            .min()?;
+    }
+    let cause = "bits flipped in a call of a client";
     let obstacle = outside(cause, "set links = \"peers\" in the rule `corrupt`");
     Some(Exclusion::from(from, obstacle))
 }
@@ -202,11 +227,13 @@ pub(super) fn full_token(trial: &TrialRun<'_>) -> Option<Exclusion> {
     })
 }
 
-/// The keys on which the store applied a retry again. A key remembers a limited number of writes for a limited time.
-pub(super) fn forgotten_writes<'a>(keys: impl Iterator<Item = &'a Bytes>) -> Option<Exclusion> {
+/// The keys on which the store applied a retry again, each from its first write that was sent twice.
+/// A key remembers a limited number of writes for a limited time.
+pub(super) fn forgotten_writes(trial: &TrialRun<'_>, keys: &BTreeSet<Bytes>) -> Option<Exclusion> {
     let cause = "a retry arrived whose original write the store had forgotten";
     let obstacle = outside(cause, "raise the limits in `versioning.retries`");
-    Exclusion::of_keys(keys.map(|key| (key, Duration::ZERO)), obstacle)
+    let writes = repeated_writes(trial).filter(|it| keys.contains(&it.key));
+    Exclusion::of_keys(writes.map(|it| (&it.key, it.invoked)), obstacle)
 }
 
 /// Each key from when its tombstone was first collected.
@@ -266,14 +293,50 @@ pub(super) fn restamped_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     Exclusion::of_keys(writes.map(|it| (&it.key, it.invoked)), obstacle)
 }
 
-/// The writes that may have reached a coordinator more than once.
+/// The writes that a client sent again, or that the network duplicated when a node forwarded them.
 pub(super) fn repeated_writes<'a>(trial: &'a TrialRun<'_>) -> impl Iterator<Item = &'a Operation> {
-    let duplicates = rules(trial.plan, "duplicate").into_iter();
-    let from = duplicates.map(|(_, from)| from).min();
+    let copies: BTreeSet<_> = messages(trial)
+        .filter(|it| {
+            it.verdict == DeliveryOutcome::Duplicated && it.method == Method::Forward.name()
+        })
+        .map(|it| (it.from, it.to, it.k))
+        .collect();
+    let duplicated = trial.events.iter().filter_map(|event| match event {
+        Event::Sent {
+            operation,
+            from,
+            to,
+            method: Method::Forward,
+            k,
+            ..
+        } => copies.contains(&(*from, *to, *k)).then_some(*operation),
+        _ => None,
+    });
+    let duplicated: BTreeSet<_> = duplicated.collect();
+    let planned = rules(trial.plan, "duplicate")
+        .into_iter()
+        .map(|(_, from)| from);
+    let unrecorded = planned.min().filter(|_| !has_all_messages(trial));
     let writes = trial
         .operations()
         .filter(|it| it.kind != OperationKind::Get);
-    writes.filter(move |it| it.attempts > 1 || from.is_some_and(|from| from <= it.returned))
+    writes.filter(move |it| {
+        it.attempts > 1
+            || duplicated.contains(&it.id)
+            || unrecorded.is_some_and(|from| from <= it.returned)
+    })
+}
+
+fn messages<'a>(trial: &'a TrialRun<'_>) -> impl Iterator<Item = &'a MessageRecord> {
+    trial.events.iter().filter_map(|event| match event {
+        Event::Fate(message) => Some(&**message),
+        _ => None,
+    })
+}
+
+fn has_all_messages(trial: &TrialRun<'_>) -> bool {
+    trial.plan.events == DetailLevel::All
+        && !trial.events.iter().any(|it| matches!(it, Event::Gap(_)))
 }
 
 /// Whether a node had left by this time, and never joined again.
@@ -285,13 +348,30 @@ fn has_left(trial: &TrialRun<'_>, node: NodeId, at: Duration) -> bool {
 
 fn first_fault(trial: &TrialRun<'_>, kind: &str, cause: &str) -> Option<Exclusion> {
     let obstacle = outside(cause, format!("leave out the fault `{kind}`"));
-    Some(Exclusion::from(beginning(trial, kind)?, obstacle))
+    Some(Exclusion::from(
+        beginning(trial, kind, Duration::ZERO)?,
+        obstacle,
+    ))
 }
 
-/// When the first fault of a kind began.
-fn beginning(trial: &TrialRun<'_>, kind: &str) -> Option<Duration> {
+/// When the first clock fault with such options began.
+fn first_clock_fault(
+    trial: &TrialRun<'_>,
+    counts: impl Fn(&ClockFault) -> bool,
+) -> Option<Duration> {
+    let planned = trial.plan.fault.iter().filter_map(|fault| match fault {
+        Fault::Machine(it) if let FaultKind::Clock(clock) = &it.kind => {
+            counts(clock).then_some(it.at.0)
+        }
+        Fault::Machine(_) | Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => None,
+    });
+    beginning(trial, "clock", planned.min()?)
+}
+
+/// When the first fault of a kind began, from `earliest` on.
+fn beginning(trial: &TrialRun<'_>, kind: &str, earliest: Duration) -> Option<Duration> {
     let times = trial.events.iter().filter_map(|event| match event {
-        Event::Fault(span) if span.kind == kind => Some(span.from),
+        Event::Fault(span) if span.kind == kind && span.from >= earliest => Some(span.from),
         _ => None,
     });
     times.min()

@@ -43,6 +43,7 @@ pub mod search;
 mod shrink;
 mod tombstones;
 mod trial_run;
+mod write_order;
 
 pub use corpus::Corpus;
 pub use replay::{claims, pending_claims};

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::event::{DeliveryOutcome, Event, Milestone, Operation};
-use tidemark_core::id::NodeId;
+use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_plan::Plan;
@@ -26,6 +26,8 @@ pub(super) struct TrialRun<'a> {
 pub(super) struct FinalState {
     /// The copies that were damaged at the end.
     pub(super) damaged: Vec<(NodeId, Bytes)>,
+    /// When `bit_rot` first damaged something.
+    pub(super) first_damage: Option<Duration>,
     /// How often a client could read a key and write it back.
     pub(super) successes: u64,
     /// The last try of the first client that could not.
@@ -98,6 +100,7 @@ impl<'a> TrialRun<'a> {
     fn examine(&self, simulation: &mut Simulation) -> FinalState {
         let mut aftermath = FinalState {
             damaged: simulation.damaged_copies(),
+            first_damage: simulation.first_damage(),
             ..FinalState::default()
         };
         let has_sessions = self.plan.replication.has_sessions();
@@ -150,7 +153,11 @@ impl<'a> TrialRun<'a> {
 pub(super) fn is_checked(event: &Event) -> bool {
     match event {
         Event::Fate(message_record) => {
-            message_record.verdict == DeliveryOutcome::Lost || message_record.intended > LONG
+            matches!(
+                message_record.verdict,
+                DeliveryOutcome::Lost | DeliveryOutcome::Duplicated
+            ) || message_record.from.role() == Role::Client
+                || message_record.intended > LONG
         }
         Event::Sent { method, .. } | Event::Received { method, .. } => is_followed(*method),
         _ => true,

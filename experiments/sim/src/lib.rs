@@ -56,7 +56,7 @@ pub struct Simulation {
 #[derive(Clone, Copy)]
 pub enum MessageFilter {
     All,
-    /// The sending and receiving of some methods, and the fates of messages that are lost or take longer than `late`.
+    /// The sending and receiving of some methods, and the fates of messages that are lost, duplicated or corrupted, or take longer than `late`.
     Few {
         is_reported: fn(Method) -> bool,
         late: Duration,
@@ -69,6 +69,16 @@ impl Simulation {
         world.prepare(&run.plan)?;
         let end = Span(run.plan.duration.0 + run.plan.settle.0);
         Ok(Self { world, end })
+    }
+
+    /// When `bit_rot` first damaged something on a disk.
+    #[must_use]
+    pub fn first_damage(&self) -> Option<Duration> {
+        self.world
+            .machines
+            .iter()
+            .filter_map(|it| it.first_damage)
+            .min()
     }
 
     /// Replaces `events` by the next few hundred. Returns the last milestone once the run is over.

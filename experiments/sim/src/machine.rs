@@ -23,6 +23,7 @@ pub(super) struct Machine {
     pub(super) alarm: Option<Duration>,
     /// What waits while the node is paused; `None` if it is not.
     pub(super) paused: Option<PausedState>,
+    pub(super) first_damage: Option<Duration>,
     replica: Option<Replica>,
     conditions: MachineConditions,
     /// The conditions as the disk sees them.
@@ -71,6 +72,7 @@ impl Machine {
             life: 1,
             alarm: None,
             paused: None,
+            first_damage: None,
             replica: Some(Replica::new(config, id, 1, disk)?),
             conditions: MachineConditions::default(),
             shared,
@@ -236,6 +238,12 @@ impl Machine {
                     (None, None) => return None,
                 };
                 disk.rot(seed, self.id);
+                self.first_damage = self.first_damage.or_else(|| {
+                    let keys = disk.keys(0..=u64::MAX, None, usize::MAX);
+                    keys.iter()
+                        .any(|key| disk.load(key).is_err())
+                        .then_some(now)
+                });
             }
             FaultEffect::Command(_) => {}
             FaultEffect::Skew(_) | FaultEffect::SlowSync(_) | FaultEffect::FillDisk => {

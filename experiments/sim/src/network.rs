@@ -214,7 +214,11 @@ impl World {
         let is_reported = match self.messages {
             MessageFilter::All => true,
             MessageFilter::Few { late, .. } => {
-                fate.verdict() == DeliveryOutcome::Lost || fate.delay() > late
+                matches!(
+                    fate.verdict(),
+                    DeliveryOutcome::Lost | DeliveryOutcome::Duplicated
+                ) || fate.delay() > late
+                    || fate.copies.iter().any(|copy| copy.corruption.is_some())
             }
         };
         if is_kept && is_reported {
