@@ -1,11 +1,13 @@
 //! Tests whose processes must keep up with real time, or need much CPU time. They run one at a time.
 
 mod client_log;
+mod excuses;
 mod nodes;
 mod parity;
 mod pasted;
 mod programs;
 mod protocols;
+mod wrong_stores;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -3,3 +3,4 @@
 mod papers;
 mod program;
 mod starters;
+mod wrong_stores;
