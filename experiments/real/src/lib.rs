@@ -214,6 +214,7 @@ fn execute(
                 if milestone == Milestone::Healed {
                     inventory.as_mut().map(FinalReader::look_first);
                     cluster.heal()?;
+                    schedule.settle_from(clock.elapsed());
                     inventory.as_mut().map(FinalReader::begin_looking);
                 }
                 cluster.reach(milestone);

@@ -60,11 +60,17 @@ impl<'a> Schedule<'a> {
         for occurrence in RoleOccurrence::all(plan)? {
             schedule.add(occurrence.span.from, Step::Ask(Box::new(occurrence)));
         }
-        let healed = plan.duration.0;
         schedule.add(plan.warmup.0, Step::Milestone(Milestone::Started));
-        schedule.add(healed, Step::Milestone(Milestone::Healed));
-        schedule.add(healed + plan.settle.0, Step::Milestone(Milestone::Ended));
+        schedule.add(plan.duration.0, Step::Milestone(Milestone::Healed));
         Ok(schedule)
+    }
+
+    /// Ends the run once it has had all its time to settle. Slow restarts can make `healed` later than planned.
+    pub(crate) fn settle_from(&mut self, healed: Duration) {
+        self.add(
+            healed + self.plan.settle.0,
+            Step::Milestone(Milestone::Ended),
+        );
     }
 
     /// When the next step is due.

@@ -204,7 +204,7 @@ fn nodes_that_are_killed_again_and_again_lose_nothing_that_they_acknowledged() {
 fn killed_again_and_again() -> anyhow::Result<()> {
     // A slow machine needs much of the time between two crashes to restart a node.
     let fault = "fault=[{ at = '600ms', every = '400ms', until = '8s', crash = 'some', restart_after = '50ms' }]";
-    let sets = ["duration=8500ms", "settle=2s", fault];
+    let sets = ["duration=8500ms", "settle=5s", fault];
     let out = Arc::new(tempfile::tempdir()?);
     let mut run = Run::start_in(&out, &["run", "kill", "--cell", "sync-batch"], &sets)?;
     let status = run.wait_for_end()?;
