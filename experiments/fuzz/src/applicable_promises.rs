@@ -58,6 +58,7 @@ impl Guarantee {
             Self::OfLevel(LevelPromise::Recovers) => Chance::Event,
             Self::OfLevel(LevelPromise::StaysAvailable) => Chance::Request,
             Self::OfLevel(_)
+            | Self::Linearizable
             | Self::OfStrategy(Promise::Linearizable | Promise::FreshWhenQuorumsOverlap) => {
                 Chance::ReadAfterWrite
             }

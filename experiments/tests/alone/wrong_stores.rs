@@ -86,8 +86,12 @@ fn broken_by_a_wrong_harness() -> Vec<String> {
             milestone: Milestone::Ended,
         },
     ];
-    let Ok(open) =
-        tidemark_fuzz::claims(&right, "real", history.into_iter().map(Ok::<_, Infallible>));
+    let Ok(open) = tidemark_fuzz::claims(
+        &right,
+        "real",
+        &Default::default(),
+        history.into_iter().map(Ok::<_, Infallible>),
+    );
     let open = open
         .into_iter()
         .filter(|it| matches!(it.0.status, Status::Broken { .. }));

@@ -192,30 +192,39 @@ pub fn property(metric: &str, is_never: bool) -> ClaimKind {
     }
 }
 
-/// A server may refuse to go on with a full disk or with damaged files, but must recover from a power loss.
+/// A server may refuse to go on with a full disk or with damaged files, but must recover from a crash and from a power loss.
 fn unrecovered(incident: &Incident) -> Option<Claim> {
-    let Incident::ExitAfterFault {
-        kind,
-        has_lost_power: true,
-        last_lines,
-        ..
-    } = incident
-    else {
-        return None;
-    };
+    let is = |kind: &str, change: MachineChange| Some(kind) == change.fault();
     let cause = incident.obstacle().cause;
-    let quote = last_lines.iter().map(|line| format!("\n  {line}"));
-    let status = match Some(kind.as_str()) == MachineChange::LostPower.fault() {
-        true => Status::broken(cause + &String::from_iter(quote)),
-        false => Status::not_judged(
-            ReasonKind::ExitAfterFault,
-            cause + " and a power loss",
-            "leave out one of the two",
-        ),
+    let (fault, property, status) = match incident {
+        Incident::ExitAfterFault {
+            kind,
+            has_lost_power: true,
+            last_lines,
+            ..
+        } => {
+            let quote = last_lines.iter().map(|line| format!("\n  {line}"));
+            let status = match is(kind, MachineChange::LostPower) {
+                true => Status::broken(cause + &String::from_iter(quote)),
+                false => Status::not_judged(
+                    ReasonKind::ExitAfterFault,
+                    cause + " and a power loss",
+                    "leave out one of the two",
+                ),
+            };
+            ("power loss", ClaimKind::Safety, status)
+        }
+        Incident::HangAfterFault { kind, .. } if is(kind, MachineChange::LostPower) => {
+            ("power loss", ClaimKind::Liveness, Status::broken(cause))
+        }
+        Incident::HangAfterFault { kind, .. } if is(kind, MachineChange::Crashed) => {
+            ("crash", ClaimKind::Liveness, Status::broken(cause))
+        }
+        _ => return None,
     };
     Some(Claim::new(
-        "every server recovers from a power loss",
-        ClaimKind::Safety,
+        format!("every server recovers from a {fault}"),
+        property,
         status,
     ))
 }

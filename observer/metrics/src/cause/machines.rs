@@ -3,7 +3,7 @@
 use super::evidence::{Evidence, PARTITION};
 use super::{Attribution, Cause};
 use std::time::Duration;
-use tidemark_core::event::{FaultSpan, MachineChange};
+use tidemark_core::event::MachineChange;
 use tidemark_core::id::NodeId;
 
 impl Evidence {
