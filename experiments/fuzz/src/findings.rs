@@ -4,6 +4,7 @@ use super::PlanMutation;
 use super::applicable_promises::{Guarantee, promised, takes_time};
 use super::check_context::records;
 use super::check_result::{CheckResult, CheckResults, outside, unsettled};
+use super::network::round_trip;
 use super::quiescence::Quiescence;
 use super::tombstones::grace_cycle;
 use super::trial_run::TrialRun;
@@ -71,7 +72,8 @@ pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 /// Checks a plan. What takes time counts as broken only if longer quiet phases do not mend it: one ten times as long, one of a minute,
-/// and, if replicas are still catching up then, one ten times as long again. Each lasts several grace periods of tombstones.
+/// and, if replicas are still catching up then or the network is very slow, one ten times as long again.
+/// Each lasts several grace periods of tombstones.
 fn patiently(
     plan: &Plan,
     plant: PlanMutation,
@@ -94,7 +96,12 @@ fn patiently(
         longer.settle = Span(match longer.settle.0 {
             settle if attempt == 0 => (settle * 10).max(grace_cycle(plan).unwrap_or_default() * 5),
             settle if settle < MINUTE => MINUTE,
-            settle if rest == Quiescence::CatchingUp => settle * 10,
+            settle
+                if rest == Quiescence::CatchingUp
+                    || settle < round_trip(plan, 0.99) * ROUND_TRIPS =>
+            {
+                settle * 10
+            }
             _ => break,
         });
         // A run that does not end mends nothing.
@@ -181,6 +188,8 @@ fn once(
 
 const DELAYED: &str =
     "messages that a fault delayed still arrive when the cluster should have settled";
+/// More than a membership change takes.
+const ROUND_TRIPS: u32 = 30;
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[cfg(test)]

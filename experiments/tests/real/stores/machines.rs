@@ -144,10 +144,33 @@ fn a_server_that_does_not_recover_has_broken_a_promise() {
 fn a_server_hangs_only_if_it_has_had_its_time_to_start() {
     for (how, within, expected) in [("hangs", "10s", true), ("slow", "60s", false)] {
         let within = format!("system.ready_within={within}");
-        let (_, said, out) =
+        let (code, said, out) =
             journal(&[&syncs(how), &within, "fault=[{ at = '3s', crash = 'n1' }]"]);
         let hangs = read(&out, "verdict.json").contains("hang-after-fault");
         assert_eq!(hangs, expected, "{how}: {said}");
+        assert_eq!(code != 0, expected, "{how}: {said}");
+        for words in ["every server recovers from a crash", "n1 could not be read"] {
+            assert_eq!(said.contains(words), expected, "{how}: {said}");
+        }
+    }
+}
+
+/// If this fails, “none was lost” holds although one node lacks the writes, or although later writes hide the loss.
+#[test]
+fn a_loss_that_the_figure_does_not_count_is_no_pass() {
+    let few_keys = [
+        "workload={ kind = 'uniform', keys = 10, reads = 0.7, value_bytes = 20 }",
+        "fault=[{ at = '2s', wipe = 'n1', restart_after = '100ms' }]",
+        "duration=10s",
+    ];
+    for (sets, expected) in [
+        (&["cluster.nodes=2", "fault=[]"][..], "still lack"),
+        (&few_keys, "hides a loss"),
+    ] {
+        let (code, said, _) = journal(sets);
+        // On a slow machine, a key may stay lost, or there may be too few writes.
+        let is_told = code == 10 && said.contains(expected) || code == 9;
+        assert!(is_told || said.contains("there are only"), "{said}");
     }
 }
 

@@ -288,3 +288,19 @@ fn a_search_saves_a_schedule_that_fails_again() {
         "{said}"
     );
 }
+
+/// If this fails, a search passes although a kind of fault that was asked for went wrong every time.
+#[test]
+fn a_search_needs_every_kind_of_fault_that_was_asked_for() {
+    let command = "--set=fault=[{ at = '1s', command = { node = 'n1', run = ['false'] } }]";
+    let search = [
+        "fuzz",
+        "--plan",
+        JOURNAL,
+        "--faults=command,pause",
+        "--seeds=3",
+        command,
+    ];
+    let (code, said, _) = ended(tidemark().args(search));
+    assert_eq!(code, Some(10), "{said}");
+}
