@@ -133,6 +133,7 @@ fn every_hint_has_one_end() {
         let claims = claims(
             &plan,
             "sim",
+            &Default::default(),
             events(&plan).into_iter().map(Ok::<_, Infallible>),
         )
         .unwrap();
