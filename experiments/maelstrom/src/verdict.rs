@@ -13,7 +13,9 @@ use std::path::Path;
 use std::time::Duration;
 use tidemark_real::programs::journal::Journal;
 use tidemark_stats::words::number;
-use tidemark_verdict::{Chances, ClaimSource, Incident, Overload, ReasonKind, Status, Verdict};
+use tidemark_verdict::{
+    Chances, ClaimSource, Incident, NotJudgedReason, Overload, ReasonKind, Status, Verdict,
+};
 
 pub(crate) struct Analysis {
     pub(crate) verdict: Verdict,
@@ -68,6 +70,17 @@ impl Analysis {
         let mut failure = None;
         for (statement, finding) in [(suite.workload.about, answers), (SERVED, served)] {
             let mut found = None;
+            let mut chances = chances.clone();
+            if let Some(cause) = workload.gap(history).filter(|_| statement != SERVED) {
+                chances.withdraw(
+                    None,
+                    NotJudgedReason::new(
+                        ReasonKind::NoOpportunity,
+                        cause,
+                        "serve those requests, or raise --rate",
+                    ),
+                );
+            }
             let explain = |failure| {
                 Ok(found
                     .insert(evidence(failure, history, &world.network.cuts(), folder)?)
@@ -75,7 +88,7 @@ impl Analysis {
             };
             if let Status::Broken { .. } = verdict.judge(
                 ClaimSource::Promise,
-                claim(statement, (finding, chances.clone()), explain)?,
+                claim(statement, (finding, chances), explain)?,
             ) {
                 failure = failure.or(found);
             }

@@ -71,8 +71,8 @@ pub fn faults(plan: &Plan) -> Vec<String> {
     let injections = injections(plan)
         .into_iter()
         .map(|injection| injection.span.name);
-    let rules = plan.spec().fault.into_iter();
-    let rules = rules.map(|rule| rule.name.unwrap_or(rule.kind));
+    let spans = tidemark_network::Network::new(plan.seed, &plan.spec()).map(|it| it.fault_spans());
+    let rules = spans.into_iter().flatten().map(|span| span.name);
     let steps = steps(plan).into_iter().map(|step| step.name);
     injections.chain(rules).chain(steps).collect()
 }

@@ -4,6 +4,7 @@ mod assumptions;
 pub mod legs;
 
 pub use assumptions::broken;
+pub(crate) use assumptions::ignored_rule;
 
 use anyhow::{Context as _, ensure};
 use assumptions::PROBE;

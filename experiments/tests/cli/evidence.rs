@@ -97,7 +97,7 @@ fn a_fault_needs_chances_of_the_claim_s_own_kind() {
 #[test]
 fn no_command_drops_a_goal() {
     let place = place();
-    let plan = "extends = 'sound.toml'\nfault = []\ngoal = [{ metric = 'latency_get_ok_p50_ms', at_most = 1e-6 }]";
+    let plan = "extends = 'sound.toml'\nfault = []\ngoal = [{ metric = 'latency_get_ok_p50_ms', at_most = 1e-6 }]\nreplication.r = 2";
     fs::write(place.path().join("goal.toml"), plan).unwrap();
     let predict = "predict --latency p50=1ms,p99=20ms --fresh-at 0ms=99.99% --trials 2000";
     for (arguments, code, words) in [
@@ -159,7 +159,7 @@ fn an_unfinished_sweep_is_not_judged_and_can_be_resumed() {
     assert_eq!(verdict(&place)["claims"][0]["reason"], "cut-short");
     assert!(place.path().join("results/latest/unfinished").exists());
 
-    for seeds in ["--seeds 5", "--precision stale=0.001pt --max-seeds 8"] {
+    for seeds in ["--seeds 5", "--precision stale=0.001pt --max-seeds 10"] {
         let command = format!("run sound.toml --goal 'stale <= 90%' {seeds}");
         says(&place, &command, 0);
         has(
@@ -190,6 +190,76 @@ fn an_unfinished_sweep_is_not_judged_and_can_be_resumed() {
         says(&place, &format!("{command} --resume"), 0);
         assert_eq!(table(&place, "summary.csv"), whole);
         assert!(mark.exists(), "a complete run was repeated");
+    }
+}
+
+/// If this fails, a goal is judged on a figure that leaves out what decides it, or a fault without a name “never began”.
+#[test]
+fn what_a_figure_leaves_out_is_no_evidence() {
+    let place = place();
+    let cut = "--set 'fault=[{ at = \"1s\", for = \"3s\", partition.isolate = \"n3\" }]'";
+    let far = "--set 'network=[{ links = \"clients\", latency.constant = \"700ms\" }]' --set client.timeout=10s";
+    let fault = |text: &str| format!("--set \"fault=[{text}]\"");
+    for (sets, goal, code, words) in [
+        (cut.to_owned(), "stale <= 90%", 0, "under 1 fault"),
+        (
+            format!("{cut} --seeds 3"),
+            "converged_after_partition_s <= 1s",
+            10,
+            "still differed",
+        ),
+        (
+            cut.to_owned(),
+            "replication_lag_3_max_ms <= 10s",
+            10,
+            "never arrived",
+        ),
+        (
+            fault(
+                "{ at = '1s', crash = 'n2', restart_after = '300ms' }, { at = '2s', crash = 'n3' }",
+            ),
+            "outage_max_ms <= 1s",
+            10,
+            "not served",
+        ),
+        (
+            fault("{ at = '2s', wipe = 'all', restart_after = '1ms' }") + " --set replication.w=3",
+            "fresh at 1s >= 90%",
+            10,
+            "far more",
+        ),
+        (
+            fault("{ at = '1ms', for = '500ms', pause = 'n3' }"),
+            "availability >= 90%",
+            10,
+            "warm-up",
+        ),
+        (
+            fault("{ at = '1s', slow_sync = { node = 'all', by = '2s' } }"),
+            "availability >= 90%",
+            10,
+            "no write",
+        ),
+        (
+            format!("{far} --backend predict"),
+            "read latency p50 <= 50ms",
+            10,
+            "leaves out",
+        ),
+        (
+            far.to_owned(),
+            "availability >= 100%",
+            10,
+            "open operations",
+        ),
+    ] {
+        let base = "run quickstart --set backend=sim --set duration=4s --set warmup=1s --set settle=1s --set 'fault=[]'";
+        has(
+            &place,
+            &format!("{base} {sets} --goal '{goal}'"),
+            code,
+            words,
+        );
     }
 }
 

@@ -244,7 +244,7 @@ fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
         for (name, value) in stored.as_object().unwrap() {
             assert_eq!(&written[name], value, "{fixture}: {name}");
         }
-        place.said("fuzz --seeds 1 --jobs 1 --out fuzz");
+        place.said("fuzz --seeds 5 --jobs 1 --out fuzz");
     }
 
     let place = TestFolder::with("56c0e26/fuzz");

@@ -4,7 +4,6 @@
 //! those that a sweep computes only on request in `figure/extended.rs`.
 
 pub mod extended;
-mod needs;
 mod others;
 
 pub(crate) use others::OTHERS;

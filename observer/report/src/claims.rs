@@ -12,7 +12,8 @@ use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::words::{estimate, expected};
 use tidemark_sweep::{SweepFigures, parity};
 use tidemark_verdict::{
-    Chance, Chances, Claim, ClaimKind, ClaimSource, Coverage, Incident, ReasonKind, Status, Verdict,
+    Chance, Chances, Claim, ClaimKind, ClaimSource, Coverage, Incident, NotJudgedReason,
+    ReasonKind, Status, Verdict,
 };
 
 /// The verdict that follows from the figures of a run alone.
@@ -251,6 +252,9 @@ pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chanc
     {
         chances.withdraw(None, loss);
     }
+    if let Some(obstacle) = FigureDefinition::named(metric).and_then(|it| omission(it, coverage)) {
+        chances.withdraw(None, obstacle);
+    }
     chances
 }
 
@@ -271,10 +275,22 @@ pub fn events_setting(level: DetailLevel) -> String {
     format!("events = \"{level:?}\"").to_lowercase()
 }
 
+/// What is left out concerns the whole run, not each phase.
+fn omission(figure: FigureDefinition<'_>, coverage: &Coverage) -> Option<NotJudgedReason> {
+    coverage
+        .omission(figure.name, figure.percentile())
+        .filter(|_| figure.phase().is_none())
+}
+
 fn no_value(figure: Option<FigureDefinition<'_>>, coverage: &Coverage) -> Status {
     let needs_final_reads =
         figure.is_some_and(|it| matches!(it.chance(), Chance::ReadBackWrite | Chance::StoredKey));
-    if let Some(obstacle) = coverage.hidden_loss.clone().filter(|_| needs_final_reads) {
+    if let Some(obstacle) = coverage
+        .hidden_loss
+        .clone()
+        .filter(|_| needs_final_reads)
+        .or_else(|| omission(figure?, coverage))
+    {
         return Status::NotJudged(obstacle);
     }
     let detail = figure

@@ -1,5 +1,7 @@
 //! Begins the verdict on a run: its incidents, and the chances that are left once faults without a known effect are taken out.
 
+mod omissions;
+
 use tidemark_core::event::Milestone;
 use tidemark_metrics::figures::{Figures, MaybeMeasured, Value};
 use tidemark_metrics::metric::lateness::LATENESS;
@@ -14,10 +16,16 @@ pub fn incidents(figures: &Figures) -> Vec<Incident> {
     let is_unanswered = whole.availability.of > 0 && whole.availability.count == 0;
     let mut all =
         Vec::from_iter((figures.run.ended != Some(Milestone::Ended)).then_some(Incident::CutShort));
+    let is_whole = all.is_empty() && !figures.run.by_hand;
+    let of_service = figures.service_incidents.iter();
+    all.extend(
+        of_service
+            .filter(|it| is_whole || !matches!(it, Incident::OpenOperations { .. }))
+            .cloned(),
+    );
     if is_unanswered {
         all.push(Incident::NoAnswers);
     } else if let Some(coverage) = &figures.coverage {
-        all.extend(figures.service_incidents.clone());
         let silent = coverage
             .of(Chance::Request)
             .nodes
@@ -82,6 +90,9 @@ pub fn begin(figures: Option<&Figures>, incidents: Vec<Incident>, planned: &[Str
             }
         }
     });
+    if let Some(figures) = figures {
+        omissions::note(figures, &mut coverage);
+    }
     Verdict::new(incidents).covering(coverage)
 }
 

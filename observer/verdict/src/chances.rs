@@ -1,6 +1,6 @@
 //! The evidence of a pass: how often a claim could have broken, at which nodes, and under which faults.
 
-use crate::claim::{NotJudgedReason, ReasonKind};
+use crate::reason::{NotJudgedReason, ReasonKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tidemark_stats::words::counted;
@@ -37,6 +37,10 @@ impl Chances {
         if self.unit.is_empty() {
             self.unit.clone_from(&more.unit);
         }
+        // A seed with chances that belong to no node had no silent node either.
+        let is_served = [&*self, more]
+            .iter()
+            .any(|it| it.count > 0 && it.nodes.is_empty());
         self.count += more.count;
         for (own, more) in [
             (&mut self.nodes, &more.nodes),
@@ -46,6 +50,7 @@ impl Chances {
                 *own.entry(name.clone()).or_default() += count;
             }
         }
+        self.nodes.retain(|_, count| *count > 0 || !is_served);
         self.obstacles.extend(more.obstacles.clone());
     }
 

@@ -1,7 +1,7 @@
 //! What a run has put to the test: its chances of every kind.
 
 use crate::chances::Chances;
-use crate::claim::{NotJudgedReason, ReasonKind};
+use crate::reason::{NotJudgedReason, ReasonKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,6 +53,18 @@ pub struct Coverage {
     pub hidden_loss: Option<NotJudgedReason>,
     /// For each fault, its phases that have another name than the fault.
     pub other_phases: BTreeMap<String, BTreeSet<String>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    omissions: Vec<Omission>,
+}
+
+/// Observations that some figures leave out, and that might have broken a bound on them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Omission {
+    /// How the names of those figures begin.
+    stems: Vec<String>,
+    /// How many observations are left out, and of how many.
+    share: (u64, u64),
+    obstacle: NotJudgedReason,
 }
 
 impl Coverage {
@@ -93,6 +105,35 @@ impl Coverage {
         chances
     }
 
+    /// Notes that the figures whose names begin like this leave out a share of their observations.
+    pub fn omit(
+        &mut self,
+        stems: &[&str],
+        share: (u64, u64),
+        cause: impl Into<String>,
+        remedy: &str,
+    ) {
+        let stems = stems.iter().map(|it| (*it).to_owned()).collect();
+        self.omissions.push(Omission {
+            stems,
+            share,
+            obstacle: NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy),
+        });
+    }
+
+    /// Why a figure may be better than what happened. A percentile can do without the observations above it.
+    #[must_use]
+    pub fn omission(&self, figure: &str, percentile: Option<f64>) -> Option<NotJudgedReason> {
+        let matters = |it: &&Omission| {
+            it.stems.iter().any(|stem| figure.starts_with(stem))
+                && it.share.0 as f64 > (1.0 - percentile.unwrap_or(1.0)) * it.share.1 as f64
+        };
+        self.omissions
+            .iter()
+            .find(matters)
+            .map(|it| it.obstacle.clone())
+    }
+
     /// Changes the chances of every kind.
     pub fn change(&mut self, change: impl FnMut(&mut Chances)) {
         self.chances.values_mut().for_each(change);
@@ -104,6 +145,7 @@ impl Coverage {
             self.chances.entry(*kind).or_default().add(chances);
         }
         self.hidden_loss = self.hidden_loss.take().or_else(|| more.hidden_loss.clone());
+        self.omissions.extend(more.omissions.clone());
         for (fault, phases) in &more.other_phases {
             self.other_phases
                 .entry(fault.clone())

@@ -1,8 +1,9 @@
 //! What happened in a run although nobody had asked for it, and which results that could explain.
 
-use crate::claim::{ClaimKind, NotJudgedReason, ReasonKind, Status};
+use crate::claim::{ClaimKind, Status};
+use crate::reason::{NotJudgedReason, ReasonKind};
 use serde::{Deserialize, Serialize};
-use tidemark_stats::words::count;
+use tidemark_stats::words::{count, counted};
 
 /// Something that makes a run differ from its plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -20,6 +21,11 @@ pub enum Incident {
     },
     /// The run ended before its time.
     CutShort,
+    /// The only operations without success were those that the end of the run cut off.
+    OpenOperations {
+        /// How many.
+        operations: u64,
+    },
     /// No operation succeeded.
     NoAnswers,
     /// The load began without some of its initial keys.
@@ -123,6 +129,7 @@ impl Incident {
     pub(crate) const fn explains(&self, property: ClaimKind, status: &Status) -> bool {
         let (spares, hinders) = match self {
             Self::ProcessDied { .. } | Self::CutShort => (true, true),
+            Self::OpenOperations { .. } => (false, matches!(property, ClaimKind::Liveness)),
             // The chances of a claim show what these have left untested.
             Self::NoAnswers
             | Self::UnwrittenKeys { .. }
@@ -161,6 +168,14 @@ impl Incident {
                 ReasonKind::CutShort,
                 "the run ended early, so its results cover only a part of it".to_owned(),
                 "let it run to its end",
+            ),
+            Self::OpenOperations { operations } => (
+                ReasonKind::NotSettled,
+                format!(
+                    "the run ended before the timeout of {}",
+                    counted(*operations, "open operations")
+                ),
+                "raise `settle`",
             ),
             Self::NoAnswers => (
                 ReasonKind::FailedOperations,

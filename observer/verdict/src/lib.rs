@@ -7,11 +7,13 @@ mod chances;
 mod claim;
 mod coverage;
 mod incident;
+mod reason;
 mod render;
 mod verdict;
 
 pub use chances::Chances;
-pub use claim::{Claim, ClaimKind, NotJudgedReason, ReasonKind, Status};
+pub use claim::{Claim, ClaimKind, Status};
 pub use coverage::{Chance, Coverage};
 pub use incident::{Incident, Overload};
+pub use reason::{NotJudgedReason, ReasonKind};
 pub use verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};

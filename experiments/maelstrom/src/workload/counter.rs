@@ -80,6 +80,13 @@ impl Counter {
 }
 
 impl Workload for Counter {
+    fn gap(&self, history: &[Operation]) -> Option<&'static str> {
+        self.acknowledged
+            .iter()
+            .all(|id| delta(&history[*id]) == 0)
+            .then_some("no add that changes the sum succeeded")
+    }
+
     fn step(&mut self, _: usize, random: &mut Rng) -> ClientStep {
         // As in Maelstrom, a counter that only grows draws again after a negative number.
         let delta = std::iter::repeat_with(|| {

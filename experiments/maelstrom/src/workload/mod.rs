@@ -72,6 +72,11 @@ pub(crate) trait Workload {
         CheckResult::Right
     }
 
+    /// Why the answers could not have shown a mistake, however many they are.
+    fn gap(&self, _history: &[Operation]) -> Option<&'static str> {
+        None
+    }
+
     /// What the verdict does not say.
     fn notes(&self) -> Vec<String> {
         Vec::new()

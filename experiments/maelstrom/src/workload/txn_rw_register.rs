@@ -199,6 +199,18 @@ impl Transactions {
 }
 
 impl Workload for Transactions {
+    fn gap(&self, history: &[Operation]) -> Option<&'static str> {
+        let has_found = |(id, results): (&usize, &Vec<Option<u64>>)| {
+            let steps = steps(&history[*id]);
+            steps
+                .iter()
+                .zip(results)
+                .any(|(step, found)| found.is_some() && !steps.contains(&(step.0, *found)))
+        };
+        (!self.results.iter().any(has_found))
+            .then_some("no transaction read what another had written")
+    }
+
     fn step(&mut self, _: usize, random: &mut Rng) -> ClientStep {
         let steps = (0..random.random_range(1..=self.longest)).map(|_| match random.random() {
             true => json!(["r", self.keys.any(random), null]),

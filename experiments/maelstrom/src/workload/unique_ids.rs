@@ -20,6 +20,10 @@ pub(super) const ENTRY: WorkloadEntry = WorkloadEntry {
 struct UniqueIds(BTreeMap<String, usize>);
 
 impl Workload for UniqueIds {
+    fn gap(&self, _: &[Operation]) -> Option<&'static str> {
+        (self.0.len() < 2).then_some("fewer than two ids were given out")
+    }
+
     fn step(&mut self, _: usize, _: &mut Rng) -> ClientStep {
         ClientStep::Send(json!({ "type": "generate" }))
     }

@@ -78,6 +78,13 @@ pub fn broken(
     all
 }
 
+/// A rule of the network that the model leaves out.
+pub(crate) fn ignored_rule(plan: &Plan) -> Option<String> {
+    lossy(plan)
+        .or_else(|| wave(plan))
+        .or_else(|| distance(plan))
+}
+
 fn repair(plan: &Plan) -> Option<String> {
     // Another store does not use the plan's strategies.
     let repair = plan.repair.iter().filter(|_| plan.system.kind == OWN);

@@ -1,12 +1,14 @@
 //! The incidents of runs and sweeps, and the file that holds a verdict.
 
 use super::RunFolder;
+use crate::prediction::ignored_rule;
 use std::mem::discriminant;
 use tidemark_harness::run_dir::{INCIDENTS, RunManifest};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_plan::{Plan, text};
 use tidemark_report::{claims, coverage, losses};
+use tidemark_store::system::OWN;
 use tidemark_sweep::overlay::PREDICT;
 use tidemark_verdict::{ClaimSource, Coverage, Incident, Overload, Verdict};
 
@@ -29,7 +31,7 @@ impl RunFolder {
         shown.retain(|it| overload.is_none() || !is_overload(it));
         incidents.extend(overload.into_iter().chain(shown));
         let losses = losses::sentences(&figures.loss_episodes);
-        let begun = coverage::begin(Some(figures), incidents, &text::faults(&record.plan));
+        let begun = begin(figures, incidents, &record.plan);
         let mut verdict = claims::of_run(begun, &mut figures.oracles, &losses);
         if let Some(servers) = self.servers()? {
             claims::of_measurement(&mut verdict, Some(figures), &servers);
@@ -67,11 +69,21 @@ impl RunFolder {
 
     /// The incidents and the chances of a run, as last computed, in a verdict without claims.
     pub fn blank_verdict(&self, record: &RunManifest) -> anyhow::Result<Verdict> {
-        let planned = text::faults(&record.plan);
         Ok(match record.manifest.format {
-            _ if record.backend == PREDICT => coverage::begin(None, Vec::new(), &planned),
+            _ if record.backend == PREDICT => {
+                let mut verdict = coverage::begin(None, Vec::new(), &text::faults(&record.plan));
+                if let Some(rule) = ignored_rule(&record.plan) {
+                    verdict.coverage.omit(
+                        &[""],
+                        (1, 1),
+                        format!("the prediction leaves out a part of the network: {rule}"),
+                        "use --backend sim",
+                    );
+                }
+                verdict
+            }
             0 => coverage::begin(self.figures().ok().as_ref(), self.incidents()?, &[]),
-            _ => coverage::begin(Some(&self.figures()?), self.incidents()?, &planned),
+            _ => begin(&self.figures()?, self.incidents()?, &record.plan),
         })
     }
 
@@ -94,6 +106,26 @@ impl RunFolder {
         let is_there = self.path().join(name).exists();
         is_there.then(|| self.read_json(name)).transpose()
     }
+}
+
+/// Begins the verdict on a run. Other stores have their syncs counted, but for Tidemark's own nodes the plan must tell.
+fn begin(figures: &Figures, incidents: Vec<Incident>, plan: &Plan) -> Verdict {
+    let mut verdict = coverage::begin(Some(figures), incidents, &text::faults(plan));
+    let has_writes = figures.whole.writes_available.of > 0;
+    let idle = figures.faults.iter().find(|it| match it.kind.as_str() {
+        "slow_sync" => !has_writes || plan.storage.kind == "memory",
+        kind => kind == "disk_full" && !has_writes,
+    });
+    if let Some(fault) = idle.filter(|_| plan.system.kind == OWN) {
+        let cause = format!("the fault “{}” met no write to a disk", fault.name);
+        verdict.coverage.omit(
+            &[""],
+            (1, 1),
+            cause,
+            "let clients write, and set storage.kind = \"lsm\"",
+        );
+    }
+    verdict
 }
 
 /// Adds the promises that are still to be checked.

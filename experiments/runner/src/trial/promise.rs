@@ -355,6 +355,29 @@ impl CompletedRun {
             .values()
             .flatten()
             .all(|(_, write)| *write == UNANSWERED);
+        let written = operations
+            .iter()
+            .filter(|it| it.outcome == Outcome::Ok && !matches!(it.call, Call::Read(_)))
+            .max_by_key(|it| it.start);
+        let has_stopped = self
+            .figures
+            .service_incidents
+            .iter()
+            .any(|it| matches!(it, tidemark_verdict::Incident::NoRecovery { .. }));
+        if let Some(write) = written.filter(|it| {
+            has_stopped && !is_silent && Duration::from_nanos(it.start) + READ_ONLY_FOR < since
+        }) {
+            let at = seconds(Duration::from_nanos(write.start).as_secs_f64());
+            let refused = operations
+                .iter()
+                .rfind(|it| it.outcome != Outcome::Ok && !matches!(it.call, Call::Read(_)));
+            let sentence = format!(
+                "No write succeeded after {at}, not even without a fault, although reads did."
+            );
+            return Finding::Wrong(
+                failure(sentence, [write].into_iter().chain(refused)).eventual(),
+            );
+        }
         let sentence = match plan.fault.is_empty() {
             true if is_silent && since < plan.duration.0 => format!(
                 "No operation succeeded after {}, although there was no fault.",
@@ -384,6 +407,8 @@ pub(super) const AVAILABLE: &str = "available";
 const UNANSWERED: Option<OperationId> = Some(OperationId::NONE);
 /// The share of operations that must succeed without faults. A leader that serves only its own clients is above it.
 const WHEN_CALM: f64 = 0.15;
+/// Longer than a fault of the test and an election take together.
+const READ_ONLY_FOR: Duration = Duration::from_secs(7);
 /// Below this share, a run says nothing.
 const HARDLY: f64 = 0.05;
 const MEMORY: usize = 1 << 30;

@@ -6,8 +6,9 @@ use crate::judge::ConflictModel;
 use crate::metric::{Metric, ObservedEvent, RunContext};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tidemark_core::event::{Event, Operation, Outcome, Purpose};
-use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 use tidemark_stats::words::counted;
 use tidemark_verdict::{Coverage, Incident, NotJudgedReason, ReasonKind};
@@ -21,6 +22,11 @@ pub(crate) struct RunCoverage {
     unread: BTreeSet<NodeId>,
     initial_writes: u64,
     unwritten: u64,
+    /// For each client, when its last success began, and the first and the last failure since then.
+    outages: BTreeMap<NodeId, (Duration, Option<(Duration, Duration)>)>,
+    failures: u64,
+    /// The failures that the end of the run caused.
+    cut_off: u64,
 }
 
 impl Metric for RunCoverage {
@@ -66,6 +72,27 @@ impl Metric for RunCoverage {
                     .insert(phase.name.clone());
             }
         }
+        let mut open = self
+            .outages
+            .iter()
+            .filter_map(|(client, it)| Some((client, it.1?)));
+        if let Some((client, (from, _))) = open.find(|(_, (from, until))| from < until) {
+            let cause = format!(
+                "the figure leaves out that {client} was not served from {:.1} s to the end",
+                from.as_secs_f64()
+            );
+            coverage.omit(
+                &["outage_"],
+                (1, 1),
+                cause,
+                "end the faults well before `duration`",
+            );
+        }
+        let cut_off = (self.cut_off > 0 && self.cut_off == self.failures).then_some(
+            Incident::OpenOperations {
+                operations: self.cut_off,
+            },
+        );
         let unwritten = Incident::UnwrittenKeys {
             failed: self.unwritten,
             of: self.initial_writes,
@@ -76,6 +103,7 @@ impl Metric for RunCoverage {
             unwritten
                 .into_iter()
                 .chain(self.counter.no_recovery())
+                .chain(cut_off)
                 .collect(),
         )
     }
@@ -89,6 +117,9 @@ impl RunCoverage {
                 .iter()
                 .any(|it| seen.judge.brings(*it, write))
         };
+        if operation.purpose.is_measured() && operation.id.issuer().role() == Role::Client {
+            self.note_outage(operation);
+        }
         let spans = seen.phases.spans();
         if operation.purpose == Purpose::Preload
             && spans.first().is_none_or(|it| it.from > operation.invoked)
@@ -116,6 +147,22 @@ impl RunCoverage {
         {
             self.vanished
                 .insert(write.id, (operation.key.clone(), fault.name.clone()));
+        }
+    }
+
+    fn note_outage(&mut self, operation: &Operation) {
+        let ((served, failed), at) = (
+            self.outages.entry(operation.id.issuer()).or_default(),
+            operation.intended,
+        );
+        if operation.is_served() {
+            (*served, *failed) = (at.max(*served), failed.filter(|it| it.0 > at));
+            return;
+        }
+        self.failures += 1;
+        self.cut_off += u64::from(operation.status == "CANCELLED");
+        if at > *served {
+            failed.get_or_insert((at, at)).1 = at;
         }
     }
 

@@ -157,7 +157,7 @@ impl<'a> ChoiceTable<'a> {
 
 /// Adapts the goals of a sweep of choices to cells that cannot have their figure.
 ///
-/// A goal about a phase or a side of a partition does not apply to cells without that fault, if any cell of the goal has it. A limit on
+/// A goal about a phase or a side of a partition does not apply to cells without that fault, if that choice has it elsewhere. A limit on
 /// t- or k-staleness is met if no read was stale.
 pub(crate) fn adapt(figures: &mut SweepFigures, samples: &RunsByCell) {
     if axis(&figures.facts).is_none() {
@@ -169,10 +169,22 @@ pub(crate) fn adapt(figures: &mut SweepFigures, samples: &RunsByCell) {
         found.map(|(_, runs)| runs).filter(|runs| !runs.is_empty())
     };
     let has_fault = |goal: &Oracle| runs(goal).map(|runs| has_fault(&goal.metric, runs));
+    let choice = |goal: &Oracle| {
+        let cell = figures
+            .facts
+            .cells
+            .iter()
+            .find(|cell| goal.cell.as_ref() == Some(&cell.label));
+        cell?.cases.get(axis(&figures.facts)?).copied()
+    };
     let is_idle = |goal: &Oracle| {
         let mut alike = figures.facts.oracles.iter();
         has_fault(goal) == Some(false)
-            && alike.any(|it| anywhere(it) == anywhere(goal) && has_fault(it) == Some(true))
+            && alike.any(|it| {
+                anywhere(it) == anywhere(goal)
+                    && choice(it) == choice(goal)
+                    && has_fault(it) == Some(true)
+            })
     };
     let mut checked = std::mem::take(&mut figures.oracles);
     checked.retain(|it| !(it.oracle.goal && is_idle(&it.oracle)));

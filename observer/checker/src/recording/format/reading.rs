@@ -192,11 +192,16 @@ impl ParsedHistory {
             return "kv-append";
         }
         if any(|call| matches!(call, Call::Add(_))) {
-            let is_set = any(|call| match call {
-                Call::Add(value) => !matches!(value, Value::Integer(_)),
-                call => matches!(call, Call::Read(Some(Value::List(_)))),
-            });
-            return if is_set { "set" } else { "counter" };
+            let adds_others =
+                any(|call| matches!(call, Call::Add(value) if !matches!(value, Value::Integer(_))));
+            let reads_sum =
+                any(|call| matches!(call, Call::Read(Some(Value::Integer(_) | Value::Text(_)))));
+            let reads_list = any(|call| matches!(call, Call::Read(Some(Value::List(_)))));
+            return if reads_list || adds_others && !reads_sum {
+                "set"
+            } else {
+                "counter"
+            };
         }
         let is_no_text = |call: &Call| {
             !matches!(

@@ -1,6 +1,6 @@
 //! What a figure needs of a run: the chances that put a bound on it to the test, and the events that it is computed from.
 
-use super::FigureDefinition;
+use crate::figure::FigureDefinition;
 use crate::metric::DEFINITIONS;
 use tidemark_core::event::DetailLevel;
 use tidemark_verdict::Chance;
