@@ -150,7 +150,13 @@ fn a_throttled_link_counts_the_same_bytes_in_both_back_ends() {
     let out = tempfile::tempdir().unwrap();
     let [sim, real] = ["sim", "real"].map(|backend| {
         let out = out.path().join(backend);
-        let sets = ["duration=3s", "fault=[]", "network=[{ throttle = 1e9 }]"];
+        // Without siblings, whose number would depend on the speed of the machine.
+        let sets = [
+            "duration=3s",
+            "fault=[]",
+            "network=[{ throttle = 1e9 }]",
+            "versioning.kind=last-write",
+        ];
         let sets = sets.iter().flat_map(|set| ["--set", set]);
         let run = ["run", "quickstart", "--backend", backend].into_iter();
         let output = tidemark(&run.chain(sets).collect::<Vec<_>>(), &out);

@@ -202,6 +202,13 @@ fn what_a_figure_leaves_out_is_no_evidence() {
     let fault = |text: &str| format!("--set \"fault=[{text}]\"");
     for (sets, goal, code, words) in [
         (cut.to_owned(), "stale <= 90%", 0, "under 1 fault"),
+        (far.to_owned(), "read latency max <= 9s", 10, "still open"),
+        (
+            cut.to_owned(),
+            "inconsistency window max <= 9s",
+            10,
+            "still differed",
+        ),
         (
             format!("{cut} --seeds 3"),
             "converged_after_partition_s <= 1s",

@@ -7,11 +7,10 @@ use tidemark_verdict::Chance;
 
 #[doc(hidden)]
 impl FigureDefinition<'_> {
-    /// What gives a goal or a limit on it a chance to break. The figure of a phase or a site counts its own observations.
+    /// What gives a goal or a limit on it a chance to break. The figure of a phase counts its own observations.
     pub fn chance(&self) -> Chance {
-        let is_whole = self.phase().is_none() && self.site().is_none();
         self.look_up(CHANCES)
-            .filter(|_| is_whole)
+            .filter(|_| self.phase().is_none())
             .unwrap_or_default()
     }
 
@@ -49,7 +48,8 @@ const CHANCES: &[(Chance, &str)] = &[
     (
         Chance::ReadAfterWrite,
         "stale t_stale k_ fresh_ visible_ read_your_ monotonic_ writes_follow_ writes_lost writes_sta gamma_ delta_ cause_ \
-         keys_linearizable keys_two_atomic resurrected effect_before_ false_not_found lost_updates inconsistency_ stable_",
+         keys_linearizable keys_two_atomic resurrected effect_before_ false_not_found lost_updates lost_increments \
+         inconsistency_ stable_",
     ),
     (
         Chance::StoredKey,

@@ -237,7 +237,8 @@ pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chanc
         .map(|it| it.chance())
         .unwrap_or_default();
     let mut chances = coverage.of(kind);
-    let is_general = kind == Chance::Event || !coverage.chances.contains_key(&kind);
+    let is_of_site = FigureDefinition::named(metric).is_some_and(|it| it.site().is_some());
+    let is_general = kind == Chance::Event || is_of_site || !coverage.chances.contains_key(&kind);
     if is_general && chances.count > 0 && observations > 0 {
         (chances.count, chances.unit) = (observations, "observations".to_owned());
         chances

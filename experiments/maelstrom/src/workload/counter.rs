@@ -81,10 +81,23 @@ impl Counter {
 
 impl Workload for Counter {
     fn gap(&self, history: &[Operation]) -> Option<&'static str> {
-        self.acknowledged
+        let served = BTreeSet::from_iter(
+            self.acknowledged
+                .iter()
+                .map(|id| delta(&history[*id]).signum()),
+        );
+        if served.iter().all(|sign| *sign == 0) {
+            return Some("no add that changes the sum succeeded");
+        }
+        let refused = history
             .iter()
-            .all(|id| delta(&history[*id]) == 0)
-            .then_some("no add that changes the sum succeeded")
+            .map(|it| delta(it).signum())
+            .find(|sign| *sign != 0 && !served.contains(sign))?;
+        Some(if refused < 0 {
+            "no decrement succeeded"
+        } else {
+            "no increment succeeded"
+        })
     }
 
     fn step(&mut self, _: usize, random: &mut Rng) -> ClientStep {

@@ -78,11 +78,12 @@ pub fn broken(
     all
 }
 
-/// A rule of the network that the model leaves out.
+/// A loss or a delay that the model leaves out.
 pub(crate) fn ignored_rule(plan: &Plan) -> Option<String> {
     lossy(plan)
         .or_else(|| wave(plan))
         .or_else(|| distance(plan))
+        .or_else(|| service(plan))
 }
 
 fn repair(plan: &Plan) -> Option<String> {

@@ -76,7 +76,7 @@ impl RunFolder {
                     verdict.coverage.omit(
                         &[""],
                         (1, 1),
-                        format!("the prediction leaves out a part of the network: {rule}"),
+                        format!("the prediction leaves out a part of the plan: {rule}"),
                         "use --backend sim",
                     );
                 }

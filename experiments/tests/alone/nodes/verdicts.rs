@@ -122,8 +122,8 @@ fn a_level_of_isolation_that_is_not_checked_does_not_pass() {
     );
     place.says(
         &format!("{test} forgets --consistency-models read-committed"),
-        0,
-        &["No transaction read another's write"],
+        10,
+        &["no transaction read what another had written"],
     );
 }
 

@@ -11,7 +11,7 @@ use tidemark_core::event::{Event, Operation, Outcome, Purpose};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 use tidemark_stats::words::counted;
-use tidemark_verdict::{Coverage, Incident, NotJudgedReason, ReasonKind};
+use tidemark_verdict::{Chance, Coverage, Incident, NotJudgedReason, ReasonKind};
 
 #[derive(Default)]
 pub(crate) struct RunCoverage {
@@ -86,6 +86,15 @@ impl Metric for RunCoverage {
                 (1, 1),
                 cause,
                 "end the faults well before `duration`",
+            );
+        }
+        if self.cut_off > 0 {
+            let share = (self.cut_off, coverage.of(Chance::Request).count);
+            coverage.omit(
+                &["latency_"],
+                share,
+                "the figure leaves out operations that were still open at the end",
+                "raise `settle`",
             );
         }
         let cut_off = (self.cut_off > 0 && self.cut_off == self.failures).then_some(

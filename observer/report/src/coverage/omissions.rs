@@ -19,6 +19,8 @@ pub(super) fn note(figures: &Figures, coverage: &mut Coverage) {
             "converged_"
         };
         coverage.omit(&[stem], ALL, cause, remedy);
+        let share = (end.diverged_at_end, figures.whole.writes_available.count);
+        coverage.omit(&["inconsistency_", "stable_"], share, cause, remedy);
         for lag in figures.replication_lag.known().into_iter().flatten() {
             let share = (lag.of.saturating_sub(lag.ms.count), lag.of);
             coverage.omit(
