@@ -47,8 +47,13 @@ fn rules_and_machine_faults_take_the_roles_that_the_client_program_names() {
     }
     let faults = "fault=[{ at = '1s', for = '2s', links = ['c* -> leader'], latency = { constant = '10ms' } }, { at = '1s', for = '100ms', pause = 'follower' }]";
     for backend in ["backend=real", "backend=namespaces"] {
-        let (code, said, out) =
-            journal(&["cluster.nodes=2", "client.route=random", backend, faults]);
+        let (code, said, out) = journal(&[
+            "cluster.nodes=2",
+            "client.route=random",
+            SERVES,
+            backend,
+            faults,
+        ]);
         assert!(
             code == 0
                 && said.contains("struck n2 as the leader")
@@ -101,6 +106,7 @@ fn a_command_runs_on_its_node_and_a_failure_is_not_judged() {
     let command = |words: &str| {
         journal(&[
             "backend=namespaces",
+            SERVES,
             "cluster.nodes=2",
             &format!(
                 "fault=[{{ at = '1s', for = '2s', command = {{ node = 'leader', {words} }} }}]"
@@ -304,3 +310,6 @@ fn a_search_needs_every_kind_of_fault_that_was_asked_for() {
     let (code, said, _) = ended(tidemark().args(search));
     assert_eq!(code, Some(10), "{said}");
 }
+
+/// The nodes of the journal share nothing, so with two of them a goal on lost writes is not judged.
+const SERVES: &str = "goal=[{ metric = 'availability', at_least = 0.1 }]";
