@@ -22,10 +22,10 @@ pub(super) struct PromiseTally {
     example: Option<String>,
     /// The first obstacle.
     obstacle: Option<NotJudgedReason>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     kind: Chance,
     /// Of the plans in which it held. Empty in the shards of earlier releases.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     chances: Chances,
 }
 
@@ -142,6 +142,10 @@ impl PromiseTally {
             }
         }
     }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 const MANY_PLANS: u64 = 20;
