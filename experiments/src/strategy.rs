@@ -43,7 +43,7 @@ pub use bytes::Bytes;
 pub use tidemark_core::id::{NodeId, OperationId};
 pub use tidemark_core::span::{Period, Span};
 pub use tidemark_replica::declaration::{
-    DeclaredPromise as Promise, ReplicaPlacement as Placement,
+    Assumption, DeclaredPromise as Promise, ReplicaPlacement as Placement,
 };
 pub use tidemark_replica::plugin::{
     Candidate, Data, NewWrite, Node, Options as StrategyOptions, Protocol, ProtocolNode, Repair,

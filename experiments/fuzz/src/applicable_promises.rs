@@ -22,6 +22,10 @@ pub(super) enum Guarantee {
     ReplicasAgree,
     /// Linearizability, if a plugin promises it.
     Linearizable,
+    /// The session guarantees, if a protocol promises them.
+    Session,
+    /// What `NoFailedValue` is for a protocol.
+    NoRefusedValue,
     RunEnds,
     NoPanic,
     Deterministic,
@@ -39,6 +43,12 @@ impl Guarantee {
             Self::OfLevel(promise) => promise.text(),
             Self::ReplicasAgree => REPLICAS_AGREE,
             Self::Linearizable => "every key is linearizable, unless a node loses its storage",
+            Self::Session => {
+                "for each key, a session reads its own writes and never goes back, and its writes follow its reads and each other, unless a node loses its storage"
+            }
+            Self::NoRefusedValue => {
+                "no read returns a write that failed, unless a copy of it reaches a node that has restarted"
+            }
             Self::RunEnds => "every run ends",
             Self::NoPanic => "no node panics",
             Self::Deterministic => "the same seed gives the same run",
@@ -59,15 +69,17 @@ impl Guarantee {
             Self::OfLevel(LevelPromise::StaysAvailable) => Chance::Request,
             Self::OfLevel(_)
             | Self::Linearizable
+            | Self::Session
             | Self::OfStrategy(Promise::Linearizable | Promise::FreshWhenQuorumsOverlap) => {
                 Chance::ReadAfterWrite
             }
             Self::OfStrategy(Promise::NoDeposedReads) => Chance::AnsweredRead,
             Self::OfStrategy(Promise::KeepsAcknowledged) => Chance::ReadBackWrite,
             Self::OfStrategy(Promise::Converges) | Self::ReplicasAgree => Chance::StoredKey,
-            Self::NoInventedValue | Self::NoFutureValue | Self::NoFailedValue => {
-                Chance::ReturnedValue
-            }
+            Self::NoInventedValue
+            | Self::NoFutureValue
+            | Self::NoFailedValue
+            | Self::NoRefusedValue => Chance::ReturnedValue,
             Self::OfStrategy(_)
             | Self::RunEnds
             | Self::NoPanic
@@ -92,6 +104,8 @@ impl Guarantee {
             Self::OfLevel(_)
             | Self::NoInventedValue
             | Self::NoFutureValue
+            | Self::Session
+            | Self::NoRefusedValue
             | Self::NoFailedValue => has_reads(trial),
             Self::ChangesComplete => changes(plan).next().is_some(),
             Self::RunEnds | Self::NoPanic | Self::Deterministic | Self::ReturnsOnce => true,
@@ -123,7 +137,13 @@ pub(super) fn promised(trial: &TrialRun<'_>) -> Vec<Guarantee> {
     });
     let of_levels = level_promises(&config, deletes).into_iter();
     let all = of_strategies.chain(of_levels.map(Guarantee::OfLevel));
-    all.chain(OF_EVERY_PLAN).collect()
+    let is_protocol = plan.replication.is_protocol();
+    let all = all.chain(OF_EVERY_PLAN).map(|it| match it {
+        Guarantee::OfLevel(LevelPromise::Session) if is_protocol => Guarantee::Session,
+        Guarantee::NoFailedValue if is_protocol => Guarantee::NoRefusedValue,
+        other => other,
+    });
+    all.collect()
 }
 
 /// Whether a longer quiet phase may mend a promise, which is given in words.

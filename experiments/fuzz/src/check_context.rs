@@ -15,6 +15,7 @@ use super::recovery::recovery;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
 use super::{client_checks, consistency_levels, convergence, hints, logs, placement, tombstones};
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use tidemark_core::event::Event;
 use tidemark_core::registry::Promise;
@@ -23,6 +24,17 @@ use tidemark_verdict::NotJudgedReason;
 
 /// Checks a run that has ended. Every promise that applies gets a record, and so does any other that is broken.
 pub(super) fn records(trial: &TrialRun<'_>) -> CheckResults {
+    records_of(trial, promised(trial))
+}
+
+/// The record of one promise, which is given in words.
+pub(super) fn record(trial: &TrialRun<'_>, promise: &str) -> Option<CheckResult> {
+    let mut promises = promised(trial);
+    promises.retain(|it| it.text() == promise);
+    records_of(trial, promises).remove(promise)
+}
+
+fn records_of(trial: &TrialRun<'_>, promises: Vec<Guarantee>) -> CheckResults {
     let ancestry = Ancestry::of(&trial.events);
     let memory = trial.plan.versioning.options.get("retries").cloned();
     let memory = memory.and_then(|memory| serde_json::from_value(memory).ok());
@@ -31,9 +43,9 @@ pub(super) fn records(trial: &TrialRun<'_>) -> CheckResults {
         ancestry: &ancestry,
         memory,
         replicas: ReplicaContents::follow(&trial.events, &ancestry, memory),
-        placements: placement::records(trial),
+        placements: OnceCell::new(),
     };
-    let records = promised(trial).into_iter().filter_map(|guarantee| {
+    let records = promises.into_iter().filter_map(|guarantee| {
         let applies = guarantee.applies(trial);
         // This check would blame a client that moves.
         if !applies && guarantee == Guarantee::OfLevel(LevelPromise::StaysAvailable) {
@@ -41,7 +53,9 @@ pub(super) fn records(trial: &TrialRun<'_>) -> CheckResults {
         }
         let record = CheckResult {
             kind: guarantee.chance(),
-            ..checks.check(guarantee)
+            ..checks
+                .check(guarantee)
+                .unless(|| super::assumptions::breach(trial))
         };
         (applies || record.broken.is_some()).then(|| (guarantee.text(), record))
     });
@@ -54,7 +68,7 @@ struct CheckContext<'a> {
     ancestry: &'a Ancestry,
     memory: Option<RetryMemory>,
     replicas: ReplicaContents<'a>,
-    placements: BTreeMap<Promise, CheckResult>,
+    placements: OnceCell<BTreeMap<Promise, CheckResult>>,
 }
 
 impl CheckContext<'_> {
@@ -68,6 +82,7 @@ impl CheckContext<'_> {
             Guarantee::OfLevel(promise) => {
                 consistency_levels::check(trial, promise, &self.replicas)
             }
+            Guarantee::Session => self.check(Guarantee::OfLevel(LevelPromise::Session)),
             Guarantee::ReplicasAgree => self.of_strategy(Promise::Converges),
             // Unlike a log, a plugin takes a damaged copy for a missing one.
             Guarantee::Linearizable => {
@@ -88,7 +103,7 @@ impl CheckContext<'_> {
             Guarantee::NoFutureValue => judge_outside(trial, [corrupt_calls(trial)], |part| {
                 client_checks::from_future(part, self.ancestry)
             }),
-            Guarantee::NoFailedValue => {
+            Guarantee::NoFailedValue | Guarantee::NoRefusedValue => {
                 // A log refuses all copies of a write only as long as it remembers the first one.
                 let amnesia = trial.plan.log().and_then(|_| lost_writes(trial));
                 judge_outside(
@@ -114,9 +129,12 @@ impl CheckContext<'_> {
             | Promise::EveryNodeOwns
             | Promise::MovesFewOwners
             | Promise::MovesFewReplicas
-            | Promise::ReplacesInPlace => {
-                self.placements.get(&promise).cloned().unwrap_or_default()
-            }
+            | Promise::ReplacesInPlace => self
+                .placements
+                .get_or_init(|| placement::records(trial))
+                .get(&promise)
+                .cloned()
+                .unwrap_or_default(),
             Promise::NoSiblings => of_replicas(trial),
             Promise::KeepsConcurrent => {
                 let exclusions = [rollbacks(trial), bit_rot(trial), corrupt_calls(trial)];

@@ -1,6 +1,8 @@
 //! What a check found out about one promise, and the claim that follows from it.
 
+use bytes::Bytes;
 use std::collections::BTreeMap;
+use tidemark_core::id::OperationId;
 use tidemark_stats::words::counted;
 use tidemark_verdict::{Chance, Chances, NotJudgedReason, ReasonKind, Status};
 
@@ -14,6 +16,8 @@ pub(super) struct CheckResult {
     /// What the run must have had for these to count.
     pub(super) kind: Chance,
     pub(super) broken: Option<String>,
+    /// The key whose replicas show the violation at the end, and the write that they lack if that is known.
+    pub(super) subject: Option<(Bytes, Option<OperationId>)>,
     /// Why the promise is not judged, unless it is broken.
     pub(super) obstacle: Option<NotJudgedReason>,
     /// How the check differs from one of the whole run as it was planned.

@@ -45,7 +45,7 @@ pub(super) fn stale(trial: &TrialRun<'_>) -> CheckResult {
 /// Checks that some node holds every acknowledged write at the end, or one that supersedes it.
 pub(super) fn lost(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> CheckResult {
     let judge = observe(trial, |_, _, _| {});
-    let mut obstacle = None;
+    let (mut obstacle, mut subject) = (None, None);
     let broken = judge.keys().find_map(|key| {
         let held = replicas.versions(key);
         let mut gone = judge.lost(key, &held).0.into_iter();
@@ -56,7 +56,9 @@ pub(super) fn lost(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> Chec
                 false
             }
         });
-        let (write, key) = (lost?.write, String::from_utf8_lossy(key));
+        let write = lost?.write;
+        subject = Some((key.clone(), Some(write)));
+        let key = String::from_utf8_lossy(key);
         Some(format!(
             "no node holds {write} of {key}, which was acknowledged"
         ))
@@ -65,6 +67,7 @@ pub(super) fn lost(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> Chec
         chances: judge.acknowledged(),
         broken,
         obstacle,
+        subject,
         ..CheckResult::default()
     }
 }

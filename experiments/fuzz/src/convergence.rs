@@ -95,6 +95,9 @@ pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) 
             ));
             continue;
         }
+        if digests.len() > 1 {
+            record.subject.get_or_insert((key.clone(), None));
+        }
         record.add(|| {
             let key = String::from_utf8_lossy(key);
             (digests.len() > 1).then(|| format!("the replicas of {key} still differ at the end"))

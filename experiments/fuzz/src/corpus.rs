@@ -40,6 +40,12 @@ pub struct Corpus {
     /// The part of `shares` that was added since the corpus was read.
     #[serde(skip)]
     recent: PromiseTallies,
+    /// How many of those plans had each kind of fault that was asked for.
+    #[serde(skip)]
+    pub(super) requested_faults: BTreeMap<String, u64>,
+    /// Whether the search is about one strategy or plan, so that it is not meant to reach the others.
+    #[serde(skip)]
+    pub(super) is_narrow: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -104,6 +110,9 @@ impl Corpus {
     /// Adds a plan that ran.
     pub(super) fn add(&mut self, seed: u64, plan: &CandidatePlan, findings: &Findings) {
         self.plans += 1;
+        for (kind, plans) in &mut self.requested_faults {
+            *plans += u64::from(findings.fault_kinds.contains(kind));
+        }
         let mut times: BTreeMap<String, u64> = BTreeMap::new();
         let faults = kinds_of(&plan.0, FAULT, forms().kinds(FAULT));
         for part in &forms().parts {
@@ -170,6 +179,8 @@ impl Corpus {
             .iter()
             .filter(|it| it.outcome() != Outcome::NotJudged))
         .count();
+        let mut chances = self.recent.chances();
+        chances.faults.clone_from(&self.requested_faults);
         let status = match (found, judged) {
             (1.., _) => Status::broken(format!("broken promises in {}", counted(found, "plans"))),
             (0, 0) => Status::not_judged(
@@ -178,11 +189,11 @@ impl Corpus {
                 "try more seeds",
             ),
             (0, _) if self.lacks_shares() => Status::held("", Chances::new(self.plans, "plans")),
-            (0, _) => match self.recent.chances().gap() {
+            (0, _) => match chances.gap() {
                 Some(gap) => Status::NotJudged(gap),
                 None => Status::held(
                     format!("{judged} of the {all} that applied were judged"),
-                    self.recent.chances(),
+                    chances,
                 ),
             },
         };
@@ -257,6 +268,21 @@ impl Corpus {
         let mut text = format!("tried {}", counted(self.plans, "plans"));
         if self.refused > 0 {
             text += &format!("; {} gave no valid plan", counted(self.refused, "seeds"));
+        }
+        if self.is_narrow {
+            let faults = forms().kinds(FAULT).iter().filter_map(|it| {
+                Some(format!(
+                    "{} {}",
+                    it.name,
+                    count(self.reached.get(&format!("{FAULT} {}", it.name))?.plans)
+                ))
+            });
+            let faults = Some(Vec::from_iter(faults).join(", ")).filter(|it| !it.is_empty());
+            return format!(
+                "{text}\nplans with each fault: {}\n\n{}",
+                faults.as_deref().unwrap_or("none"),
+                self.promises()
+            );
         }
         let parts = table(["", "reached", "plans with each"], parts).lines(COLUMNS, style);
         text += &format!("\n\n{}\n\n{}", parts.join("\n"), self.promises());

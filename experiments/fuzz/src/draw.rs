@@ -22,6 +22,10 @@ pub(super) enum BasePlan {
     Log,
     /// A consistency level.
     Level,
+    /// A strategy from another crate, by its seam and its name.
+    Plugin(&'static str, &'static str),
+    /// The file of a protocol in Python.
+    Python(String),
 }
 
 impl BasePlan {
@@ -51,7 +55,20 @@ pub(super) fn draw(seed: u64, base: Option<&BasePlan>) -> Result<(CandidatePlan,
         let (mut candidate, scene, beat) = whole(seed, dice, shares);
         let load = scene.load;
         match (base, seed % 5) {
-            (None, _) if plugins::exist() => plugins::convert(dice, &mut candidate.0, scene, beat),
+            (None, _) if plugins::exist() => {
+                let plugin = dice.one_of(&tidemark_replica::plugin::registered());
+                plugins::convert(dice, &mut candidate.0, plugin, scene, beat)
+            }
+            (Some(BasePlan::Plugin(seam, name)), _) => {
+                plugins::convert(dice, &mut candidate.0, (seam, name), scene, beat)
+            }
+            (Some(BasePlan::Python(file)), _) => plugins::with_protocol(
+                dice,
+                &mut candidate.0,
+                json!({ "kind": "python", "file": file }),
+                &mut scene.clone(),
+                beat,
+            ),
             (Some(BasePlan::Log), _) | (None, 0) => {
                 logs::convert(dice, &mut candidate.0, &scene, beat)
             }

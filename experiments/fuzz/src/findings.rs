@@ -2,20 +2,18 @@
 
 use super::PlanMutation;
 use super::applicable_promises::{Guarantee, promised, takes_time};
-use super::check_context::records;
+use super::check_context::{record, records};
 use super::check_result::{CheckResult, CheckResults, outside, unsettled};
 use super::network::round_trip;
 use super::quiescence::Quiescence;
 use super::tombstones::grace_cycle;
-use super::trial_run::TrialRun;
+use super::trial_run::{TrialRun, caught};
 use std::collections::BTreeSet;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use tidemark_core::event::Event;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::span::Span;
 use tidemark_plan::Plan;
-use tidemark_replica::invariants::panic_message;
 use tidemark_replica::promises::LevelPromise;
 use tidemark_verdict::{Coverage, NotJudgedReason, ReasonKind};
 
@@ -24,6 +22,8 @@ use tidemark_verdict::{Coverage, NotJudgedReason, ReasonKind};
 pub(super) struct Findings {
     pub(super) promises: CheckResults,
     pub(super) coverage: Coverage,
+    /// The kinds of the faults that began.
+    pub(super) fault_kinds: BTreeSet<String>,
     /// What nodes did for the cluster, such as suspecting a peer or dropping a hint.
     pub(super) maintenance_kinds: BTreeSet<MaintenanceKind>,
 }
@@ -51,6 +51,24 @@ pub(super) fn find(plan: &Plan, plant: PlanMutation, repeat: DeterminismCheck) -
     }
 }
 
+/// How a plan breaks one promise. It spares the checks and the longer runs that only other promises need.
+pub(super) fn violation(plan: &Plan, plant: PlanMutation, promise: &str) -> Option<String> {
+    let mut of_simulator = [
+        Guarantee::RunEnds,
+        Guarantee::NoPanic,
+        Guarantee::Deterministic,
+    ]
+    .into_iter();
+    if takes_time(promise) || plan.time_scale != 1.0 || of_simulator.any(|it| it.text() == promise)
+    {
+        return find(plan, plant, DeterminismCheck::Sample)
+            .promises
+            .remove(promise)?
+            .broken;
+    }
+    caught(|| record(&TrialRun::run(plan, plant).ok()?, promise)?.broken).ok()?
+}
+
 /// The records of a run that did not reach its end: the promises of its plan and `more`, none of them judged.
 pub(super) fn cut_short(plan: &Plan, more: &[Guarantee]) -> CheckResults {
     let trial = TrialRun::of(plan, Vec::new());
@@ -63,12 +81,6 @@ pub(super) fn cut_short(plan: &Plan, more: &[Guarantee]) -> CheckResults {
     let applicable = all.filter(|guarantee| guarantee.applies(&trial));
     let record = |it: Guarantee| (it.text(), CheckResult::not_judged(obstacle.clone()));
     applicable.map(record).collect()
-}
-
-/// Checks the invariants of nodes, and returns the message of a panic as an error.
-pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
-    tidemark_replica::invariants::check();
-    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| panic_message(&*panic).to_owned())
 }
 
 /// Checks a plan. What takes time counts as broken only if longer quiet phases do not mend it: one ten times as long, one of a minute,
@@ -170,16 +182,19 @@ fn once(
         });
         promises.insert(Guarantee::Deterministic.text(), record);
     }
-    let mut maintenance_kinds = BTreeSet::new();
+    let (mut maintenance_kinds, mut fault_kinds) = (BTreeSet::new(), BTreeSet::new());
     for event in &trial.events {
         if let Event::Upkeep(upkeep) = event {
             maintenance_kinds.insert(upkeep.kind);
+        } else if let Event::Fault(span) = event {
+            fault_kinds.insert(span.kind.clone());
         }
     }
     Ok((
         Findings {
             promises,
             maintenance_kinds,
+            fault_kinds,
             coverage: tidemark_metrics::coverage::of_events(&trial.events),
         },
         Quiescence::of(&trial),

@@ -3,11 +3,10 @@
 //! It starts no process, and writes no report.
 //!
 //! Begin with [`fuzz`], then `findings.rs`.
-//!
-//! `tidemark fuzz`: draws plans from seeds, runs them in the simulator, and checks that the store keeps its promises.
 
 mod agreement;
 mod applicable_promises;
+mod assumptions;
 mod candidate;
 mod causality;
 mod changes;
@@ -17,6 +16,7 @@ mod client_checks;
 mod consistency_levels;
 mod convergence;
 pub mod corpus;
+mod counterexample;
 mod damage;
 mod draw;
 mod exclusions;
@@ -39,14 +39,18 @@ mod random;
 mod recovery;
 mod replay;
 mod replica_checks;
+mod scope;
 pub mod search;
 mod shrink;
+mod storm;
 mod tombstones;
 mod trial_run;
 mod write_order;
 
 pub use corpus::Corpus;
+pub use counterexample::{clearest, explain, explain_history};
 pub use replay::{claims, pending_claims};
+pub use scope::{SearchScope, fault_kinds, is_python_protocol};
 pub use search::{FailingSeed, FuzzOptions, fuzz};
 
 use candidate::CandidatePlan;
@@ -69,7 +73,7 @@ pub fn broken(plan: &Plan, plant: PlanMutation) -> BTreeMap<&'static str, String
     broken.collect()
 }
 
-/// A plan that was drawn from a seed.
+/// A varied plan that was drawn from a seed. For some seeds, a search makes a storm of it.
 #[derive(Clone, Debug)]
 pub struct RandomPlan {
     candidate: CandidatePlan,
@@ -105,7 +109,7 @@ impl RandomPlan {
     pub fn smallest(&self, promise: &str) -> Self {
         let breaks = |candidate: &CandidatePlan| {
             let plan = candidate.plan();
-            plan.is_ok_and(|plan| broken(&plan, &|_| {}).contains_key(promise))
+            plan.is_ok_and(|plan| findings::violation(&plan, &|_| {}, promise).is_some())
         };
         let candidate = shrink(&self.candidate, breaks);
         let plan = candidate.plan().expect("only valid plans break promises");

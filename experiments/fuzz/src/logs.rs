@@ -10,7 +10,7 @@ use super::plan_schema::FAULT;
 use super::random::{RandomChoices, span};
 use super::trial_run::TrialRun;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_checker::recording::RunOperations;
 use tidemark_checker::{Budget, Model, Verdict, check};
@@ -218,9 +218,31 @@ pub(super) fn upset(dice: &mut RandomChoices, scene: &FaultContext, election: Du
 
 /// Checks each key's history with the checker of `tidemark check`.
 pub(super) fn linearizable(trial: &TrialRun<'_>) -> CheckResult {
-    let recording = RunOperations::of(&trial.events).recording();
+    let mut recording = RunOperations::of(&trial.events).recording();
+    // A write without an answer that nobody has read may as well not have happened. Each would double the search.
+    if trial.operations().all(|it| it.context_from != Some(it.id)) {
+        let reads = trial
+            .operations()
+            .filter(|it| it.kind == OperationKind::Get);
+        let found = BTreeSet::from_iter(reads.flat_map(|it| &it.versions));
+        let unread = trial.operations().filter(|it| {
+            (it.kind, it.outcome) == (OperationKind::Put, Outcome::Unknown)
+                && !found.contains(&it.id)
+        });
+        let unread = BTreeSet::from_iter(unread.map(|it| it.id.to_string()));
+        recording.operations.retain(|it| {
+            it.name
+                .as_ref()
+                .is_none_or(|name| !unread.contains(&**name))
+        });
+    }
     let model = Model::new("register", None).expect("it is a model");
-    let mut steps = 0..MOST_STEPS;
+    // In the time of a long search, many other storms can be tried.
+    let mut steps = 0..if trial.plan.sim.draw_by_time {
+        10 + recording.operations.len() / 20
+    } else {
+        MOST_STEPS
+    };
     let mut is_over = || steps.next().is_none();
     let report = check(&recording, &model, &mut Budget::new(MEMORY, &mut is_over));
     let mut record = CheckResult::default();
@@ -236,8 +258,8 @@ pub(super) fn linearizable(trial: &TrialRun<'_>) -> CheckResult {
             let name = failing.and_then(|operation| operation.name.as_deref());
             let evidence = || {
                 format!(
-                    "no order of {key} explains {}",
-                    name.unwrap_or("its history")
+                    "no order of the operations on {key} explains the result of {}",
+                    name.unwrap_or("its reads")
                 )
             };
             (found.linearizable == Verdict::False).then(evidence)
@@ -324,5 +346,5 @@ pub(super) fn deposed_reads(trial: &TrialRun<'_>) -> CheckResult {
 }
 
 /// The limits of one check. They count steps, not time, so that a seed always gives the same verdict.
-const MOST_STEPS: u32 = 10_000;
+const MOST_STEPS: usize = 10_000;
 const MEMORY: usize = 256 << 20;

@@ -24,10 +24,10 @@ pub(super) fn build_identity() -> String {
 pub(super) fn convert(
     dice: &mut RandomChoices,
     plan: &mut Value,
+    (seam, name): (&str, &str),
     mut scene: FaultContext,
     beat: Duration,
 ) {
-    let (seam, name) = dice.one_of(&registered());
     let kind = forms().kinds(seam).iter().find(|kind| kind.name == name);
     let habit = OptionBias {
         share: dice.one_of(&[0.0, 0.5, 1.0]),
@@ -53,7 +53,7 @@ pub(super) fn convert(
     }
 }
 
-fn with_protocol(
+pub(super) fn with_protocol(
     dice: &mut RandomChoices,
     plan: &mut Value,
     protocol: Value,

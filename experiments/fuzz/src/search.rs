@@ -2,16 +2,19 @@
 
 use super::candidate::CandidatePlan;
 use super::corpus::Corpus;
+use super::counterexample::{clearest, explain};
 use super::draw::{BasePlan, draw};
-use super::findings::{DeterminismCheck, Findings, caught, find};
+use super::findings::{DeterminismCheck, Findings, find, violation};
 use super::folder::SearchDir;
+use super::scope::SearchScope;
 use super::shrink::shrink;
-use super::{PlanMutation, broken, plugins};
+use super::trial_run::caught;
+use super::{PlanMutation, plugins};
 use anyhow::anyhow;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -44,6 +47,9 @@ pub struct FuzzOptions {
     pub out: PathBuf,
     /// Changes every plan right before it runs.
     pub plant: PlanMutation,
+    pub scope: SearchScope,
+    /// Whether no seed begins after the first finding.
+    pub stops_at_first: bool,
 }
 
 /// A seed whose plan breaks a promise.
@@ -53,7 +59,7 @@ pub struct FailingSeed {
     pub seed: u64,
     /// The promises that the drawn plan breaks, each with an example.
     pub broken: BTreeMap<&'static str, String>,
-    /// The smallest plan that breaks the first of them.
+    /// The smallest plan that breaks one of them, whose example it gives.
     pub path: PathBuf,
 }
 
@@ -95,6 +101,16 @@ pub fn fuzz_levels(
     hunt_among(subject, request, progress)
 }
 
+/// Keeps the threads of a search, which alone have no name, from printing panics. A panic in a run is reported with its plan.
+pub fn hide_panics() {
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        if std::thread::current().name().is_some() {
+            report(panic);
+        }
+    }));
+}
+
 fn hunt_among(
     subject: SearchSubject,
     request: &FuzzOptions,
@@ -118,16 +134,43 @@ pub struct SearchSubject {
 
 impl SearchSubject {
     pub fn of(request: &FuzzOptions) -> anyhow::Result<Self> {
-        let commit = format!("{}{}", bundle::commit(), plugins::build_identity());
+        let (scope, mut commit) = (
+            &request.scope,
+            format!("{}{}", bundle::commit(), plugins::build_identity()),
+        );
+        if *scope != SearchScope::default() {
+            commit += &format!(" {:x}", xxh3_64(format!("{scope:?}").as_bytes()));
+        }
         let Some(plan) = &request.plan else {
+            let base = scope
+                .base()
+                .class(ErrorClass::Usage)?
+                .or(request.logs.then_some(BasePlan::Log));
+            scope.check(base.as_ref()).class(ErrorClass::Plan)?;
+            if let Some(BasePlan::Python(_)) = base {
+                let mut plans = (1..30).filter_map(|seed| draw(seed, base.as_ref()).ok());
+                commit.extend(plans.find_map(|it| it.1.replication.declaration()?.source_hash));
+            }
+            let name = scope
+                .strategy
+                .as_ref()
+                .and_then(|it| Path::new(it).file_stem()?.to_str());
             return Ok(Self {
-                name: if request.logs { "logs" } else { "random" }.to_owned(),
+                name: name
+                    .unwrap_or(if request.logs { "logs" } else { "random" })
+                    .to_owned(),
                 plan_toml: String::new(),
                 identity: commit,
-                base: request.logs.then_some(BasePlan::Log),
+                base,
             });
         };
-        let (name, plan) = load(plan, "sim", &[])?;
+        SearchScope {
+            sets: Vec::new(),
+            ..scope.clone()
+        }
+        .check(None)
+        .class(ErrorClass::Plan)?;
+        let (name, plan) = load(plan, "sim", &scope.sets)?;
         let system = &plan.system.kind;
         if system != OWN {
             let error = anyhow!("system.kind is {system:?}, but only {OWN:?} can be tested");
@@ -150,7 +193,15 @@ pub fn search(
     SearchSubject { identity, base, .. }: SearchSubject,
     (folder, corpus): (SearchDir, Corpus),
 ) -> anyhow::Result<(Corpus, Vec<FailingSeed>)> {
-    let corpus = corpus.continued(identity);
+    let mut corpus = corpus.continued(identity);
+    corpus.requested_faults = request
+        .scope
+        .faults
+        .iter()
+        .map(|it| (it.clone(), 0))
+        .collect();
+    corpus.is_narrow =
+        plugins::exist() || request.scope.strategy.is_some() || request.plan.is_some();
     let state = SearchState {
         next: request.from.unwrap_or(corpus.next),
         corpus,
@@ -304,15 +355,15 @@ impl Search<'_> {
         &self,
         seed: u64,
     ) -> anyhow::Result<Option<(CandidatePlan, Findings, Option<FailingSeed>)>> {
-        let Ok((candidate, plan)) = draw(seed, self.base.as_ref()) else {
+        let Ok((candidate, plan)) = self.request.scope.draw(seed, self.base.as_ref()) else {
             return Ok(None);
         };
         let findings = find(&plan, self.request.plant, DeterminismCheck::Sample);
         let broken = findings.promises.iter();
         let broken =
             broken.filter_map(|(promise, record)| Some((*promise, record.broken.clone()?)));
-        let broken: BTreeMap<_, _> = broken.collect();
-        let Some(first) = broken.first_key_value().map(|(promise, _)| *promise) else {
+        let mut broken: BTreeMap<_, _> = broken.collect();
+        let Some(first) = clearest(broken.keys().copied()) else {
             return Ok(Some((candidate, findings, None)));
         };
         let keep = |plan: &CandidatePlan, example: &str| {
@@ -324,8 +375,10 @@ impl Search<'_> {
         // Shrinking can take minutes, and the search may be killed in that time.
         keep(&candidate, &broken[first])?;
         self.state().failing += 1;
+        self.state().is_over |= self.request.stops_at_first;
         let (smallest, example) = self.smallest(&candidate, first);
         let path = keep(&smallest, example.as_ref().unwrap_or(&broken[first]))?;
+        broken.extend(example.map(|it| (first, it)));
         let found = FailingSeed { seed, broken, path };
         Ok(Some((candidate, findings, Some(found))))
     }
@@ -348,14 +401,18 @@ impl Search<'_> {
                 .plan()
                 .ok()
                 .filter(|_| !self.progress.is_stopped())?;
-            broken(&plan, self.request.plant).remove(promise)
+            violation(&plan, self.request.plant, promise)
         };
-        let smallest = match is_known {
-            true => candidate.clone(),
-            false => shrink(candidate, |candidate| breaks(candidate).is_some()),
-        };
-        let example = breaks(&smallest);
-        (smallest, example)
+        if is_known {
+            return (candidate.clone(), None);
+        }
+        let smallest = shrink(candidate, |candidate| breaks(candidate).is_some());
+        let plan = smallest.plan().ok().filter(|_| !self.progress.is_stopped());
+        let found = plan.map(|plan| explain(&plan, self.request.plant, promise));
+        (
+            smallest,
+            found.map(|it| format!("{}\n{}", it.violation, it.summary().trim_end())),
+        )
     }
 
     fn bar(&self) -> ProgressBar {

@@ -1,23 +1,22 @@
 //! Makes a failing plan smaller, as long as it fails in the same way: until nothing can be removed from it, or too much was tried.
 //!
-//! A random load is replaced with a script of the operations on one key, if these are enough. Then they can be removed one by one.
-//!
 //! Reference: A. Zeller, R. Hildebrandt, Simplifying and isolating failure-inducing input, IEEE TSE 28(2), 2002. As there, half of a list is
 //! tried first, then smaller parts. Departs from it: parts are only removed, never tried alone.
 
+mod faults;
+mod script;
+
 use super::candidate::CandidatePlan;
-use super::findings::caught;
+use super::plan_schema::FAULT;
 use super::random::span;
-use super::trial_run::TrialRun;
-use bytes::Bytes;
+use faults::time;
+use script::scripts;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind, Purpose};
-use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
-use tidemark_core::time::nanoseconds;
 use tidemark_support::diagnostic::path::{Path, PathSegment};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Returns the smallest plan that was found to fail as this one does.
 pub(super) fn shrink(
@@ -27,24 +26,32 @@ pub(super) fn shrink(
     let mut shrinking = Shrinker {
         smallest: candidate.clone(),
         fails,
-        tries: 0,
+        tried: BTreeSet::new(),
     };
-    loop {
-        let before = shrinking.smallest.clone();
-        shrinking.write_script();
-        shrinking.shorten_lists();
-        shrinking.halve_sizes();
-        shrinking.remove_keys();
-        if shrinking.smallest == before {
-            return before;
+    // Removing a key can change all random draws, so that comes last.
+    for is_last in [false, true] {
+        let mut before = None;
+        while before.replace(shrinking.smallest.clone()).as_ref() != Some(&shrinking.smallest) {
+            shrinking.write_script();
+            shrinking.shorten_lists();
+            shrinking.halve_sizes();
+            if is_last {
+                shrinking.simplify_steps();
+                shrinking.remove_keys();
+            } else {
+                shrinking.narrow_rules();
+            }
+            shrinking.merge_faults();
         }
     }
+    shrinking.smallest
 }
 
 struct Shrinker<F> {
     smallest: CandidatePlan,
     fails: F,
-    tries: usize,
+    /// The hashes of the plans that were tried. None is tried twice, so changes cannot go in circles.
+    tried: BTreeSet<u64>,
 }
 
 impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
@@ -52,10 +59,12 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
     fn change(&mut self, change: impl FnOnce(&mut CandidatePlan)) -> bool {
         let mut next = self.smallest.clone();
         change(&mut next);
-        if next == self.smallest || self.tries == MOST_TRIES {
+        if next == self.smallest
+            || self.tried.len() == MOST_TRIES
+            || !self.tried.insert(xxh3_64(next.0.to_string().as_bytes()))
+        {
             return false;
         }
-        self.tries += 1;
         let fails = (self.fails)(&next);
         if fails {
             self.smallest = next;
@@ -63,7 +72,6 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
         fails
     }
 
-    /// Replaces a random load with the operations on one key, if these are enough.
     fn write_script(&mut self) {
         if self.smallest.0["workload"]["kind"] == "script" {
             return;
@@ -77,29 +85,61 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
 
     /// Removes faults, network rules, repairs, and steps of a script.
     fn shorten_lists(&mut self) {
-        let table = self.smallest.0.as_object().into_iter().flatten();
-        let mut paths: Vec<_> = table.map(|(key, _)| Path::default().key(key)).collect();
-        paths.push(Path::default().key("workload").key("step"));
-        for path in paths {
-            let Some(Value::Array(list)) = self.smallest.at(path.steps()) else {
-                continue;
-            };
-            let (mut size, mut left) = (list.len(), list.len());
-            while size > 0 {
-                // From the end, so that what is removed does not move what is still to be tried.
-                let mut end = left;
-                while end > 0 {
-                    let start = end.saturating_sub(size);
-                    let is_gone = self.change(|next| {
-                        if let Some(Value::Array(list)) = next.at(path.steps()) {
-                            list.drain(start..end);
-                        }
-                    });
-                    left -= usize::from(is_gone) * (end - start);
-                    end = start;
-                }
-                size /= 2;
-            }
+        self.shorten_list("/fault");
+        self.shorten_list(STEPS);
+        self.list_occurrences();
+        self.end_early();
+        for list in ["/fault", "/repair"] {
+            self.shorten_list(list);
+        }
+        // Without latency, all messages of an operation have the same time, which hides their order.
+        if self
+            .smallest
+            .0
+            .pointer("/network/0/latency/constant")
+            .is_none()
+            || self.smallest.0.pointer("/network/1").is_some()
+        {
+            self.shorten_list("/network");
+        }
+        for index in 0..self.smallest.0[FAULT].as_array().map_or(0, Vec::len) {
+            self.shorten_fault(index);
+        }
+    }
+
+    fn shorten_list(&mut self, pointer: &str) {
+        if let Some(Value::Array(mut list)) = self.smallest.0.pointer(pointer).cloned() {
+            minimize(&mut list, |rest| {
+                self.change(|next| {
+                    *next.0.pointer_mut(pointer).expect("it was there") = rest.into()
+                })
+            });
+        }
+    }
+
+    /// Numbers the operations from 1, takes the script's own key, and rounds the times.
+    fn simplify_steps(&mut self) {
+        let mut change_all = |change: &dyn Fn(&mut serde_json::Map<String, Value>)| {
+            self.change(|next| {
+                let steps = next
+                    .0
+                    .pointer_mut(STEPS)
+                    .and_then(Value::as_array_mut)
+                    .into_iter()
+                    .flatten();
+                steps.filter_map(Value::as_object_mut).for_each(change)
+            })
+        };
+        for key in ["number", "key", "retry_at"] {
+            change_all(&|step| _ = step.shift_remove(key));
+        }
+        for unit in [100, 1_000] {
+            change_all(&|step| {
+                step["at"] = json!(
+                    time(&step["at"])
+                        .map(|at| Span(Duration::from_micros(at.as_micros() as u64 / unit * unit)))
+                )
+            });
         }
     }
 
@@ -134,7 +174,7 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
             }
             for path in &below {
                 if let Some(PathSegment::Key(key)) = path.steps().last()
-                    && key != SETTLE
+                    && !KEPT.contains(&key.as_str())
                 {
                     self.change(|next| next.take_out(path));
                 }
@@ -144,78 +184,22 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
     }
 }
 
-/// Returns the plan once for each of its keys, with the operations on that key as a script in place of the load. Then the same again, with
-/// operations at their exact times instead of whole milliseconds.
-fn scripts(candidate: &CandidatePlan) -> Vec<CandidatePlan> {
-    let Ok(plan) = candidate.plan() else {
-        return Vec::new();
-    };
-    let Ok(Ok(trial)) = caught(|| TrialRun::run(&plan, &|_| {})) else {
-        return Vec::new();
-    };
-    let mut placed: BTreeMap<&Bytes, &[NodeId]> = BTreeMap::new();
-    for event in &trial.events {
-        if let Event::Placed { key, nodes } = event {
-            placed.entry(key).or_insert(nodes);
+/// Removes as many items as it can while the rest is still `enough`.
+pub(super) fn minimize<T: Clone>(items: &mut Vec<T>, mut enough: impl FnMut(&[T]) -> bool) {
+    let mut size = items.len();
+    while size > 0 {
+        // From the end, so that what is removed does not move what is still to be tried.
+        let mut end = items.len();
+        while end > 0 {
+            let start = end.saturating_sub(size);
+            let rest = [&items[..start], &items[end..]].concat();
+            if enough(&rest) {
+                *items = rest;
+            }
+            end = start;
         }
+        size = size.min(items.len() + 1) / 2;
     }
-    let keys = operations(&trial);
-    let mut scripts = Vec::new();
-    for unit in [Duration::from_millis(1), Duration::from_nanos(1)] {
-        for (key, operations) in &keys {
-            let mut script = candidate.clone();
-            script.0["workload"] = json!({
-                "kind": "script",
-                "keys": 1,
-                "preference": placed.get(key),
-                "value_bytes": 1,
-                "step": steps(operations, unit),
-            });
-            script.take_out(&"client.rate".parse().expect("it is written like a path"));
-            scripts.push(script);
-        }
-    }
-    scripts
-}
-
-/// The steps of a script that repeats these operations. Each has a time of its own, a multiple of `unit`. Reads come a little earlier than
-/// they did, and writes a little later, so that a write has the context of the read before it.
-fn steps(operations: &[&Operation], unit: Duration) -> Vec<Value> {
-    let (unit, mut last) = (nanoseconds(unit), 0);
-    let step = |operation: &&Operation| {
-        let is_write = operation.kind != OperationKind::Get;
-        let at = nanoseconds(operation.invoked) / unit + u64::from(is_write);
-        last = at.max(last + 1);
-        let mut step = json!({
-            "at": Span(Duration::from_nanos(last * unit)),
-            "client": operation.id.issuer(),
-            "do": operation.kind,
-            "node": operation.asked,
-        });
-        if is_write && operation.context_from.is_none() {
-            step["context"] = "none".into();
-        }
-        step
-    };
-    operations.iter().map(step).collect()
-}
-
-/// The operations that a script can repeat, by key and in order of time.
-fn operations<'a>(trial: &'a TrialRun<'_>) -> BTreeMap<&'a Bytes, Vec<&'a Operation>> {
-    let mut keys: BTreeMap<&Bytes, Vec<&Operation>> = BTreeMap::new();
-    for event in &trial.events {
-        if let Event::Returned(operation) = event
-            && operation.attempts > 0
-            && operation.purpose != Purpose::Reconcile
-            && operation.invoked < trial.plan.duration.0
-        {
-            keys.entry(&operation.key).or_default().push(operation);
-        }
-    }
-    for operations in keys.values_mut() {
-        operations.sort_by_key(|operation| (operation.invoked, operation.id));
-    }
-    keys
 }
 
 fn halve(value: &mut Value) {
@@ -232,8 +216,21 @@ fn halve(value: &mut Value) {
     }
 }
 
-/// It stays as it is: after a shorter quiet phase, replicas may differ only because it was too short.
-const SETTLE: &str = "settle";
+/// These keys stay. After a shorter quiet phase, replicas may differ only because it was too short. The others say what happens.
+const KEPT: [&str; 11] = [
+    "settle",
+    "network",
+    "links",
+    "methods",
+    "node",
+    "key",
+    "for",
+    "restart_after",
+    "do",
+    "client",
+    "warmup",
+];
+const STEPS: &str = "/workload/step";
 const SIZES: [&str; 13] = [
     "client.rate",
     "duration",
@@ -254,6 +251,10 @@ const MOST_TRIES: usize = 10_000;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::trial_run::TrialRun;
+    use bytes::Bytes;
+    use tidemark_core::event::{Operation, OperationKind};
+    use tidemark_core::id::{NodeId, OperationId};
 
     /// If this fails, plans that were found are larger than they need to be, or do not fail any more.
     #[test]
@@ -286,20 +287,19 @@ mod tests {
 
     /// If this fails, a script does not do what the load did, and plans keep their random load.
     #[test]
-    fn a_script_repeats_what_the_load_did_to_its_key() {
+    fn a_script_repeats_what_the_load_did() {
         for (seed, update) in [(1, "read-first"), (2, "remembered"), (3, "blind")] {
             let load = load(seed, update);
             let expected = done(&load);
             let scripts = scripts(&load);
-            assert_eq!(scripts.len(), 2 * expected.len());
-            for (script, expected) in scripts.iter().zip(expected.iter().cycle()) {
-                assert_eq!(
-                    done(script),
-                    std::slice::from_ref(expected),
-                    "{}",
-                    script.text()
-                );
+            // At the exact times, a write begins before the answer to its read has come.
+            for script in scripts
+                .iter()
+                .step_by(if update == "read-first" { 2 } else { 1 })
+            {
+                assert_eq!(done(script), expected, "{}", script.text());
             }
+            assert_eq!(scripts.len(), 3);
         }
     }
 
@@ -330,17 +330,19 @@ mod tests {
         }))
     }
 
-    /// The operations on each key: by which client, of which kind, at which node, and whether with a context.
-    fn done(candidate: &CandidatePlan) -> Vec<Vec<(NodeId, OperationKind, NodeId, bool)>> {
+    /// Each operation with its key, kind and node, and whether it has a context.
+    fn done(candidate: &CandidatePlan) -> Vec<(OperationId, Bytes, OperationKind, NodeId, bool)> {
         let plan = candidate.plan().unwrap();
         let trial = TrialRun::run(&plan, &|_| {}).unwrap();
-        let facts = |operation: &&Operation| {
-            let has_context = operation.context_from.is_some();
-            let client = operation.id.issuer();
-            (client, operation.kind, operation.asked, has_context)
+        let facts = |it: &Operation| {
+            (
+                it.id,
+                it.key.clone(),
+                it.kind,
+                it.asked,
+                it.context_from.is_some(),
+            )
         };
-        let keys = operations(&trial).into_values();
-        keys.map(|operations| operations.iter().map(facts).collect())
-            .collect()
+        script::operations(&trial).into_iter().map(facts).collect()
     }
 }

@@ -3,15 +3,17 @@
 use super::PlanMutation;
 use bytes::Bytes;
 use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_core::event::{DeliveryOutcome, Event, Milestone, Operation};
+use tidemark_core::event::{DeliveryOutcome, DetailLevel, Event, Milestone, Operation};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_plan::Plan;
 use tidemark_plan::cost::estimated;
-use tidemark_sim::{EventCount, MessageFilter, Simulation};
+use tidemark_replica::invariants::panic_message;
+use tidemark_sim::{EventCount, MessageFilter, Remarks, Simulation};
 
 pub(super) struct TrialRun<'a> {
     pub(super) plan: &'a Plan,
@@ -47,23 +49,7 @@ impl<'a> TrialRun<'a> {
 
     /// Runs a plan. Returns why if the run does not reach its end.
     pub(super) fn run(plan: &'a Plan, plant: PlanMutation) -> Result<Self, String> {
-        let mut changed = plan.clone();
-        plant(&mut changed);
-        let most = &mut changed.sim.happenings;
-        let enough = (10.0 * estimated(plan)) as u64;
-        // Nothing tells how often the timers of a plugin are due.
-        let is_plugin = plan
-            .repair
-            .iter()
-            .chain(&plan.selection)
-            .chain([&plan.replication])
-            .any(|it| it.declaration().is_some());
-        let least = MOST_EVENTS * if is_plugin { 25 } else { 1 };
-        *most = least.max(enough).min(*most);
-        let run = RunContext {
-            plan: changed.scaled(),
-            progress: Arc::new(Progress::default()),
-        };
+        let run = context(plan, plant);
         let mut trial = Self::of(plan, Vec::new());
         let ended = trial.simulate(&run);
         match ended {
@@ -71,6 +57,29 @@ impl<'a> TrialRun<'a> {
             Ok(other) => Err(format!("it ended as {other:?}")),
             Err(error) => Err(format!("{error:#}")),
         }
+    }
+
+    /// Runs a plan as far as it goes, also up to a panic, and keeps every event. It collects remarks if it gets a place for them.
+    pub(super) fn trace(
+        plan: &'a Plan,
+        plant: PlanMutation,
+        remarks: Option<&mut Remarks>,
+    ) -> Self {
+        let (mut trial, mut run) = (Self::of(plan, Vec::new()), context(plan, plant));
+        run.plan.events = DetailLevel::All;
+        if let Ok(Ok(mut simulation)) = caught(|| Simulation::new(&run, MessageFilter::All)) {
+            if remarks.is_some() {
+                simulation.collect_remarks();
+            }
+            // The checks report why a run does not end.
+            _ = caught(|| trial.advance(&mut simulation, MOST_TRACED));
+            let (collected, rest) = simulation.into_remarks();
+            trial.events.extend(rest);
+            if let Some(remarks) = remarks {
+                *remarks = collected;
+            }
+        }
+        trial
     }
 
     fn simulate(&mut self, run: &RunContext) -> anyhow::Result<Milestone> {
@@ -82,17 +91,23 @@ impl<'a> TrialRun<'a> {
             },
         };
         let mut simulation = Simulation::new(run, messages)?;
+        let ended = self.advance(&mut simulation, usize::MAX)?;
+        if ended == Milestone::Ended {
+            self.aftermath = Some(self.examine(&mut simulation));
+        }
+        Ok(ended)
+    }
+
+    fn advance(&mut self, simulation: &mut Simulation, most: usize) -> anyhow::Result<Milestone> {
         let (mut pace, mut events) = (EventCount::default(), Vec::new());
-        loop {
+        while self.events.len() < most {
             let ended = simulation.advance(&mut pace, &mut events)?;
             self.events.append(&mut events);
             if let Some(ended) = ended {
-                if ended == Milestone::Ended {
-                    self.aftermath = Some(self.examine(&mut simulation));
-                }
                 return Ok(ended);
             }
         }
+        Ok(Milestone::Aborted)
     }
 
     /// Looks at the disks, then uses every key and every client once more. A session can be stuck on one key, so with sessions each client
@@ -149,6 +164,33 @@ impl<'a> TrialRun<'a> {
     }
 }
 
+/// Checks the invariants of nodes, and returns the message of a panic as an error.
+pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    tidemark_replica::invariants::check();
+    catch_unwind(AssertUnwindSafe(work)).map_err(|panic| panic_message(&*panic).to_owned())
+}
+
+/// The plan as the simulator gets it, with a limit on its events.
+fn context(plan: &Plan, plant: PlanMutation) -> RunContext {
+    let mut changed = plan.clone();
+    plant(&mut changed);
+    let most = &mut changed.sim.happenings;
+    let enough = (10.0 * estimated(plan)) as u64;
+    // Nothing tells how often the timers of a plugin are due.
+    let is_plugin = plan
+        .repair
+        .iter()
+        .chain(&plan.selection)
+        .chain([&plan.replication])
+        .any(|it| it.declaration().is_some());
+    let least = MOST_EVENTS * if is_plugin { 25 } else { 1 };
+    *most = least.max(enough).min(*most);
+    RunContext {
+        plan: changed.scaled(),
+        progress: Arc::new(Progress::default()),
+    }
+}
+
 /// Whether a check looks at an event. Most messages arrive, and most are only gossip or comparisons of hashes.
 pub(super) fn is_checked(event: &Event) -> bool {
     match event {
@@ -181,6 +223,9 @@ const MOST_TRIES: usize = 10;
 
 /// One plan in this many is checked thoroughly.
 const THOROUGH: u64 = 16;
+
+/// About 300 MB of events.
+const MOST_TRACED: usize = 3_000_000;
 
 /// Far more simulator events than a drawn plan needs. A user's plan may need more.
 const MOST_EVENTS: u64 = 2_000_000;

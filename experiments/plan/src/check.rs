@@ -230,7 +230,11 @@ fn script(plan: &Plan, script: &Script) -> Vec<PlanError> {
             ("context", other, &clients, "client.count"),
             ("node", step.node, &members, "cluster.nodes"),
         ];
-        for (key, id, those, count) in named {
+        let retries = step
+            .retry_at
+            .iter()
+            .map(|it| ("retry_at", Some(*it), &members, "cluster.nodes"));
+        for (key, id, those, count) in named.into_iter().chain(retries) {
             if let Some(id) = id.filter(|id| !those.contains(id)) {
                 let path = path.key(key);
                 let some = |id: Option<&NodeId>| id.map_or_else(String::new, NodeId::to_string);

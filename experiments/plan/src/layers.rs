@@ -267,6 +267,17 @@ pub(super) fn set(argument: &str) -> Result<PlanOverride, PlanErrors> {
     })
 }
 
+/// Applies changes like those of `--set` to the table of a plan.
+pub fn with_settings(table: Table, sets: &[String]) -> Result<Table, PlanErrors> {
+    let mut layers = Layers {
+        table,
+        ..Layers::default()
+    };
+    sets.iter()
+        .try_for_each(|text| layers.change(&set(text)?))?;
+    Ok(layers.table)
+}
+
 /// Merges tables, but a table of another `kind` or any other value replaces what was there.
 fn lay_over(below: &mut Table, above: Table) {
     for (key, value) in above {

@@ -52,6 +52,7 @@ pub use builtin::builtin;
 pub use builtin::is_built_in;
 pub use builtin::mended;
 pub use draft::{UnresolvedPlan, load};
+pub use layers::with_settings;
 pub use short_forms::{Goal, MetricName, SweepAxis};
 pub use short_forms::{change, value};
 pub use text::to_toml;

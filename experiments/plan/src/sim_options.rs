@@ -18,6 +18,10 @@ pub struct SimOptions {
     /// How long a disk sync takes; by default no time. Messages that arrive meanwhile are handled as one batch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sync_latency: Option<Distribution>,
+    /// Whether the random fate of a message depends on when it is sent, instead of its number. Removing an operation then leaves the
+    /// fates of the others as they are, but real processes decide differently.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub draw_by_time: bool,
 }
 
 impl Default for SimOptions {
@@ -26,6 +30,7 @@ impl Default for SimOptions {
             happenings: 10_000_000_000,
             service: None,
             sync_latency: None,
+            draw_by_time: false,
         }
     }
 }

@@ -152,7 +152,9 @@ def instance(modules: Modules, given: list[Any]) -> tuple[Protocol, dict[str, An
 def options_of(protocol: type[Protocol], given: list[Any]) -> dict[str, Any]:
     """The defaults of the class, with the plan's values in their place."""
     names = [it for it in dir(protocol) if it.islower() and not it.startswith("_")]
-    options = {it: getattr(protocol, it) for it in names if not hasattr(Protocol, it)}
+    # A protocol may have an option with one of these two names.
+    taken = set(dir(Protocol)) - {"assumptions", "note"}
+    options = {it: getattr(protocol, it) for it in names if it not in taken}
     options = {name: it for name, it in options.items() if type(it) in TYPE_NAMES}
     for name in options.keys() & Protocol.__annotations__:
         raise TypeError(f"every protocol has an attribute {name}; rename the option")
@@ -185,7 +187,9 @@ def describe(sources: list[list[str]], given: list[Any]) -> dict[str, Any]:
         declared(protocol, "placement"),
         declared(protocol, "promises"),
     )
+    assumptions = [] if "assumptions" in options else declared(protocol, "assumptions")
     return {
+        "assumptions": list(assumptions),
         "options": {
             name: f"{it // timedelta(microseconds=1)}us"
             if type(it) is timedelta

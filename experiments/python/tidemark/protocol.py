@@ -78,6 +78,10 @@ class Protocol:
         """What it guarantees with its options, like ["converges", "causal"]."""
         return []
 
+    def assumptions(self) -> Sequence[str | dict[str, float | str]]:
+        """What its promises depend on, like ["no-retries", {"max-drift": 0.1}]."""
+        return []
+
     def placement(self) -> str | int:
         """Which nodes hold a key: "all-nodes", "one-per-site", or a number of nodes."""
         return "all-nodes"
@@ -105,6 +109,10 @@ class Protocol:
                 f"a timer needs a time and a function, not {after!r}, {call!r}"
             )
         self._link.set_timer(seconds, call, values)
+
+    def note(self, text: str) -> None:
+        """Adds a line to the explanation of a broken promise."""
+        self._link.command("note", str(text))
 
     def replicas(self, key: bytes) -> list[str]:
         """The nodes that should hold a key, in the order of its preference list."""

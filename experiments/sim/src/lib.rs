@@ -14,6 +14,7 @@ mod fault;
 mod lanes;
 mod machine;
 mod network;
+mod remarks;
 mod world;
 
 use anyhow::ensure;
@@ -21,12 +22,13 @@ use bytes::Bytes;
 use machine::Machine;
 use std::time::Duration;
 use tidemark_core::event::{Event, Milestone, Operation};
-use tidemark_core::id::NodeId;
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 use tidemark_harness::backend::RunContext;
 use tidemark_plan::cost::{preloaded, size};
 use tidemark_plan::{Plan, workload};
+use tidemark_replica::plugin::PluginTrace;
 use world::World;
 
 /// Carries out a run in virtual time. `sink` gets every event that the plan keeps, in order.
@@ -69,6 +71,20 @@ impl Simulation {
         world.prepare(&run.plan)?;
         let end = Span(run.plan.duration.0 + run.plan.settle.0);
         Ok(Self { world, end })
+    }
+
+    /// From now on, collects what plugins say and send. The run must stay on this thread.
+    pub fn collect_remarks(&mut self) {
+        self.world.remarks = Some((PluginTrace::begin(), Remarks::default()));
+    }
+
+    /// Returns those remarks, and the events that a panic has kept from being handed on.
+    #[must_use]
+    pub fn into_remarks(self) -> (Remarks, Vec<Event>) {
+        (
+            self.world.remarks.map(|it| it.1).unwrap_or_default(),
+            self.world.events,
+        )
     }
 
     /// When `bit_rot` first damaged something on a disk.
@@ -119,6 +135,15 @@ impl Simulation {
     pub fn read_and_write(&mut self, client: NodeId, key: Bytes) -> Vec<Operation> {
         self.world.read_and_write(client, key)
     }
+}
+
+/// What the events of a run do not hold.
+#[derive(Default)]
+pub struct Remarks {
+    /// When which node noted what, and for which operation.
+    pub notes: Vec<(Duration, NodeId, OperationId, String)>,
+    /// What messages held, by sender, receiver, method and number.
+    pub contents: Vec<((NodeId, NodeId, Method, u64), String)>,
 }
 
 /// How much a simulation has done.

@@ -89,6 +89,7 @@ impl World {
         let method = message.method();
         let (lane, k) = self.lanes.next(&mut self.network, from, to, method);
         let operation = message.operation();
+        self.collect_content(from, to, k, &message);
         for write in message.take_further_writes() {
             self.note_sent(write, (from, to, method), k);
         }

@@ -5,7 +5,7 @@ use super::connections::TcpConnections;
 use super::event::SimEvent;
 use super::lanes::MessageChannels;
 use super::machine::{EPOCH, Machine};
-use super::{EventCount, MessageFilter};
+use super::{EventCount, MessageFilter, Remarks};
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, MachineChange, Milestone};
@@ -21,6 +21,7 @@ use tidemark_plan::machine::{Injection, injections};
 use tidemark_plan::{Plan, SimOptions};
 use tidemark_replica::config::Config;
 use tidemark_replica::input::{Input, Output};
+use tidemark_replica::plugin::PluginTrace;
 use tidemark_replica::request::CallId;
 
 pub(super) struct World {
@@ -45,6 +46,7 @@ pub(super) struct World {
     pub(super) calls: OpenCalls,
     pub(super) actions: Vec<ClientAction>,
     pub(super) outputs: Vec<Output>,
+    pub(super) remarks: Option<(PluginTrace, Remarks)>,
 }
 
 impl World {
@@ -64,7 +66,7 @@ impl World {
             detail: plan.events,
             now: Duration::ZERO,
             queue: EventQueue::default(),
-            network: Network::new(plan.seed, &plan.spec())?,
+            network: Network::new(plan.seed, &plan.spec())?.drawing_by_time(plan.sim.draw_by_time),
             lanes: MessageChannels::new(nodes, gateways, usize::from(plan.client.count)),
             connections: TcpConnections::of(plan),
             machines: Vec::with_capacity(nodes + gateways),
@@ -75,6 +77,7 @@ impl World {
             calls: OpenCalls::default(),
             actions: Vec::new(),
             outputs: Vec::new(),
+            remarks: None,
             config,
             options: plan.sim.clone(),
         })
@@ -396,6 +399,7 @@ impl World {
         if !machine.handle(self.now, input, sync_latency, &mut self.outputs) {
             return;
         }
+        self.collect_notes(id, operation);
         if let Some((from, method)) = about.filter(|(_, method)| self.reports(*method)) {
             let at = self.now;
             self.note(Event::Received {

@@ -2,13 +2,12 @@
 
 use super::plan_name::PlanName;
 use anyhow::anyhow;
-use clap::builder::PossibleValuesParser;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_core::span::Span;
-use tidemark_fuzz::search::fuzz_levels;
-use tidemark_fuzz::{Corpus, FailingSeed, FuzzOptions, fuzz};
+use tidemark_fuzz::search::{fuzz_levels, hide_panics};
+use tidemark_fuzz::{Corpus, FailingSeed, FuzzOptions, SearchScope, fuzz};
 use tidemark_plan::backends::SIM;
 use tidemark_plan::{UnresolvedPlan, load};
 use tidemark_results::exit;
@@ -18,10 +17,13 @@ use tidemark_runner::run::{stopped_by_ctrlc, style};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::{program, quoted};
 use tidemark_support::shard::Shard;
-use tidemark_support::terminal::print;
+use tidemark_support::terminal::{escaped, print};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
+    /// Draw only plans with this strategy: its name, or the file of a protocol in Python.
+    #[arg(conflicts_with_all = ["plan", "logs", "levels"])]
+    strategy: Option<String>,
     /// Fuzz this plan: use random seeds and replace its faults with random ones. By default, each plan is generated at random.
     #[arg(long, value_parser = PlanName, hide_possible_values = true)]
     plan: Option<String>,
@@ -47,11 +49,22 @@ pub(super) struct Arguments {
     /// Stop after this time, like `10m`.
     #[arg(long)]
     pub(super) time: Option<Span>,
-    /// For another store: the kinds of faults to draw; by default crash, pause, partition and power_loss.
-    #[arg(long, requires = "plan", value_delimiter = ',', value_name = "KINDS", value_parser = PossibleValuesParser::new(FAMILIES.iter().map(|it| it.name)))]
+    /// Draw no storms, only varied plans with a few faults each.
+    #[arg(long, conflicts_with_all = ["faults", "backend"])]
+    no_storms: bool,
+    /// Stop at the first plan that breaks a promise.
+    #[arg(long, conflicts_with = "shard")]
+    first: bool,
+    /// The kinds of faults to draw, like crash,loss. By default all; for another store crash, pause, partition and power_loss.
+    #[arg(
+        long,
+        conflicts_with = "shard",
+        value_delimiter = ',',
+        value_name = "KINDS"
+    )]
     faults: Vec<String>,
-    /// For another store: change a value of the plan, as with `run`; may be repeated.
-    #[arg(long, requires = "plan", value_name = "KEY=VALUE")]
+    /// Change a value of every plan, as with `run`; may be repeated.
+    #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// For another store: where to run its servers. By default, the simulator runs its model if it has one, and otherwise the plan decides.
     #[arg(long, requires = "plan", value_parser = ["real", "namespaces"])]
@@ -76,6 +89,14 @@ impl Arguments {
             time: self.time.map(|Span(time)| time),
             out: self.out.clone(),
             plant: &|_| {},
+            scope: SearchScope {
+                strategy: self.strategy.clone(),
+                sets: self.set.clone(),
+                faults: self.faults.clone(),
+                spares_storms: self.no_storms,
+                ..SearchScope::default()
+            },
+            stops_at_first: self.first,
         }
     }
 
@@ -93,8 +114,8 @@ impl Arguments {
             Some(_) if self.shard.is_some() || self.jobs.is_some() => {
                 "--shard and --jobs are for the simulator; real servers take one schedule at a time"
             }
-            None if is_asked => {
-                "--faults, --set and --backend are for the servers of another store, but this plan runs none"
+            None if self.backend.is_some() => {
+                "--backend is for the servers of another store, but this plan runs none"
             }
             found => return Ok(found),
         };
@@ -106,6 +127,18 @@ impl Arguments {
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let progress = stopped_by_ctrlc()?;
     if let Some(plan) = arguments.other_store()? {
+        let known = Vec::from_iter(FAMILIES.iter().map(|it| it.name));
+        if let Some(kind) = arguments
+            .faults
+            .iter()
+            .find(|it| !known.contains(&it.as_str()))
+        {
+            return Err(anyhow!(
+                "servers take no fault {kind:?}; choose among: {}",
+                known.join(", ")
+            ))
+            .class(ErrorClass::Usage);
+        }
         let mut request = arguments.request();
         if arguments.seeds.is_none() && arguments.time.is_none() {
             request.seeds = REAL_SEEDS;
@@ -125,13 +158,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             "tidemark: the search judges promises, and leaves out the plan's goals; `run` judges those"
         );
     }
-    // A panic in a run is reported with its plan. Only the search's own threads have no name.
-    let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        if std::thread::current().name().is_some() {
-            report(panic);
-        }
-    }));
+    hide_panics();
     let (shards, corpus, found) = match arguments.shard {
         Some(shard) => {
             let (shards, corpus, found) = hunt_shard(&arguments.request(), shard, &progress)?;
@@ -144,7 +171,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         }
     };
     let texts: String = found.iter().map(FailingSeed::text).collect();
-    print(&(corpus.text(style()) + &texts))?;
+    print(&(corpus.text(style()) + &escaped(&texts)))?;
     if progress.is_stopped() {
         return Ok(ErrorClass::Interrupted.into());
     }

@@ -54,7 +54,7 @@ enum Command {
     /// Submit a sweep, with the options of `tidemark run`.
     Run(Box<super::run::Arguments>),
     /// Submit a search, with the options of `tidemark fuzz`.
-    Fuzz(super::fuzz::Arguments),
+    Fuzz(Box<super::fuzz::Arguments>),
 }
 
 /// Work that is ready to be split.
@@ -175,9 +175,10 @@ fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<ShardedJob> {
     if arguments.shard.is_some() {
         return Err(anyhow!(OWN_SHARDS)).class(ErrorClass::Usage);
     }
-    if arguments.levels {
+    let request = arguments.request();
+    if arguments.levels || request.stops_at_first || request.scope != Default::default() {
         return Err(anyhow!(
-            "a search with --levels cannot be split; leave it out"
+            "a search with a strategy, --set, --faults, --first, --no-storms or --levels cannot be split; leave it out"
         ))
         .class(ErrorClass::Usage);
     }

@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     /// The folder of a simulated run, or of a real one that kept all events (`--set events=all`); by default the running cluster's, or else the newest
     /// run's.
     run: Option<PathBuf>,
-    /// The operation's name, like c3.17 or n2.7. Default: your last manual operation, or else the last stale read.
+    /// The operation's name, like c3.17 or n2.7. Default: what broke a promise, your last manual operation, or else the last stale read.
     #[arg(value_parser = read)]
     operation: Option<OperationId>,
     #[command(flatten)]
@@ -57,6 +57,11 @@ pub(super) fn explain(run: &Path, operation: Option<OperationId>) -> anyhow::Res
     let first = SweepFolder::open(run).and_then(|(sweep, record)| sweep.first_removed(&record));
     let (folder, record) =
         RunFolder::open(first.as_deref().unwrap_or(run)).class(ErrorClass::File)?;
+    if operation.is_none()
+        && let Some(found) = folder.counterexample().class(ErrorClass::File)?
+    {
+        return print(&escaped(&found.text()));
+    }
     let plan = &record.plan;
     let replay = match (folder.has_history(), plan.events) {
         (true, DetailLevel::All) => None,

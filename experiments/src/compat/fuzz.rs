@@ -96,6 +96,12 @@ pub fn hunt(request: &Request, progress: &Progress) -> anyhow::Result<(Corpus, V
         time,
         out,
         plant: opened(plant),
+        stops_at_first: false,
+        // A released plan cannot hold a storm.
+        scope: tidemark_fuzz::SearchScope {
+            spares_storms: true,
+            ..Default::default()
+        },
     };
     tidemark_fuzz::fuzz(&request, progress)
 }

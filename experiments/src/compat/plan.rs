@@ -7,13 +7,14 @@ use tidemark_core::event::DetailLevel;
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_metrics::judge::ConflictModel;
+use tidemark_network::Distribution;
 use tidemark_network::rule::spec::{NetworkSpec, RuleSpec};
 use tidemark_node::config::{Choice, Config};
 use tidemark_node::limits::Limits;
 use tidemark_node::replication::log::LogOptions;
 use tidemark_node::replication::quorum::Quorums;
+use tidemark_plan::Cluster;
 use tidemark_plan::members::ScheduledChange;
-use tidemark_plan::{Cluster, SimOptions};
 use tidemark_proto::compat::{Released, released};
 use tidemark_proto::{released_struct, released_traits};
 use tidemark_replica::admission::AdmissionOptions;
@@ -50,12 +51,25 @@ released_struct! {
         workload: Choice as converted,
         network: Vec<RuleSpec>,
         fault: Vec<Fault> as converted,
-        sim: SimOptions,
+        sim: SimOptions as converted,
     }
     refuses { selection: None, }
 }
 
 released_traits!(Plan: Deserialize, JsonSchema);
+
+released_struct! {
+    /// Options for the simulator only.
+    #[derive(Clone, Debug)]
+    pub struct SimOptions = tidemark_plan::SimOptions {
+        happenings: u64,
+        service: Option<Distribution>,
+        sync_latency: Option<Distribution>,
+    }
+    refuses { draw_by_time: false, }
+}
+
+released_traits!(SimOptions: Default, Serialize, Deserialize, JsonSchema);
 
 impl serde::Serialize for Plan {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -39,6 +39,9 @@ released_struct! {
     }
     drops {
         level: None,
+        key: None,
+        number: None,
+        retry_at: Vec::new(),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests whose processes must keep up with real time, or need much CPU time. They run one at a time.
 
 mod client_log;
+mod counterexamples;
 mod excuses;
 mod nodes;
 mod parity;

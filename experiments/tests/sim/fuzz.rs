@@ -120,6 +120,8 @@ fn a_broken_promise_ends_with_code_9_and_its_plan_fails_again() {
     let (code, error) = run(&["fuzz", "--plan", "endless.toml", "--seeds", "2"]);
     assert_eq!(code, Some(9), "{error}");
     assert!(error.contains("2 plans"), "{error}");
+    let (_, error) = run(&["fuzz", "--plan", "endless.toml", "--first", "--jobs", "1"]);
+    assert!(error.contains("in 1 plan"), "{error}");
     let (_, error) = run(&["run", "results/fuzz/endless/1.toml"]);
     assert!(error.contains("hitting the limit"), "{error}");
     let (code, error) = run(&["fuzz", "--seeds", "0"]);
@@ -127,6 +129,34 @@ fn a_broken_promise_ends_with_code_9_and_its_plan_fails_again() {
     // Without a limit on seeds, only the time ends this.
     let (code, error) = run(&["fuzz", "--time", "1ms"]);
     assert_eq!(code, Some(0), "{error}");
+}
+
+/// If this fails, a search ignores a setting, a kind of fault or a strategy, or passes without what was asked for.
+#[test]
+fn a_search_keeps_to_what_was_asked_for() {
+    for (arguments, expected, words) in [
+        (
+            "raft --faults pause --seeds 8",
+            0,
+            "with each fault: pause ",
+        ),
+        ("raft --faults pause --seeds 8", 0, "a term has one leader"),
+        (
+            "strict --faults crash,join --set cluster.spares=0 --seeds 8",
+            10,
+            "“join”",
+        ),
+        ("--set client.retrys=1", 3, "retries"),
+        ("--faults rain", 3, "power_loss"),
+        ("rafd", 2, "harpoon"),
+    ] {
+        let command = format!("fuzz {arguments} --out");
+        let (code, text) = tidemark(&Vec::from_iter(command.split(' ')), folder().path());
+        assert!(
+            code == Some(expected) && text.contains(words),
+            "{arguments}: {code:?}\n{text}"
+        );
+    }
 }
 
 /// If this fails, a bug is back that a plan once showed. The first line of the plan describes it.
@@ -173,7 +203,7 @@ fn promises_are_checked_against_the_history_of_a_real_run() {
         "{text}"
     );
     let report = fs::read_to_string(run.join("report.html")).expect("it has a report");
-    for part in ["1 broken", "write c1.1", "c1.1 done"] {
+    for part in ["1 broken", "c1.1 put k1", "c1.1 acknowledged"] {
         assert!(report.contains(part), "the report lacks {part:?}");
     }
 }
@@ -199,6 +229,8 @@ fn search(request: &FuzzOptions) -> (Corpus, Vec<FailingSeed>) {
 
 fn request(out: &Path, seeds: u64, plant: PlanMutation) -> FuzzOptions {
     FuzzOptions {
+        scope: Default::default(),
+        stops_at_first: false,
         plan: None,
         logs: false,
         seeds,

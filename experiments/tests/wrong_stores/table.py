@@ -46,7 +46,7 @@ STATEMENTS = {
         "read, write and cas",
     ),
     "fresh": ("reads are never stale", "stale"),
-    "session": ("for each key in its token", "read-your-writes"),
+    "session": ("for each key", "read-your-writes"),
     "causal": ("no session sees an effect",),
     "durable": ("acknowledged writes survive", "durable", "lost acknowledged"),
     "converges": ("converges", "once all replicas"),
@@ -282,9 +282,20 @@ def main(root, ways):
                 wrong.append(f"{name}: {', '.join(mistakes)}")
                 print(f"{name}:\n{result.text}", file=sys.stderr)
             if result.command != "compare":
-                claims |= {statement for statement, _ in result.claims}
+                # A machine that did not keep up excuses a server that hangs.
+                is_late = any(cell.folder.rglob("overload.json"))
+                claims |= {
+                    it
+                    for it, how in result.claims
+                    if how != "not-judged" or not is_late
+                }
             broken |= {statement for statement, it in result.claims if it == "broken"}
     if not ways and not any(it.is_in_doubt() for it in cells):
+        # The same check has other words for a protocol.
+        if any(it.startswith(STATEMENTS["no-failed"]) for it in broken):
+            broken |= {it for it in claims if it.startswith(STATEMENTS["no-failed"])}
+        # `papers/benches/mutants/search.py replay` requires that a mutant breaks it.
+        broken.add("a short search breaks no promise")
         wrong += [f"nothing breaks: {it}" for it in sorted(claims - broken)]
         beginnings = [it for each in STATEMENTS.values() for it in each]
         wrong += [

@@ -28,6 +28,7 @@ pub struct Network {
     known: BTreeMap<(NodeId, NodeId, Direction), Vec<LaneId>>,
     /// What rules that count bytes remember of earlier messages, by rule, sender and receiver.
     lines: BTreeMap<(usize, NodeId, NodeId), LinkState>,
+    draws_by_time: bool,
 }
 
 /// Identifies a lane, one direction of one method on one link, within a network.
@@ -102,7 +103,18 @@ impl Network {
             lanes: Vec::new(),
             known: BTreeMap::new(),
             lines: BTreeMap::new(),
+            draws_by_time: false,
         })
+    }
+
+    /// Lets random draws depend on when a message is sent, instead of its number.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn drawing_by_time(self, draws_by_time: bool) -> Self {
+        Self {
+            draws_by_time,
+            ..self
+        }
     }
 
     /// Replaces all rules. Lanes keep their ids.
@@ -131,6 +143,7 @@ impl Network {
             lanes: Vec::new(),
             known: BTreeMap::new(),
             lines: BTreeMap::new(),
+            draws_by_time: false,
         }
     }
 
@@ -233,6 +246,7 @@ impl Network {
             }
             let number = match rule.covers() {
                 DrawScope::RoundTrips if request != 0 => request,
+                DrawScope::Messages if self.draws_by_time => tidemark_core::time::nanoseconds(at),
                 DrawScope::RoundTrips | DrawScope::Messages => k,
             };
             let mut draw = MessageRng::new(*seed, number);

@@ -32,6 +32,25 @@ pub enum DeclaredPromise {
     SupersedesWhatWasRead,
 }
 
+/// What the promises of a protocol depend on.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Assumption {
+    /// A client sends each request once.
+    NoRetries,
+    /// The network delivers no message twice.
+    NoDuplicates,
+    /// No node crashes or loses power.
+    NoCrashes,
+    /// Timers and `now` gain or lose at most this many seconds in a second; at least 0, and below 1.
+    MaxDrift(f64),
+    /// Each wall clock is at most this far from the true time.
+    MaxClockOffset(Span),
+    /// The cluster has at least this many nodes.
+    MinNodes(u16),
+}
+
 /// Which nodes hold a key. The plan's partitioner chooses among them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -49,6 +68,8 @@ pub enum ReplicaPlacement {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Declaration {
     pub promises: Vec<DeclaredPromise>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assumptions: Vec<Assumption>,
     /// Only a whole protocol has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<ReplicaPlacement>,
@@ -72,6 +93,16 @@ impl Declaration {
     #[must_use]
     pub fn of(options: &Options) -> Option<Self> {
         Self::deserialize(options.get(Self::KEY)?).ok()
+    }
+
+    /// Refuses a bound that no clock can have.
+    pub fn check(&self) -> Result<(), String> {
+        self.assumptions.iter().try_for_each(|it| match it {
+            Assumption::MaxDrift(drift) if !(0.0..1.0).contains(drift) => Err(format!(
+                "it assumes a drift of {drift}; choose at least 0, and below 1"
+            )),
+            _ => Ok(()),
+        })
     }
 
     /// Puts it among a strategy's options.

@@ -1,7 +1,6 @@
 //! Reports and summaries of figures alone, for the tests of this crate.
 
 use crate::explain::StaleReadTrace;
-use crate::pages::promises::PromiseResults;
 use crate::preface::PlanSummary;
 use crate::style::ColourMode;
 use crate::timeline::Timeline;
@@ -17,10 +16,7 @@ pub(crate) fn page(
     manifest: &Manifest,
 ) -> String {
     let shown = (scenes, &Timeline::default(), &plot::render(figures)[..]);
-    let judged = (
-        &claims::of_figures(figures),
-        &PromiseResults::default().timeline,
-    );
+    let judged = (&claims::of_figures(figures), &Default::default());
     pages::page(figures, question, shown, (judged, None, &[]), manifest)
 }
 

@@ -138,7 +138,11 @@ pub fn page(
     for check in &promises.checks {
         verdict.judge(ClaimSource::Promise, claims::promise(check));
     }
-    let judged = ((&verdict, &promises.timeline.0), None, &[][..]);
+    let judged = (
+        (&verdict, &promises.timeline.0.counterexample()),
+        None,
+        &[][..],
+    );
     pages::page(
         &figures,
         question,

@@ -135,6 +135,9 @@ impl Clients {
             return self.send(now, flight, actions);
         }
         if is_passing && flight.sent - flight.failovers <= self.options.retries {
+            if !flight.retry_at.is_empty() {
+                flight.node = Some(flight.retry_at.remove(0));
+            }
             self.plan(now + self.options.backoff.0, ScheduledTask::Retry(flight));
             return;
         }

@@ -23,6 +23,8 @@ pub(super) struct PendingOperation {
     pub(super) then: FollowUp,
     /// The node to ask; `None` to follow the route.
     pub(super) node: Option<NodeId>,
+    /// The nodes for the retries that are still to come.
+    pub(super) retry_at: Vec<NodeId>,
     pub(super) deadline: Duration,
     pub(super) sent: u32,
     /// How many of these attempts were failovers.
@@ -208,6 +210,7 @@ impl PendingOperation {
             token: Bytes::new(),
             then,
             node: None,
+            retry_at: Vec::new(),
             deadline: Duration::ZERO,
             sent: 0,
             failovers: 0,

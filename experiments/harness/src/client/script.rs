@@ -42,6 +42,10 @@ impl Clients {
             ContextSource::Nobody => None,
             ContextSource::Other(client) => self.seen(client, &scheduled.key),
         };
+        let begun = &mut self.session(step.client).operations;
+        *begun = u64::from(step.number.unwrap_or(0))
+            .saturating_sub(1)
+            .max(*begun);
         let beginning = self.beginning(now, intended, step.client, scheduled.key);
         let writes = WriteQuorumOptions {
             quorum: step.quorum,
@@ -83,7 +87,14 @@ impl Clients {
             .workload
             .script()
             .and_then(|it| it.level(scheduled.step));
-        let node = step.node;
-        self.begin(PendingOperation { node, ..flight }, actions);
+        let (node, retry_at) = (step.node, step.retry_at);
+        self.begin(
+            PendingOperation {
+                node,
+                retry_at,
+                ..flight
+            },
+            actions,
+        );
     }
 }

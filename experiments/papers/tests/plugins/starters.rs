@@ -85,21 +85,25 @@ fn a_selection_that_avoids_busy_replicas_makes_reads_faster() {
 
 #[test]
 fn the_fuzzer_draws_every_starter_and_judges_its_promises() {
-    let text = starter("protocol").ends_with(0, "fuzz --seeds 150");
-    let missing = text
-        .lines()
-        .find(|line| line.starts_with("never reached"))
-        .unwrap_or_default();
-    assert!(
-        !missing.contains("my-") && text.contains("  reads are never stale, unless"),
-        "{text}"
-    );
+    let program = starter("protocol");
+    let text = program.ends_with(0, "fuzz --seeds 150");
+    assert!(text.contains("  reads are never stale, unless"), "{text}");
+    let corpus = std::fs::read_to_string(
+        program
+            .folder
+            .path()
+            .join("results/fuzz/random/corpus.json"),
+    )
+    .unwrap();
+    for name in ["my-protocol", "my-repair", "my-versioning", "my-selection"] {
+        assert!(corpus.contains(name), "no plan has {name}");
+    }
 }
 
 #[test]
 fn seeds_that_once_broke_a_starter_keep_its_promises() {
     for seed in [5102, 5219, 7611, 8428] {
-        starter("protocol").ends_with(0, &format!("fuzz --from {seed} --seeds 1"));
+        starter("protocol").ends_with(0, &format!("fuzz --no-storms --from {seed} --seeds 1"));
     }
 }
 

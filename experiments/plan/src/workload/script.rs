@@ -93,6 +93,16 @@ pub struct Step {
     /// The quorum by name, instead of `quorum`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<Level>,
+    /// The name of its key, in place of the script's. It needs `keys = 1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1))]
+    pub key: Option<String>,
+    /// The number in the operation's name, such as 7 for c1.7, unless the client is past it; by default the next one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u32>,
+    /// The nodes that its retries ask, in order; by default as for the attempt before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retry_at: Vec<NodeId>,
 }
 
 /// The operation of a step.
@@ -187,7 +197,7 @@ impl Script {
                 keys.map(move |(index, key)| ScheduledStep {
                     at: at + late(index),
                     step,
-                    key: key.clone(),
+                    key: does.key.clone().map_or_else(|| key.clone(), Bytes::from),
                 })
             })
         })
@@ -223,6 +233,10 @@ impl Script {
             return Err(OptionError::of("keys", reason));
         }
         for (place, step) in self.steps().iter().enumerate() {
+            if step.key.is_some() && self.keys > 1 {
+                let reason = format!("key names one key, but keys is {}; set keys = 1", self.keys);
+                return Err(OptionError::of(format!("step[{place}].key"), reason));
+            }
             let of_level = self.level(place).and_then(|level| step.misfit(level));
             if let Some((option, reason)) = step.mistake().or(of_level) {
                 return Err(OptionError::of(format!("step[{place}].{option}"), reason));

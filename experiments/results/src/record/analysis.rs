@@ -17,7 +17,7 @@ use tidemark_metrics::observe::{RunFacts, RunResults, observe_files};
 use tidemark_metrics::rows::rows;
 use tidemark_plan::workload::ObjectKind;
 use tidemark_report::explain::{StaleReadTrace, scenes};
-use tidemark_report::pages::promises;
+use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_report::timeline::Timeline;
 use tidemark_verdict::Verdict;
 
@@ -29,8 +29,7 @@ pub struct Analysis {
     pub prediction: Option<PredictionRecord>,
     pub(super) scenes: Vec<StaleReadTrace>,
     pub(super) timeline: Timeline,
-    /// The start of the run, if it has broken a promise.
-    pub(super) start: promises::Timeline,
+    pub(super) counterexample: Counterexample,
 }
 
 impl RunFolder {
@@ -120,7 +119,7 @@ impl RunFolder {
         Ok(Analysis {
             figures,
             verdict,
-            start: promises::Timeline::default(),
+            counterexample: Counterexample::default(),
             prediction: None,
             scenes,
             timeline,

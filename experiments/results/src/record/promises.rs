@@ -8,6 +8,8 @@ use tidemark_harness::run_dir::RunManifest;
 use tidemark_history::EventReader;
 use tidemark_metrics::oracle::{PromiseCheck, Verdict};
 use tidemark_report::claims;
+use tidemark_report::pages::counterexample::Counterexample;
+use tidemark_report::pages::promises::Timeline;
 use tidemark_verdict::{Chance, Claim, ClaimSource, Status};
 
 /// An element of the file.
@@ -58,10 +60,25 @@ impl RunFolder {
                 &analysis.verdict.coverage,
                 events()?,
             )?;
+            let broken = claims
+                .iter()
+                .filter(|it| matches!(it.0.status, Status::Broken { .. }));
+            if let Some(promise) = fuzz::clearest(broken.map(|it| it.0.statement.as_str())) {
+                let found = match record.backend.as_str() {
+                    "sim" => fuzz::explain(&record.plan, &|_| {}, promise),
+                    _ => fuzz::explain_history(
+                        &record.plan,
+                        events()?.collect::<Result<_, _>>()?,
+                        promise,
+                    ),
+                };
+                self.write_json(COUNTEREXAMPLE, &found)?;
+            }
             let stored = claims.into_iter().map(StoredPromise::new);
             self.write_json(FILE, &Vec::from_iter(stored))?;
         }
-        let mut is_broken = false;
+        analysis.counterexample = self.counterexample()?.unwrap_or_default();
+        let mut is_unexplained = false;
         for StoredPromise { check, claim } in self.read_json::<Vec<_>>(FILE)? {
             let mut claim = claim.unwrap_or_else(|| claims::promise(&check));
             // Earlier releases stored no chances by fault.
@@ -70,19 +87,37 @@ impl RunFolder {
             {
                 claim.status = Status::held(evidence, analysis.verdict.coverage.of(Chance::Event));
             }
-            is_broken |= matches!(
-                analysis.verdict.judge(ClaimSource::Promise, claim),
-                Status::Broken { .. }
-            );
-        }
-        for event in events()?.take_while(|_| is_broken) {
-            analysis.start.observe(&event?);
-            if analysis.start.is_full() {
-                break;
+            if let Status::Broken { evidence } = &mut claim.status {
+                is_unexplained |= analysis.counterexample.promise.is_empty();
+                if analysis.counterexample.promise == claim.statement {
+                    *evidence += &format!(
+                        "\n{}`why` lists the messages, and the report draws them.",
+                        analysis.counterexample.summary()
+                    );
+                }
             }
+            analysis.verdict.judge(ClaimSource::Promise, claim);
+        }
+        // Results of earlier releases have no counterexample.
+        if is_unexplained {
+            let (mut start, mut events) = (Timeline::default(), events()?);
+            while let Some(event) = events.next().filter(|_| !start.is_full()) {
+                start.observe(&event?);
+            }
+            analysis.counterexample = start.counterexample();
         }
         self.write_verdict(&analysis.verdict)
     }
+
+    /// How the run broke a promise, if it did.
+    pub fn counterexample(&self) -> anyhow::Result<Option<Counterexample>> {
+        self.path()
+            .join(COUNTEREXAMPLE)
+            .exists()
+            .then(|| self.read_json(COUNTEREXAMPLE))
+            .transpose()
+    }
 }
 
+const COUNTEREXAMPLE: &str = "counterexample.json";
 const FILE: &str = "promises.json";

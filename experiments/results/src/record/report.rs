@@ -30,7 +30,7 @@ impl RunFolder {
             &record.plan.question,
             (&analysis.scenes, &analysis.timeline, &self.plots(figures)),
             (
-                (&analysis.verdict, &analysis.start),
+                (&analysis.verdict, &analysis.counterexample),
                 self.servers()?.as_ref(),
                 &self.all_notes(record)?,
             ),

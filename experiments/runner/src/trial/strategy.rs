@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::event::Milestone;
 use tidemark_core::registry::{Options, find};
+use tidemark_fuzz::search::hide_panics;
+use tidemark_fuzz::{FuzzOptions, SearchScope, fuzz, is_python_protocol};
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_maelstrom::driver::{SeedResult, TestSuite, backend, drive, grade};
 use tidemark_plan::{Cell, UnresolvedPlan};
@@ -18,22 +20,12 @@ use tidemark_results::record::simulated::NeededResults;
 use tidemark_results::record::{RunFolder, point_latest};
 use tidemark_stats::words::{counted, none, percent};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
-use tidemark_verdict::{Outcome, Verdict};
+use tidemark_verdict::{Claim, ClaimKind, ClaimSource, Outcome, Status, Verdict};
 
 /// The changes to the plan if the command names a registered strategy or a protocol in Python; `None` if it is a program.
 pub(super) fn settings(command: &[String]) -> anyhow::Result<Option<Vec<String>>> {
     let Some((name, more)) = command.split_first() else {
         return Ok(None);
-    };
-    let imports = |bytes: Vec<u8>| {
-        let text = String::from_utf8_lossy(&bytes);
-        [
-            "from tidemark.protocol import",
-            "import tidemark.protocol",
-            "from tidemark import protocol",
-        ]
-        .iter()
-        .any(|it| text.contains(it))
     };
     let (quoted, seam) = (
         json!(name),
@@ -50,7 +42,7 @@ pub(super) fn settings(command: &[String]) -> anyhow::Result<Option<Vec<String>>
         ]
         .map(str::to_owned)
         .into(),
-        None if name.ends_with(".py") && std::fs::read(name).is_ok_and(imports) => {
+        None if is_python_protocol(name) => {
             vec![format!(
                 "replication={{ kind = \"python\", file = {quoted} }}"
             )]
@@ -59,7 +51,7 @@ pub(super) fn settings(command: &[String]) -> anyhow::Result<Option<Vec<String>>
     };
     if let Some(argument) = more.first() {
         let error = anyhow!(
-            "{name} is a strategy, so it takes no argument {argument:?}; to try its options, use fuzz --plan"
+            "{name} is a strategy, so it takes no argument {argument:?}; to try its options, use fuzz {name} --set KEY=VALUE"
         );
         return Err(error).class(ErrorClass::Usage);
     }
@@ -161,6 +153,9 @@ impl TestSuite for StrategySuite<'_> {
                 .into_iter()
                 .map(|line| line + "\n"),
         );
+        if verdict.outcome() < Outcome::Broken && backend(self.time) == "sim" {
+            text += &self.search(&command[0], seed, &mut verdict)?;
+        }
         text += "\n";
         text.extend(
             reports
@@ -180,6 +175,62 @@ impl TestSuite for StrategySuite<'_> {
 }
 
 impl StrategySuite<'_> {
+    /// Tries the random plans that belong to a seed of the test, adds the result to the verdict, and returns it in words.
+    fn search(&self, strategy: &str, seed: u64, verdict: &mut Verdict) -> anyhow::Result<String> {
+        let seeds = if is_python_protocol(strategy) {
+            PYTHON_PLANS
+        } else {
+            PLANS
+        };
+        let request = FuzzOptions {
+            plan: None,
+            logs: false,
+            seeds,
+            from: Some(1 + seed.wrapping_sub(1) % (1 << 40) * seeds),
+            jobs: self.reach.jobs,
+            time: None,
+            out: self.trial.out.join("test-search"),
+            plant: &|_| {},
+            scope: SearchScope {
+                strategy: Some(strategy.to_owned()),
+                spares_crashes: !self.reach.has_crashes,
+                ..SearchScope::default()
+            },
+            stops_at_first: true,
+        };
+        hide_panics();
+        let (corpus, found) = fuzz(&request, self.progress)?;
+        if self.progress.is_stopped() {
+            return Err(anyhow!("interrupted")).class(ErrorClass::Interrupted);
+        }
+        let (first, mut own) = (found.iter().min_by_key(|it| it.seed), Verdict::default());
+        for entry in corpus
+            .verdict(found.len() as u64)
+            .claims()
+            .iter()
+            .filter(|it| it.decides)
+        {
+            let status = first.map_or_else(
+                || entry.claim.status.clone(),
+                |it| Status::broken(it.text().trim()),
+            );
+            own.add(
+                ClaimSource::Check,
+                Claim::new(
+                    "a short search breaks no promise",
+                    ClaimKind::Safety,
+                    status,
+                ),
+            );
+        }
+        let text = first.map_or_else(
+            || own.text(),
+            |it| format!("\n✗ a short search found a broken promise{}", it.text()),
+        );
+        verdict.include("", own);
+        Ok(text)
+    }
+
     /// Returns the run's folder, the share of its operations that succeeded, and its verdict.
     fn run(&self, cell: &Cell, seed: u64) -> anyhow::Result<(RunFolder, Option<f64>, Verdict)> {
         let (plan, name, place) = (
@@ -208,6 +259,10 @@ impl StrategySuite<'_> {
         ))
     }
 }
+
+/// The size of the search, which takes some seconds.
+const PLANS: u64 = 300;
+const PYTHON_PLANS: u64 = 40;
 
 /// Built-in nodes have a disk, contexts and deletes, and their clients can move.
 const COMMON: [&str; 8] = [

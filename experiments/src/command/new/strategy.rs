@@ -138,7 +138,7 @@ fn advice_for_python() -> String {
     let program = program();
     format!(
         "idea.py is a first protocol, and plan.toml compares it with the built-in Dynamo.\n  \
-         {program} run plan.toml\n  {program} test idea.py\n  {program} fuzz --plan plan.toml --seeds 20\n"
+         {program} run plan.toml\n  {program} test idea.py\n  {program} fuzz idea.py --time 1m\n"
     )
 }
 

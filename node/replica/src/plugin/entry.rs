@@ -1,6 +1,6 @@
 //! The options of a plugin: how they are checked, and how its declaration joins them.
 
-use crate::declaration::{Declaration, DeclaredPromise, ReplicaPlacement};
+use crate::declaration::{Assumption, Declaration, DeclaredPromise, ReplicaPlacement};
 use schemars::{JsonSchema, Schema};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -26,22 +26,27 @@ pub fn own_options<O: Options>(table: &Table) -> Result<O, OptionError> {
     parse(&own)
 }
 
+type ProtocolNeeds = (ReplicaPlacement, Vec<Assumption>);
+
 /// Fills in the defaults, and declares anew what follows from the options.
 pub(super) fn resolve<O: Options>(
     table: &Table,
     promises: fn(&O) -> Vec<DeclaredPromise>,
-    placement: fn(&O) -> Option<ReplicaPlacement>,
+    of_protocol: fn(&O) -> Option<ProtocolNeeds>,
 ) -> Result<Table, OptionError> {
     let options: O = own_options(table)?;
     (options.check()).map_err(|reason| OptionError::of_text(".", reason))?;
     let Ok(Value::Object(mut resolved)) = serde_json::to_value(&options) else {
         return Err(OptionError::new("the strategy's options are not a struct"));
     };
+    let (placement, assumptions) = of_protocol(&options).unzip();
     let declaration = Declaration {
         promises: promises(&options),
-        placement: placement(&options),
+        placement,
+        assumptions: assumptions.unwrap_or_default(),
         ..Declaration::default()
     };
+    declaration.check().map_err(OptionError::new)?;
     declaration.write_to(&mut resolved);
     Ok(resolved)
 }

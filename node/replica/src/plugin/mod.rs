@@ -10,6 +10,7 @@ mod protocol;
 mod registry;
 mod repair;
 mod selection;
+mod trace;
 mod version;
 mod versioning;
 
@@ -20,5 +21,6 @@ pub use protocol::{Protocol, ProtocolNode, Request, build as build_protocol};
 pub use registry::{PluginEntries, registered};
 pub use repair::{Repair, RepairNode, Versions};
 pub use selection::{Candidate, Selection};
+pub use trace::PluginTrace;
 pub use version::Version;
 pub use versioning::{NewWrite, Versioning};

@@ -1,6 +1,7 @@
 //! What every plugin can do on its node: read clocks, draw random numbers, send messages and set timers.
 
 use super::encoding::{Data, decode, decode_own, encode};
+use super::trace;
 use super::version::with_writes;
 use crate::context::Context;
 use crate::identity::NodeIdentity;
@@ -99,6 +100,11 @@ impl<'a, M: Data> Node<'a, M> {
         send_as(self, to, name, message);
     }
 
+    /// Adds a line to the explanation of a broken promise, such as `format_args!("leads term {term}")`. Otherwise it does nothing.
+    pub fn note(&self, text: impl std::fmt::Display) {
+        trace::note(|| text.to_string());
+    }
+
     /// Has `on_timer` called once with `timer`, after this time but at least 0.1 ms. Timers cannot be cancelled, and do not survive a
     /// crash.
     #[track_caller]
@@ -131,6 +137,7 @@ pub fn send_as<M: Data>(node: &mut Node<'_, M>, to: NodeId, name: &str, message:
         );
     };
     let (payload, writes) = with_writes(|| encode(message));
+    trace::on_send(message_type, &payload, message);
     if !std::mem::replace(&mut node.runtime.is_decodable[message_type.index()], true) {
         // Receivers ignore what they cannot decode, so only the sender can say why.
         decode_own::<M>(&payload);

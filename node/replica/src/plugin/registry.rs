@@ -24,8 +24,11 @@ type Resolve = fn(&registry::Options) -> Result<registry::Options, OptionError>;
 
 impl PluginEntries {
     pub fn add_protocol<P: Protocol>(&mut self, name: &'static str) {
-        let resolve: Resolve =
-            |table| resolve(table, P::promises, |options| Some(P::placement(options)));
+        let resolve: Resolve = |table| {
+            resolve(table, P::promises, |it| {
+                Some((P::placement(it), P::assumptions(it)))
+            })
+        };
         let entry = self.entry::<P::Options, replication::Build>(
             name,
             resolve,

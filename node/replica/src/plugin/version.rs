@@ -1,18 +1,20 @@
 //! A version as a plugin sees it, and which writes a message carries.
 
+use super::trace::{describe, is_describing};
 use bytes::Bytes;
+use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::cell::RefCell;
 use tidemark_core::id::{NodeId, OperationId};
 
 /// A value of a key, with the write that made it and a clock that orders it. [`Request::version`](super::Request::version) makes one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct Version<C> {
     /// `None` for a tombstone, which a delete leaves.
     pub value: Option<Bytes>,
     /// The write. It is unique, so it can break ties between equal clocks.
-    #[serde(serialize_with = "write_carried", deserialize_with = "read_carried")]
+    #[serde(deserialize_with = "read_carried")]
     pub write: OperationId,
     /// Whatever the protocol orders versions by.
     pub clock: C,
@@ -36,9 +38,24 @@ pub(super) fn with_writes(encode: impl FnOnce() -> Bytes) -> (Bytes, Vec<Operati
     (bytes, CARRIED.take().unwrap_or_default())
 }
 
-fn write_carried<S: Serializer>(write: &OperationId, serializer: S) -> Result<S::Ok, S::Error> {
-    CARRIED.with_borrow_mut(|carried| carried.iter_mut().for_each(|it| it.push(*write)));
-    (write.issuer().bits(), write.sequence()).serialize(serializer)
+impl<C: Serialize> Serialize for Version<C> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self {
+            value,
+            write,
+            clock,
+        } = self;
+        if is_describing() {
+            let kind = if value.is_some() { "" } else { "deleted by " };
+            return serializer.serialize_str(&format!("{kind}{write}@{}", describe(clock)));
+        }
+        CARRIED.with_borrow_mut(|carried| carried.iter_mut().for_each(|it| it.push(*write)));
+        let mut fields = serializer.serialize_struct("Version", 3)?;
+        fields.serialize_field("value", value)?;
+        fields.serialize_field("write", &(write.issuer().bits(), write.sequence()))?;
+        fields.serialize_field("clock", clock)?;
+        fields.end()
+    }
 }
 
 fn read_carried<'de, D: Deserializer<'de>>(deserializer: D) -> Result<OperationId, D::Error> {

@@ -1,6 +1,6 @@
 //! The section on why reads were stale and how the replicas caught up.
 
-use super::diagram::diagram;
+use super::stale_diagram::diagram;
 use crate::explain::StaleReadTrace;
 use crate::table::wordy;
 use maud::{Markup, html};

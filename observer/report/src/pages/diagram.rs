@@ -1,373 +1,163 @@
-//! The message diagram of a stale read: a lane for each participant, with time downwards.
+//! Draws message diagrams: a lane for each participant, with time downwards. Moments are evenly spaced, and colours are in the style sheet.
 
-use crate::explain::{StaleReadTrace, TraceMessage};
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{MachineChange, Operation, OperationKind};
-use tidemark_core::id::NodeId;
 use tidemark_core::message::Method;
-use tidemark_stats::words::milliseconds;
 
-/// Draws the scene as SVG, in pixels. Its colours are in the style sheet.
-pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
-    let lanes = Lanes::of(scene);
-    let rows = TimePositions::of(scene, &lanes);
-    let (width, height) = (LEFT + LANE * lanes.0.len() as f64, rows.bottom + 6.0);
-    let messages = scene.messages.iter().map(|letter| {
-        let class = match letter.arrived {
-            None => "lost",
-            Some(_) if letter.operation == scene.write.id => "write",
-            Some(_) if letter.operation == scene.read.id => "read",
-            // A repair that brought what the read returned.
-            Some(_) => "stale",
-        };
-        let ends = (
-            Participant::Known(letter.from),
-            Participant::Known(letter.to),
-        );
-        let times = (letter.sent, letter.arrived);
-        Arrow::new(&lanes, &rows, ends, times, (class, words(letter.method)))
-    });
-    let found = match scene.read.versions.is_empty() {
-        true => "nothing",
-        false => "stale",
-    };
-    let operations = [
-        (&scene.write, writer(scene), ("write", "done")),
-        (&scene.read, reader(scene), ("stale", found)),
-    ];
-    // The messages of requests made by hand are not recorded.
-    let by_hand = operations
-        .iter()
-        .filter(|(_, client, _)| !client.is_known());
-    let requests = by_hand.map(|(operation, client, _)| {
-        let ends = (*client, Participant::Known(operation.asked));
-        let times = (operation.invoked, Some(operation.invoked));
-        let look = match operation.kind {
-            OperationKind::Get => ("read", "read"),
-            OperationKind::Put => ("write", "write"),
-            OperationKind::Delete => ("write", "delete"),
-        };
-        Arrow::new(&lanes, &rows, ends, times, look)
-    });
-    let answers = operations.iter().map(|(operation, client, look)| {
-        let mut own = scene.messages.iter();
-        let own =
-            own.find_map(|letter| letter.answered.filter(|_| letter.operation == operation.id));
-        let ends = (Participant::Known(operation.asked), *client);
-        let times = (own.unwrap_or(operation.returned), Some(operation.returned));
-        Arrow::new(&lanes, &rows, ends, times, *look)
-    });
-    let arrows: Vec<_> = messages.chain(requests).chain(answers).collect();
-    let label = format!(
-        "Messages of the write {} and the read {}, which missed it",
-        scene.write.id, scene.read.id
-    );
-    html! {
-        svg viewBox={ "0 0 " (width) " " (height) } style={ "min-width:" (0.8 * width) "px" } role="img" aria-label=(label) {
-            @for (lane, participant) in lanes.0.iter().enumerate() {
-                @let x = lanes.at(lane);
-                text.name x=(x) y="12" { (participant.name()) }
-                @for (line, words) in role(scene, *participant).iter().enumerate() {
-                    text.role x=(x) y=(24 + 11 * line) { (words) }
-                }
-                line.lane x1=(x) x2=(x) y1=(TOP) y2=(height) {}
-            }
-            @for held in &scene.held {
-                @if let Some(x) = lanes.of_node(held.node) {
-                    line.held x1=(x) x2=(x) y1=(rows.at(held.from)) y2=(held.until.map_or(height, |until| rows.at(until))) {}
-                }
-            }
-            @for arrow in &arrows { (arrow.line()) }
-            @for arrow in &arrows { (arrow.label()) }
-            @for (at, node, words) in changes(scene, &lanes) {
-                @if let Some(x) = lanes.of_node(node) { text.lost text-anchor="middle" x=(x) y=(rows.at(at) - 3.0) { (words) } }
-            }
-            @for (at, lines) in times(scene) {
-                @for (line, words) in lines.iter().enumerate() {
-                    text.time x=(LEFT - 8.0) y=(rows.at(at) + 4.0 + LINE * line as f64) { (words) }
-                }
-            }
-            @if scene.messages.iter().any(|letter| is_late(scene, letter)) {
-                text.time x=(LEFT - 8.0) y=(rows.bottom + 4.0) { "later" }
-            }
-        }
-    }
+/// A time, and an order among the rows that have this time.
+pub(crate) type Moment = (Duration, usize);
+
+/// What a diagram shows. Participants are places in `lanes`.
+#[derive(Default)]
+pub(crate) struct SequenceDiagram {
+    /// For readers who cannot see it.
+    pub(crate) title: String,
+    /// The name of each participant, and up to two lines about it.
+    pub(crate) lanes: Vec<(String, &'static [&'static str])>,
+    /// Whether it has short labels, and shrinks to fit beside another.
+    pub(crate) is_compact: bool,
+    pub(crate) entries: Vec<DiagramEntry>,
+    /// Thick parts of lanes, each from a moment to another or to the end.
+    pub(crate) bars: Vec<(usize, Moment, Option<Moment>)>,
+    /// The lines in the margin.
+    pub(crate) times: BTreeMap<Moment, Vec<String>>,
+    /// Whatever comes after this time is drawn at the bottom.
+    pub(crate) end: Option<Duration>,
 }
 
-/// Who sends or receives a message of the scene.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Participant {
-    Known(NodeId),
-    /// The client of a write made by hand. Such operations are named after the node that was asked.
-    Writer,
-    /// The client of a read made by hand.
-    Reader,
+/// A message, or a note if it has no receivers.
+pub(crate) struct DiagramEntry {
+    pub(crate) at: Moment,
+    pub(crate) lane: usize,
+    /// Each with the arrival, unless the message is lost.
+    pub(crate) receivers: Vec<(usize, Option<Duration>)>,
+    pub(crate) class: &'static str,
+    pub(crate) words: String,
 }
 
-impl Participant {
-    fn is_known(self) -> bool {
-        matches!(self, Self::Known(_))
-    }
-
-    fn name(self) -> String {
-        match self {
-            Self::Known(id) => id.to_string(),
-            Self::Writer | Self::Reader => "client".to_owned(),
-        }
-    }
-}
-
-fn writer(scene: &StaleReadTrace) -> Participant {
-    client(&scene.write).unwrap_or(Participant::Writer)
-}
-
-fn reader(scene: &StaleReadTrace) -> Participant {
-    client(&scene.read).unwrap_or(Participant::Reader)
-}
-
-/// `None` if the request was made by hand.
-fn client(operation: &Operation) -> Option<Participant> {
-    let issuer = operation.id.issuer();
-    (issuer != operation.asked).then_some(Participant::Known(issuer))
-}
-
-/// The participants from left to right: the writer and its coordinator first, those of the read last.
-struct Lanes(Vec<Participant>);
-
-impl Lanes {
-    fn of(scene: &StaleReadTrace) -> Self {
-        let known = Participant::Known;
-        let mut lanes = vec![writer(scene), known(scene.write.asked)];
-        let last = scene.read.answered.iter().copied().map(known);
-        let last: Vec<_> = last
-            .chain([known(scene.read.asked), reader(scene)])
-            .collect();
-        let ends = scene.messages.iter();
-        let ends: BTreeSet<_> = ends.flat_map(|letter| [letter.from, letter.to]).collect();
-        let ends = ends.into_iter().map(known);
-        lanes.extend(ends.filter(|participant| !last.contains(participant)));
-        lanes.extend(last);
-        let mut seen = BTreeSet::new();
-        lanes.retain(|participant| seen.insert(*participant));
-        Self(lanes)
-    }
-
-    fn at(&self, lane: usize) -> f64 {
-        LEFT + LANE * (lane as f64 + 0.5)
-    }
-
-    fn of_node(&self, node: NodeId) -> Option<f64> {
-        self.of_participant(Participant::Known(node))
-    }
-
-    fn of_participant(&self, participant: Participant) -> Option<f64> {
-        let lane = self.0.iter().position(|other| *other == participant)?;
-        Some(self.at(lane))
-    }
-}
-
-/// The heights of all moments of a scene. They are evenly spaced, because the write may be much older than the read.
-struct TimePositions {
-    heights: BTreeMap<Duration, f64>,
-    bottom: f64,
-}
-
-impl TimePositions {
-    fn of(scene: &StaleReadTrace, lanes: &Lanes) -> Self {
-        let read = &scene.read;
-        let letters = scene.messages.iter();
-        let letters =
-            letters.flat_map(|letter| [Some(letter.sent), letter.arrived, letter.answered]);
-        let held = scene.held.iter();
-        let held = held.filter(|held| lanes.of_node(held.node).is_some());
-        let held = held.flat_map(|held| [Some(held.from), held.until]);
-        let changes = changes(scene, lanes).into_iter().map(|(at, ..)| at);
-        let times = times(scene);
-        let all = letters.chain(held).flatten().chain(changes);
-        let all: BTreeSet<_> = all.chain(times.keys().copied()).collect();
-        let mut height = TOP;
-        let mut heights = BTreeMap::new();
-        for at in all {
-            // Whatever happens after the answer is too late for it.
-            if at <= read.returned {
-                height += if at == read.invoked { GAP } else { ROW };
-                heights.insert(at, height);
-                let lines = times.get(&at).map_or(1, Vec::len);
-                height += LINE * (lines - 1) as f64;
-            }
-        }
-        Self {
-            heights,
-            bottom: height + ROW,
-        }
-    }
-
-    /// The height of a moment; the bottom for those after the end of the read.
-    fn at(&self, at: Duration) -> f64 {
-        self.heights.get(&at).copied().unwrap_or(self.bottom)
-    }
-}
-
-/// A message on its way from one lane to another.
-pub(super) struct Arrow {
-    from: (f64, f64),
-    to: (f64, f64),
-    is_lost: bool,
-    class: &'static str,
-    words: String,
-}
-
-impl Arrow {
-    fn new(
-        lanes: &Lanes,
-        rows: &TimePositions,
-        (sender, receiver): (Participant, Participant),
-        (sent, arrived): (Duration, Option<Duration>),
-        (class, words): (&'static str, &'static str),
-    ) -> Self {
-        let x = |participant| lanes.of_participant(participant).unwrap_or(LEFT);
-        let from = (x(sender), rows.at(sent));
-        let to = (x(receiver), arrived.map(|arrived| rows.at(arrived)));
-        Self::between(from, to, class, words.to_owned())
-    }
-
-    /// An arrow from a point to the lane at `x`, where it arrives at the given height. Without a height, the message is lost.
-    pub(super) fn between(
-        from: (f64, f64),
-        (x, arrived): (f64, Option<f64>),
-        class: &'static str,
-        words: String,
-    ) -> Self {
-        let to = match arrived {
-            Some(y) => (x, y),
-            // Just before the receiver, to show which node did not get it.
-            None => (x - (x - from.0).signum() * 9.0, from.1),
-        };
-        Self {
-            from,
-            to,
-            is_lost: arrived.is_none(),
-            class,
-            words,
-        }
-    }
-
-    pub(super) fn line(&self) -> Markup {
-        let ((x1, y1), (x2, y2)) = (self.from, self.to);
-        let (dx, dy) = (x2 - x1, y2 - y1);
-        let length = dx.hypot(dy).max(1.0);
-        let (along, across) = ((dx / length, dy / length), (-dy / length, dx / length));
-        let corner = |side: f64| {
-            let x = x2 - 7.0 * along.0 + side * across.0;
-            let y = y2 - 7.0 * along.1 + side * across.1;
-            format!("{x:.1} {y:.1}")
-        };
-        let head = match self.is_lost {
-            true => format!(
-                "M{} {}l8 8m0 -8l-8 8",
-                (x2 - 4.0).round(),
-                (y2 - 4.0).round()
-            ),
-            false => format!("M{}L{x2:.1} {y2:.1}L{}", corner(3.5), corner(-3.5)),
-        };
-        html! { path class=(self.class) d={ "M" (x1) " " (y1) "L" (format!("{x2:.1} {y2:.1}")) (head) } {} }
-    }
-
-    pub(super) fn label(&self) -> Markup {
-        let (x, y) = self.from;
-        let (x, anchor) = match self.to.0 > x {
-            true => (x + 5.0, "start"),
-            false => (x - 5.0, "end"),
-        };
-        html! { text class=(self.class) x=(x) y=(y - 5.0) text-anchor=(anchor) { (self.words) } }
-    }
-}
-
-/// What a participant does, in up to two lines.
-fn role(scene: &StaleReadTrace, participant: Participant) -> &'static [&'static str] {
-    let coordinates = |operation: &Operation| {
-        let coordinator = operation.coordinator.unwrap_or(operation.asked);
-        participant == Participant::Known(coordinator)
-    };
-    match (participant == writer(scene), participant == reader(scene)) {
-        (true, true) => return &["writes, reads"],
-        (true, false) => return &["writes"],
-        (false, true) => return &["reads"],
-        (false, false) => {}
-    }
-    match (coordinates(&scene.write), coordinates(&scene.read)) {
-        (true, true) => &["coordinates", "both"],
-        (true, false) => &["coordinates", "the write"],
-        (false, true) => &["coordinates", "the read"],
-        (false, false) => &["replica"],
-    }
-}
-
-/// Changes of the participants' machines during the scene, and what was wrong with them when it began.
-fn changes(scene: &StaleReadTrace, lanes: &Lanes) -> Vec<(Duration, NodeId, &'static str)> {
-    let begin = scene.write.invoked;
-    let mut before = BTreeMap::new();
-    let mut shown = Vec::new();
-    let changes = scene.changes.iter();
-    for (at, node, change) in changes.filter(|(_, node, _)| lanes.of_node(*node).is_some()) {
-        let words = match change {
-            change if change.is_death() => "down",
-            MachineChange::Restarted | MachineChange::RestartedEmpty => "restarted",
-            MachineChange::Paused => "paused",
-            MachineChange::Resumed => "resumed",
-            MachineChange::ClockSkewed => "wrong clock",
-            MachineChange::ClockMended => "right clock",
-            _ => continue,
-        };
-        if *at >= begin {
-            shown.push((*at, *node, words));
-        } else if matches!(words, "down" | "paused" | "wrong clock") {
-            before.insert(*node, words);
+impl SequenceDiagram {
+    pub(crate) fn svg(&self) -> Markup {
+        let lane_width = if self.is_compact {
+            58.0
         } else {
-            before.remove(node);
+            (760.0 / self.lanes.len() as f64).clamp(90.0, 190.0).round()
+        };
+        let x = |lane: usize| LEFT + lane_width * (lane as f64 + 0.5);
+        let top = if self.is_compact { 40.0 } else { 20.0 };
+        let (moments, mut rows, mut bottom) = (self.moments(), BTreeMap::new(), top + ROW);
+        for (at, has_words) in moments
+            .iter()
+            .filter(|it| self.end.is_none_or(|end| it.0.0 <= end))
+        {
+            let lines = self.times.get(at).map_or(1, Vec::len);
+            bottom -= if *has_words || self.is_compact {
+                0.0
+            } else {
+                ROW - 7.0
+            };
+            rows.insert(*at, bottom);
+            bottom += ROW + LINE * (lines - 1) as f64;
+        }
+        let y = |at: Moment| rows.get(&at).copied().unwrap_or(bottom);
+        let (width, height) = (LEFT + lane_width * self.lanes.len() as f64, bottom + 6.0);
+        let line = |it: &DiagramEntry, (to, arrival): (usize, Option<Duration>)| {
+            arrow(
+                (x(it.lane), y(it.at)),
+                x(to),
+                arrival.map(|at| y(it.at.max((at, 0)))),
+                it.class,
+            )
+        };
+        let label = |it: &DiagramEntry| {
+            let (x, length) = (x(it.lane), LETTER * it.words.chars().count() as f64);
+            let start = match it.receivers.last() {
+                None => x - length / 2.0,
+                Some((to, _)) if *to > it.lane => x + 5.0,
+                Some(_) => x - 5.0 - length,
+            };
+            let middle = start.min(width - length).max(LEFT) + length / 2.0;
+            html! { text class=(it.class) text-anchor="middle" x=(middle.round()) y=(y(it.at) - 4.0) { (it.words) } }
+        };
+        let size = match self.is_compact {
+            true => format!("min-width:{:.0}px", 0.8 * width),
+            false => format!("width:{:.0}px;max-width:none", 1.05 * width),
+        };
+        html! {
+            svg viewBox={ "0 0 " (width) " " (height) } style=(size) role="img" aria-label=(self.title) {
+                @for (lane, (name, role)) in self.lanes.iter().enumerate() {
+                    text.name x=(x(lane)) y="12" { (name) }
+                    @for (line, words) in role.iter().enumerate() { text.role x=(x(lane)) y=(24 + 11 * line) { (words) } }
+                    line.lane x1=(x(lane)) x2=(x(lane)) y1=(top) y2=(height) {}
+                }
+                @for (lane, from, until) in &self.bars { line.held x1=(x(*lane)) x2=(x(*lane)) y1=(y(*from)) y2=(until.map_or(height, y)) {} }
+                @for it in &self.entries { @for receiver in &it.receivers { (line(it, *receiver)) } }
+                @for it in &self.entries { (label(it)) }
+                @for (at, lines) in &self.times {
+                    @for (line, words) in lines.iter().enumerate() { text.time x=(LEFT - 8.0) y=(y(*at) + LINE * line as f64) { (words) } }
+                }
+                @if rows.len() < moments.len() { text.time x=(LEFT - 8.0) y=(bottom + 4.0) { "later" } }
+            }
         }
     }
-    let before = before.into_iter();
-    shown.extend(before.map(|(node, words)| (begin, node, words)));
-    shown
-}
 
-/// The words beside the begin and end of both operations. Operations can begin and end at the same time.
-fn times(scene: &StaleReadTrace) -> BTreeMap<Duration, Vec<String>> {
-    let StaleReadTrace { write, read, .. } = scene;
-    let moments = [
-        (write.invoked, "write begins"),
-        (write.returned, "write done"),
-        (read.invoked, "read begins"),
-        (read.returned, "read done"),
-    ];
-    let ms = |time: Duration| milliseconds(time.as_secs_f64() * 1e3);
-    let mut times = BTreeMap::<_, Vec<String>>::new();
-    let mut last = (Duration::ZERO, String::new());
-    for (at, words) in moments {
-        let lines = times.entry(at).or_default();
-        if lines.is_empty() {
-            let time = ms(at.saturating_sub(write.invoked));
-            // Rounded, two times can look equal.
-            lines.push(match time == last.1 {
-                true => format!("+{}", ms(at.saturating_sub(last.0))),
-                false => time.clone(),
-            });
-            last = (at, time);
-        }
-        lines.push(words.to_owned());
+    /// The diagram as a figure that has the page's width.
+    pub(crate) fn figure(&self) -> Markup {
+        html! { div.scenes { figure.whole { (self.svg()) } } }
     }
-    times
+
+    /// Writes each time in the margin once.
+    pub(crate) fn label_times(&mut self, words: fn(Duration) -> String) {
+        let (moments, mut told) = (
+            BTreeSet::from_iter(self.entries.iter().map(|it| it.at)),
+            BTreeSet::new(),
+        );
+        let firsts = moments.into_iter().filter(|at| told.insert(words(at.0)));
+        self.times = firsts.map(|at| (at, vec![words(at.0)])).collect();
+    }
+
+    /// Every row, and whether it has words.
+    fn moments(&self) -> BTreeMap<Moment, bool> {
+        let arrivals = self.entries.iter().flat_map(|it| {
+            it.receivers
+                .iter()
+                .filter_map(|to| Some(it.at.max((to.1?, 0))))
+        });
+        let bars = self
+            .bars
+            .iter()
+            .flat_map(|it| it.2.into_iter().chain([it.1]));
+        let mut moments = BTreeMap::from_iter(arrivals.chain(bars).map(|at| (at, false)));
+        moments.extend(
+            self.entries
+                .iter()
+                .map(|it| &it.at)
+                .chain(self.times.keys())
+                .map(|at| (*at, true)),
+        );
+        moments
+    }
 }
 
-/// Whether a message arrived too late for the read.
-fn is_late(scene: &StaleReadTrace, letter: &TraceMessage) -> bool {
-    letter.arrived.is_some_and(|at| at > scene.read.returned)
+/// An arrow from a point to the lane at `x2`, where it arrives at the height `y2`. Without that, it ends in a cross just before the lane.
+fn arrow((x1, y1): (f64, f64), x2: f64, y2: Option<f64>, class: &str) -> Markup {
+    let Some(y2) = y2 else {
+        let end = x2 - (x2 - x1).signum() * 9.0;
+        return html! { path.lost d=(format!("M{x1} {y1}H{end}m-4 -4l8 8m0 -8l-8 8")) {} };
+    };
+    let length = (x2 - x1).hypot(y2 - y1).max(1.0);
+    let (dx, dy) = ((x2 - x1) / length, (y2 - y1) / length);
+    let corner = |side: f64| {
+        format!(
+            "{:.1} {:.1}",
+            x2 - 7.0 * dx - side * dy,
+            y2 - 7.0 * dy + side * dx
+        )
+    };
+    html! { path class=(class) d=(format!("M{x1} {y1}L{x2} {y2}M{}L{x2} {y2}L{}", corner(3.5), corner(-3.5))) {} }
 }
 
-pub(super) fn words(method: Method) -> &'static str {
+pub(crate) fn words(method: Method) -> &'static str {
     match method {
         Method::Get => "read",
         Method::Put => "write",
@@ -387,114 +177,8 @@ pub(super) fn words(method: Method) -> &'static str {
 
 /// The room for times.
 const LEFT: f64 = 84.0;
-const LANE: f64 = 58.0;
-/// The room for names.
-const TOP: f64 = 40.0;
-const ROW: f64 = 21.0;
+const ROW: f64 = 20.0;
 /// The distance between lines of text.
 const LINE: f64 = 11.0;
-/// The distance between the write and the read.
-const GAP: f64 = 40.0;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::explain::made::scene;
-    use tidemark_core::id::OperationId;
-
-    #[test]
-    fn it_has_a_lane_for_each_participant_and_an_arrow_for_each_message() {
-        let scene = scene();
-        let texts = |class| all(&scene, class, |node| node.text());
-        assert_eq!(texts("name"), ["c1", "n1", "n3", "n2", "c2"]);
-        assert_eq!(
-            texts("role"),
-            [
-                "writes",
-                "coordinates",
-                "the write",
-                "replica",
-                "coordinates",
-                "the read",
-                "reads"
-            ]
-        );
-        assert_eq!(texts("write"), ["write", "store", "done"]);
-        assert_eq!(texts("lost"), ["store"]);
-        assert_eq!(texts("read"), ["read"]);
-        assert_eq!(texts("stale"), ["nothing"]);
-    }
-
-    /// If this fails, a reader cannot see where a stale value came from.
-    #[test]
-    fn a_repair_that_brought_the_stale_value_is_drawn_in_its_colour() {
-        let mut scene = scene();
-        let mut repair = scene.messages[0].clone();
-        (repair.from, repair.to) = (NodeId::node(3), NodeId::node(2));
-        (repair.operation, repair.method) = (OperationId::NONE, Method::Repair);
-        scene.messages.push(repair);
-        let texts = all(&scene, "stale", |node| node.text());
-        assert_eq!(texts, ["repair", "nothing"]);
-    }
-
-    /// If this fails, a reader cannot see that a node did not answer because it was down.
-    #[test]
-    fn machines_that_were_down_are_marked() {
-        let mut scene = scene();
-        let at = Duration::ZERO;
-        let n3 = NodeId::node(3);
-        scene.changes = vec![
-            (at, n3, MachineChange::Started),
-            (at, n3, MachineChange::Crashed),
-        ];
-        assert!(diagram(&scene).into_string().contains(">down<"));
-        scene.changes.push((at, n3, MachineChange::Restarted));
-        assert!(!diagram(&scene).into_string().contains(">down<"));
-    }
-
-    /// If this fails, a reader cannot see which node was asked by hand, or when.
-    #[test]
-    fn a_read_made_by_hand_has_a_client_and_times_that_differ() {
-        let mut scene = scene();
-        let begin = scene.write.invoked;
-        let id = OperationId::new(scene.read.asked, 7);
-        let own = scene.messages.iter_mut();
-        let own = own.filter(|letter| letter.operation == scene.read.id);
-        own.for_each(|letter| letter.operation = id);
-        scene.read.id = id;
-        scene.read.invoked = begin + Duration::from_micros(1_058_100);
-        scene.read.returned = begin + Duration::from_micros(1_058_400);
-        let texts = |class| all(&scene, class, |node| node.text());
-        assert_eq!(texts("name").last().map(String::as_str), Some("client"));
-        assert_eq!(texts("stale"), ["nothing"]);
-        let times = times(&scene).into_values().flatten().collect::<Vec<_>>();
-        let times = times.join(" ").replace(['\u{202f}', '\u{a0}'], " ");
-        let expected = "0 ms write begins 5 ms write done 1,058 ms read begins +0.3 ms read done";
-        assert_eq!(times, expected);
-    }
-
-    /// If this fails, a replica seems to hold a write that it lost in a crash.
-    #[test]
-    fn a_thick_lane_ends_when_its_replica_loses_the_write() {
-        let mut scene = scene();
-        let end = |scene: &StaleReadTrace, class| all(scene, class, |node| node.attribute("y2"));
-        assert_eq!(end(&scene, "held")[0], end(&scene, "lane")[0]);
-        scene.held[0].until = Some(scene.write.returned);
-        assert_ne!(end(&scene, "held")[0], end(&scene, "lane")[0]);
-    }
-
-    /// What `get` finds in the elements of a class.
-    fn all(
-        scene: &StaleReadTrace,
-        class: &str,
-        get: impl for<'a> Fn(&'a roxmltree::Node<'a, 'a>) -> Option<&'a str>,
-    ) -> Vec<String> {
-        let svg = diagram(scene).into_string();
-        let document = roxmltree::Document::parse(&svg).expect("it is well-formed");
-        let nodes = document.descendants();
-        let nodes = nodes.filter(|node| node.attribute("class") == Some(class));
-        nodes
-            .filter_map(|node| get(&node).map(str::to_owned))
-            .collect()
-    }
-}
+/// About the width of a letter.
+const LETTER: f64 = 5.8;

@@ -2,6 +2,7 @@
 
 mod causes;
 pub(crate) mod choices;
+pub mod counterexample;
 mod diagram;
 pub mod exchange;
 mod explore;
@@ -15,6 +16,7 @@ mod reads;
 mod section;
 mod showdown;
 pub(crate) mod sites;
+mod stale_diagram;
 mod sweep;
 pub mod verdict;
 
@@ -42,8 +44,8 @@ pub fn page(
     figures: &Figures,
     question: &str,
     (scenes, timeline, plots): (&[StaleReadTrace], &Timeline, &[Plot]),
-    ((verdict, start), servers, notes): (
-        (&Verdict, &promises::Timeline),
+    ((verdict, counterexample), servers, notes): (
+        (&Verdict, &counterexample::Counterexample),
         Option<&MeasuredServers>,
         &[String],
     ),
@@ -68,7 +70,7 @@ pub fn page(
         ("Replicas", servers.map(replicas).unwrap_or_default()),
         (
             "Claims",
-            html! { (verdict.markup()) (promises::section(start)) },
+            html! { (verdict.markup()) (counterexample.markup()) },
         ),
         ("Theory", oracles::oracles(&figures.oracles)),
         ("Explore", explore::section(figures, timeline)),

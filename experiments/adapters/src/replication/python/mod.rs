@@ -97,6 +97,7 @@ fn resolve(table: &Options) -> Result<Options, OptionError> {
             .map_err(|error| of_file(format!("its class is wrong: {error}")))?,
         _ => return Err(of_file("Python's answer cannot be read".to_owned())),
     };
+    described.declaration.check().map_err(of_file)?;
     // Python writes its times in microseconds.
     for value in described.options.values_mut() {
         let time = value

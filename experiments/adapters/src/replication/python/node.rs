@@ -140,6 +140,7 @@ impl PythonProtocol {
             ),
             "store" => node.store(&value::bytes(&next())?, &PythonValue::versions(next())?),
             "save" => node.save(next().as_str()?, &PythonValue::from_json(next())?),
+            "note" => node.note(next().as_str()?),
             "forget" => node.forget(next().as_str()?),
             "error" => {
                 self.interpreter.set_busy(false);

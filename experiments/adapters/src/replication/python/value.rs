@@ -1,13 +1,14 @@
 //! A Python value: as JSON on the way to the interpreter, and as compact as a Rust type in messages and on disk.
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 use tidemark_core::id::OperationId;
 use tidemark_replica::plugin::Version;
 
 /// Each value costs one byte for its type.
 #[derive(Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub(super) enum PythonValue {
     None,
     False,
@@ -94,6 +95,32 @@ impl PythonValue {
             Self::Dict(items) => tagged("dict", list(items)),
             Self::Version(it) => version(it),
         }
+    }
+}
+
+/// An explanation shows values without the names of their types.
+impl Serialize for PythonValue {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        match self {
+            _ if !out.is_human_readable() => Self::serialize(self, out),
+            Self::None | Self::False | Self::True => Self::serialize(self, out),
+            Self::Natural(it) => it.serialize(out),
+            Self::Negative(it) => it.serialize(out),
+            Self::Float(it) => it.serialize(out),
+            Self::Text(it) => it.serialize(out),
+            Self::Bytes(it) => latin1(it).serialize(out),
+            Self::List(it) | Self::Tuple(it) | Self::Set(it) | Self::FrozenSet(it) => {
+                it.serialize(out)
+            }
+            Self::Dict(it) => out.collect_map(it.chunks_exact(2).map(|it| (&it[0], &it[1]))),
+            Self::Version(it) => it.serialize(out),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for PythonValue {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        Self::deserialize(input)
     }
 }
 

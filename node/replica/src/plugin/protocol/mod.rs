@@ -8,8 +8,9 @@ pub use adapter::build;
 use super::encoding::{Data, context_of, decode_own, encode};
 use super::entry::Options;
 use super::node::Node;
+use super::trace::{describe, note};
 use super::version::Version;
-use crate::declaration::{DeclaredPromise as Promise, ReplicaPlacement as Placement};
+use crate::declaration::{Assumption, DeclaredPromise as Promise, ReplicaPlacement as Placement};
 use crate::versioning::Versions;
 use bytes::Bytes;
 use serde::Serialize;
@@ -33,6 +34,11 @@ pub trait Protocol: Sized + Send + 'static {
     /// What it guarantees with these options. Every protocol also promises to return only what was written, and to serve requests again
     /// after faults.
     fn promises(_options: &Self::Options) -> Vec<Promise> {
+        Vec::new()
+    }
+
+    /// What its promises depend on. The fuzzer keeps within these assumptions, and a run outside them breaks no promise.
+    fn assumptions(_options: &Self::Options) -> Vec<Assumption> {
         Vec::new()
     }
 
@@ -127,6 +133,7 @@ impl<P: Protocol> ProtocolNode<'_, P> {
     /// There are several versions, but the protocol does not promise `KeepsConcurrent`.
     #[track_caller]
     pub fn store(&mut self, key: &Bytes, versions: &[Version<P::Clock>]) {
+        note(|| format!("stores {} = {}", key.escape_ascii(), describe(&versions)));
         let versions = self.stored(versions);
         self.state.store(
             &mut self.node.context,
@@ -144,12 +151,14 @@ impl<P: Protocol> ProtocolNode<'_, P> {
     /// Keeps any other state under a name, so that it survives a crash. That needs a `storage` on disk, as stored versions do.
     #[track_caller]
     pub fn save(&mut self, name: &str, value: &impl Serialize) {
+        note(|| format!("saves {name} = {}", describe(value)));
         self.state
             .save(&mut self.node.context, name, Some(encode(value)));
     }
 
     /// Removes what was saved under a name.
     pub fn forget(&mut self, name: &str) {
+        note(|| format!("forgets {name}"));
         self.state.save(&mut self.node.context, name, None);
     }
 
@@ -184,6 +193,7 @@ impl<P: Protocol> ProtocolNode<'_, P> {
         versions: &[Version<P::Clock>],
         token: &P::Token,
     ) {
+        note(|| format!("gives {} the token {}", request.id, describe(token)));
         self.answer(request, versions, encode(token));
     }
 

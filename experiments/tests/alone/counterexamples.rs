@@ -1,0 +1,147 @@
+//! How a broken promise of a protocol is explained, and what its assumptions change.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::fs;
+use std::process::Command;
+use tempfile::TempDir;
+
+/// If this fails, the explanation names operations that play no part, or lacks the protocol's own messages and notes.
+#[test]
+fn a_counterexample_has_the_operations_that_contradict_each_other() {
+    let _turn = crate::alone();
+    let folder = with_plan("", "");
+    let said = says(&folder, &["run", "plan.toml"], 9);
+    let listed = said
+        .split("contradict each other\n")
+        .nth(1)
+        .expect(&said)
+        .lines();
+    let names = Vec::from_iter(
+        listed.map_while(|it| it.trim().split(' ').next().filter(|it| it.contains('.'))),
+    );
+    assert_eq!(names, ["c1.1", "c2.7"], "{said}");
+    let why = says(&folder, &["why"], 0);
+    for words in [
+        "n1 waits for <nobody>",
+        "n1 stores cart = [c1.1@7]",
+        "n1 → n2, n3 (lost): copy[cart, c1.1@7]",
+        "c2.7 returns nothing",
+    ] {
+        assert!(why.contains(words), "{words}:\n{why}");
+    }
+    let latest = folder.path().join("results/latest");
+    let report = fs::read_to_string(latest.join("report.html")).unwrap();
+    assert!(report.contains("waits for &lt;nobody&gt;</text>"));
+    fs::write(
+        latest.join("counterexample.json"),
+        include_str!("counterexample-1.json"),
+    )
+    .unwrap();
+    assert!(says(&folder, &["why"], 0).contains("n3 (lost): copy[cart, c1.1@7]"));
+}
+
+/// If this fails, a protocol is blamed outside its assumptions, or excused at their edge.
+#[test]
+fn only_a_run_beyond_an_assumption_is_not_judged() {
+    let _turn = crate::alone();
+    let (drift, offset) = (r#"{"max-drift": 0.1}"#, r#"{"max-clock-offset": "5ms"}"#);
+    for (assumed, fault, code) in [
+        (drift, "clock = { node = 'n2', steady_drift = -0.1 }", 9),
+        (drift, "clock = { node = 'n2', steady_drift = -0.11 }", 10),
+        (offset, "clock = { node = 'n2', offset = '5ms' }", 9),
+        (offset, "clock = { node = 'n2', drift = 0.1 }", 10),
+        (
+            r#""no-crashes", "no-retries", "no-duplicates""#,
+            "pause = 'n2'",
+            9,
+        ),
+        (r#""no-crashes""#, "crash = 'n2'", 10),
+        (r#""no-duplicates""#, "duplicate = 1, for = '1s'", 10),
+        (r#"{"min-nodes": 4}"#, "pause = 'n2'", 10),
+        (r#"{"max-drift": 2}"#, "pause = 'n2'", 3),
+    ] {
+        says(
+            &with_plan(assumed, &format!("{{ at = '0s', {fault} }}")),
+            &["run", "plan.toml"],
+            code,
+        );
+    }
+}
+
+/// If this fails, drawn plans leave the assumptions and so are not judged, or a finding keeps its random load or does not replay.
+#[test]
+fn a_finding_is_a_short_script() {
+    let _turn = crate::alone();
+    let folder = with_plan("", "");
+    let assumed = r#"--set=replication.options.assumed='[{"min-nodes": 8}]'"#;
+    let said = says(
+        &folder,
+        &[
+            "fuzz",
+            "idea.py",
+            "--first",
+            "--jobs=1",
+            "--faults=loss",
+            assumed,
+        ],
+        9,
+    );
+    assert!(!said.contains("leader") && !said.contains("hint"), "{said}");
+    let path = said
+        .split_whitespace()
+        .find(|it| it.ends_with(".toml"))
+        .unwrap();
+    let plan = fs::read_to_string(folder.path().join(path)).unwrap();
+    assert!(
+        (2..=5).contains(&plan.matches("[[workload.step]]").count()),
+        "{plan}"
+    );
+    says(&folder, &["run", path], 9);
+}
+
+fn with_plan(assumed: &str, fault: &str) -> TempDir {
+    let plan = format!(
+        "question = 'Why?'
+        backend = 'sim'
+        check_promises = true
+        seed = 1
+        warmup = '0s'
+        duration = '1s'
+        cluster.nodes = 3
+        client.count = 3
+        storage.kind = 'lsm'
+        replication = {{ kind = 'python', file = 'idea.py', options.assumed = '[{assumed}]' }}
+        network = [{{ links = 'peers', latency.constant = '1ms' }}]
+        fault = [{{ at = '0s', for = '1s', links = ['n1 -> n3'], loss = 1 }}, {fault}]
+        [workload]
+        kind = 'script'
+        keys = 1
+        value_bytes = 1
+        step = [
+            {{ at = '1ms', client = 'c3', do = 'get', key = 'cart', node = 'n1', times = 90, every = '7ms' }},
+            {{ at = '500ms', client = 'c1', do = 'put', key = 'cart', node = 'n1' }},
+            {{ at = '550ms', client = 'c1', do = 'put', key = 'other', node = 'n1' }},
+            {{ at = '600ms', client = 'c2', do = 'get', key = 'cart', node = 'n3', number = 7 }},
+        ]"
+    );
+    let folder = TempDir::new().unwrap();
+    fs::write(folder.path().join("plan.toml"), plan).unwrap();
+    fs::write(
+        folder.path().join("idea.py"),
+        include_str!("../nodes/noting_protocol.py"),
+    )
+    .unwrap();
+    folder
+}
+
+fn says(folder: &TempDir, arguments: &[&str], code: i32) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_tidemark"))
+        .args(arguments)
+        .current_dir(folder)
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(code), "{arguments:?}:\n{text}");
+    text
+}
