@@ -20,6 +20,7 @@ mod counterexample;
 mod damage;
 mod draw;
 mod exclusions;
+mod fault_chain;
 mod faults;
 mod features;
 mod findings;
@@ -45,6 +46,7 @@ mod shrink;
 mod storm;
 mod tombstones;
 mod trial_run;
+mod triggers;
 mod write_order;
 
 pub use corpus::Corpus;

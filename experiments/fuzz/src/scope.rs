@@ -4,7 +4,7 @@ use super::candidate::CandidatePlan;
 use super::draw::{BasePlan, draw};
 use super::plan_schema::{FAULT, forms};
 use super::random::RandomChoices;
-use super::{assumptions, plugins, storm};
+use super::{assumptions, fault_chain, plugins, storm, triggers};
 use anyhow::{anyhow, bail};
 use serde_json::Value;
 use tidemark_plan::{Plan, UnresolvedPlan, with_settings};
@@ -140,9 +140,23 @@ impl SearchScope {
             ..self.clone()
         };
         if is_storm {
-            storm::prepare(dice, &mut candidate.0, &plan, is_given);
+            let startup = triggers::startup(&plan);
+            storm::prepare(dice, &mut candidate.0, &plan, startup, is_given);
             (candidate, plan) = scope.complete(dice, candidate, &assumed)?;
-            candidate.0[FAULT] = storm::faults(dice, &plan, &self.faults).into();
+            // A chain has a load and faults of its own.
+            let is_free = !is_given
+                && self.faults.is_empty()
+                && self.sets.iter().all(|it| {
+                    ["replication.", "cluster."]
+                        .iter()
+                        .any(|table| it.starts_with(table))
+                });
+            let one_in = if triggers::is_slow(startup) { 2 } else { 5 };
+            if is_free && seed / 8 % one_in == 1 {
+                fault_chain::draw(dice, &mut candidate.0, &plan, startup, &assumed);
+            } else {
+                candidate.0[FAULT] = storm::faults(dice, &plan, &self.faults).into();
+            }
         } else if assumed.is_empty() {
             return Ok((candidate, plan));
         }

@@ -1,22 +1,23 @@
 //! Storms: short runs on few keys, with faults all the time. Each leaves most families of faults out, and has its own pace.
-//!
-//! A fault is *aimed* if it begins at an event, such as a store. A trial run without the aimed faults finds the times of those events, so
-//! the result is an ordinary plan.
 
 use super::faults::{FaultContext, fault};
 use super::plan_schema::{FAULT, NETWORK, forms};
 use super::random::{RandomChoices, rounded, span};
-use super::trial_run::TrialRun;
+use super::triggers::{self, Moment, QUICK_RESTART, Trigger, TriggerTimes};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Event, OperationKind};
-use tidemark_core::id::{NodeId, Role};
+use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 
 /// Gives a plan the load of a storm. A user's plan keeps its load, but that of a protocol gets shorter and has fewer keys.
-pub(super) fn prepare(dice: &mut RandomChoices, table: &mut Value, plan: &Plan, is_given: bool) {
+pub(super) fn prepare(
+    dice: &mut RandomChoices,
+    table: &mut Value,
+    plan: &Plan,
+    startup: Duration,
+    is_given: bool,
+) {
     let (is_protocol, keys) = (
         plan.replication.is_protocol(),
         dice.one_of(&[1, 1, 1, 2, 2, 3, 5, 20]),
@@ -26,13 +27,12 @@ pub(super) fn prepare(dice: &mut RandomChoices, table: &mut Value, plan: &Plan, 
     } else {
         1.0
     };
-    // A store that needs time to elect a leader needs as long to get over a fault.
-    let (seconds, operations) = match startup(plan).as_secs_f64() {
-        startup @ 0.1.. => (
-            startup * dice.between(6.0, 20.0),
+    let (seconds, operations) = match triggers::is_slow(startup) {
+        true => (
+            startup.as_secs_f64() * dice.between(6.0, 20.0),
             dice.between(100.0, 800.0),
         ),
-        _ => (size * dice.between(0.15, 8.0), dice.between(40.0, 300.0)),
+        false => (size * dice.between(0.15, 8.0), dice.between(40.0, 300.0)),
     };
     let (load, operations) = (rounded(Duration::from_secs_f64(seconds)), size * operations);
     let rate = (operations / load.as_secs_f64()).ceil();
@@ -123,15 +123,7 @@ struct Storm<'a> {
     companion: Option<&'static str>,
     faults: Vec<Value>,
     /// When and where each kind of event happened in the trial run.
-    moments: Option<BTreeMap<Trigger, Vec<(Duration, NodeId)>>>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Trigger {
-    Store,
-    Acknowledgement,
-    /// Of a message with this method.
-    Send(&'static str),
+    moments: Option<TriggerTimes>,
 }
 
 /// A kind of fault, and what adds such faults.
@@ -275,7 +267,7 @@ impl Storm<'_> {
             self.trigger(|_| true).map(|it| it.1).unwrap_or_default(),
         );
         for _ in 0..MOST_OCCURRENCES {
-            let Some(&(at, node)) = moments.iter().find(|it| it.0 >= free) else {
+            let Some(&Moment { at, node, .. }) = moments.iter().find(|it| it.at >= free) else {
                 return;
             };
             let (length, soon) = (self.outage(kind), at + Duration::from_micros(1));
@@ -299,10 +291,10 @@ impl Storm<'_> {
     }
 
     /// Draws a kind of event of the trial run. Rare kinds are as likely as common ones.
-    fn trigger(&mut self, fits: fn(Trigger) -> bool) -> Option<(Trigger, Vec<(Duration, NodeId)>)> {
+    fn trigger(&mut self, fits: fn(Trigger) -> bool) -> Option<(Trigger, Vec<Moment>)> {
         let moments = self
             .moments
-            .get_or_insert_with(|| trial_moments(self.plan, &self.faults));
+            .get_or_insert_with(|| triggers::find(self.plan, &self.faults));
         let all = Vec::from_iter(moments.iter().filter(|it| fits(*it.0)));
         (!all.is_empty())
             .then(|| self.dice.one_of(&all))
@@ -343,7 +335,6 @@ impl Storm<'_> {
             .collect()
     }
 
-    /// After a quick restart, messages for the node's earlier life are still under way.
     fn outage(&mut self, kind: &str) -> Duration {
         match ["crash", "power_loss"].contains(&kind) && self.dice.happens(0.6) {
             true => QUICK_RESTART,
@@ -361,59 +352,5 @@ impl Storm<'_> {
     }
 }
 
-/// How long a calm cluster takes to acknowledge its first write; zero if it never does.
-fn startup(plan: &Plan) -> Duration {
-    let mut plan = Plan {
-        fault: Vec::new(),
-        network: Vec::new(),
-        settle: Span::default(),
-        warmup: Span::default(),
-        ..plan.clone()
-    };
-    plan.client.timeout = Span(Duration::from_secs(1));
-    let first = [50, 1_500, 6_000].into_iter().find_map(|ms| {
-        let step =
-            json!([{ "at": "0s", "client": "c1", "do": "put", "times": ms / 50, "every": "50ms" }]);
-        plan.workload = serde_json::from_value(
-            json!({ "kind": "script", "keys": 1, "value_bytes": 1, "step": step }),
-        )
-        .ok()?;
-        plan.duration = Span(Duration::from_millis(ms));
-        TrialRun::trace(&plan, &|_| {}, None)
-            .operations()
-            .find(|it| it.is_served())
-            .map(|it| it.returned)
-    });
-    first.unwrap_or_default()
-}
-
-fn trial_moments(plan: &Plan, faults: &[Value]) -> BTreeMap<Trigger, Vec<(Duration, NodeId)>> {
-    let fault = faults
-        .iter()
-        .filter_map(|it| serde_json::from_value(it.clone()).ok())
-        .collect();
-    let plan = Plan {
-        fault,
-        settle: Span::default(),
-        ..plan.clone()
-    };
-    let mut moments = BTreeMap::<_, Vec<_>>::new();
-    for event in TrialRun::trace(&plan, &|_| {}, None).events {
-        let (trigger, node) = match &event {
-            Event::Stored(it) => (Trigger::Store, it.node),
-            Event::Returned(it) if it.kind != OperationKind::Get && it.is_served() => {
-                (Trigger::Acknowledgement, it.asked)
-            }
-            Event::Sent { from, method, .. } if from.role() == Role::Node => {
-                (Trigger::Send(method.name()), *from)
-            }
-            _ => continue,
-        };
-        moments.entry(trigger).or_default().push((event.at(), node));
-    }
-    moments
-}
-
-const QUICK_RESTART: Duration = Duration::from_micros(500);
 /// A network takes 64 rules.
 const MOST_OCCURRENCES: usize = 12;

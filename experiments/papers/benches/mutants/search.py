@@ -121,7 +121,11 @@ def measure(mutant: Mutant, given: argparse.Namespace) -> str:
     if given.mode == "alarms":
         return f"alarms {mutant.search(1, given.limit)[2]}"
     if given.mode == "time":
-        runs = [mutant.search(1 + it * 10**6, given.limit) for it in range(given.runs)]
+        runs: list[tuple[float, int | None, list[int]]] = []
+        for turn in range(given.runs):
+            # Once most searches have missed, the rest cannot change the median.
+            if 2 * sum(it[1] is None for it in runs) <= given.runs:
+                runs.append(mutant.search(1 + turn * 10**6, given.limit))
         times, seeds, alarms = zip(*runs, strict=True)
         median, count = statistics.median(times), sum(map(len, alarms))
         return f"{median:5.1f} s; seeds {list(seeds)}; {count} alarms"
