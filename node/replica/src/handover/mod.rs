@@ -92,6 +92,8 @@ pub(crate) enum TransferOwner {
     Handover,
     /// The replication strategy, which also removes the old copies.
     Strategy,
+    /// The members are fixed, so a node that restarts has nothing to ask its peers.
+    Nobody,
 }
 
 /// Why a change cannot begin.
@@ -134,7 +136,7 @@ impl Handover {
             answer_to: None,
             answered: None,
             remind_at: None,
-            begun: members_config.number == 0 && life == 1,
+            begun: mover == TransferOwner::Nobody || members_config.number == 0 && life == 1,
         }
     }
 
@@ -333,6 +335,7 @@ impl Handover {
         }
         let step = context.view.members_config().under_way.map(|it| it.step);
         match self.mover {
+            TransferOwner::Nobody => true,
             TransferOwner::Handover => self.moving.as_ref().is_none_or(KeyTransfer::is_over),
             TransferOwner::Strategy => step != Some(ChangePhase::Moving) || context.has_moved,
         }

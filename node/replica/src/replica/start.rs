@@ -87,6 +87,7 @@ impl Replica {
         check_sessions(config, &*versioning)?;
         let replicas = replication.replicas();
         let mover = match replication.has_moved(&view) {
+            _ if replication.has_fixed_members() => TransferOwner::Nobody,
             Some(_) => TransferOwner::Strategy,
             None => TransferOwner::Handover,
         };
