@@ -107,7 +107,11 @@ impl Script<'_> {
         // The first request between two nodes also opens their connection, which is slow on a busy machine.
         let is_hasty = quorums.timeout.scaled(plan.time_scale).0 < Duration::from_secs(1);
         let timeout = if is_hasty { " --timeout 5s" } else { "" };
-        let last = format!("{} --r {all}{timeout}", self.get(self.victim));
+        let mut last = format!("{} --r {all}{timeout}", self.get(self.victim));
+        if quorums.share_fallbacks {
+            // A node that still believes its peers to be down would stand in for all of them.
+            last += &format!(" --pr {all}");
+        }
         vec![
             format!("{} --w {all}{timeout}", self.put("apples")),
             self.isolate(),
