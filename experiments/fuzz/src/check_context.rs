@@ -6,7 +6,7 @@ use super::changes::{changes, stays_split};
 use super::check_result::{CheckResult, CheckResults, outside};
 use super::exclusions::{
     bit_rot, corrupt_calls, excess_drift, forgotten_writes, judge_outside, lost_storage,
-    lost_writes, own_quorums, rollbacks,
+    lost_writes, own_quorums, reforwarded_writes, rollbacks,
 };
 use super::features::{converges_by_plugin, says, syncs_late};
 use super::history::{Ancestry, RetryMemory};
@@ -118,7 +118,10 @@ impl CheckContext<'_> {
     fn of_strategy(&self, promise: Promise) -> CheckResult {
         let (trial, plan) = (self.trial, self.trial.plan);
         let of_replicas = |part: &TrialRun<'_>| self.of_replicas(part, promise);
-        let forgotten = || forgotten_writes(trial, &self.replicas.forgetful_keys);
+        let forgotten = || {
+            forgotten_writes(trial, &self.replicas.forgetful_keys)
+                .or_else(|| reforwarded_writes(trial))
+        };
         let losses = || {
             lost_storage(trial)
                 .into_iter()

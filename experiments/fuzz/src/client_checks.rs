@@ -1,6 +1,7 @@
 //! Checks what clients saw, with the judge that also computes the figures of reports.
 
 use super::check_result::CheckResult;
+use super::exclusions::reaches_two_lives;
 use super::history::Ancestry;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
@@ -8,7 +9,6 @@ use super::write_order::is_replaced;
 use std::collections::BTreeSet;
 use tidemark_core::event::{Event, Operation};
 use tidemark_core::id::OperationId;
-use tidemark_core::message::Method;
 use tidemark_metrics::judge::{Lookahead, StalenessJudge, Verdict, WriteStatus};
 
 /// Shows the judge a run, and calls `on_read` with each read that it has a verdict on.
@@ -141,26 +141,4 @@ fn never_returned(
         "no read succeeded",
         "end the faults earlier, or raise the timeouts",
     )
-}
-
-/// Whether a coordinator got copies of a forwarded write before and after it restarted. Without a write to disk for every refusal, it
-/// cannot know that it carries out one copy and refuses the other.
-fn reaches_two_lives(events: &[Event], write: OperationId) -> bool {
-    let (mut reached, mut forgetful) = (BTreeSet::new(), BTreeSet::new());
-    events.iter().any(|event| match event {
-        Event::Received {
-            operation,
-            to,
-            method: Method::Forward,
-            ..
-        } if *operation == write => {
-            reached.insert(*to);
-            forgetful.contains(to)
-        }
-        Event::Machine { node, change, .. } if change.is_death() && reached.contains(node) => {
-            forgetful.insert(*node);
-            false
-        }
-        _ => false,
-    })
 }

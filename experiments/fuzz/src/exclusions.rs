@@ -16,7 +16,7 @@ use tidemark_core::event::{
     DeliveryOutcome, DetailLevel, Direction, Event, MachineChange, MessageRecord, Operation,
     OperationKind,
 };
-use tidemark_core::id::{NodeId, Role};
+use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
@@ -234,6 +234,43 @@ pub(super) fn forgotten_writes(trial: &TrialRun<'_>, keys: &BTreeSet<Bytes>) -> 
     let obstacle = outside(cause, "raise the limits in `versioning.retries`");
     let writes = repeated_writes(trial).filter(|it| keys.contains(&it.key));
     Exclusion::of_keys(writes.map(|it| (&it.key, it.invoked)), obstacle)
+}
+
+/// Each key from its first write that a coordinator may have stamped in two of its lives.
+pub(super) fn reforwarded_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
+    trial
+        .plan
+        .quorums()
+        .filter(|_| trial.plan.client.retries == 0)?;
+    let cause = "copies of a forwarded write reached its coordinator before and after a restart";
+    let obstacle = outside(
+        cause,
+        "set client.retries = 1, so that keys remember their writes",
+    );
+    let writes = repeated_writes(trial).filter(|it| reaches_two_lives(&trial.events, it.id));
+    Exclusion::of_keys(writes.map(|it| (&it.key, it.invoked)), obstacle)
+}
+
+/// Whether a coordinator got copies of a forwarded write before and after it restarted. Without a write to disk for every refusal, it
+/// cannot know that it carries out one copy and refuses the other.
+pub(super) fn reaches_two_lives(events: &[Event], write: OperationId) -> bool {
+    let (mut reached, mut forgetful) = (BTreeSet::new(), BTreeSet::new());
+    events.iter().any(|event| match event {
+        Event::Received {
+            operation,
+            to,
+            method: Method::Forward,
+            ..
+        } if *operation == write => {
+            reached.insert(*to);
+            forgetful.contains(to)
+        }
+        Event::Machine { node, change, .. } if change.is_death() && reached.contains(node) => {
+            forgetful.insert(*node);
+            false
+        }
+        _ => false,
+    })
 }
 
 /// Each key from when its tombstone was first collected.

@@ -61,7 +61,18 @@ pub(super) fn draw(
             }
         }
     }
-    if let Some(moment) = chain.next_moment(4) {
+    // The rarest messages of a slow store belong to a change of its leader, which may be at either end.
+    if triggers::is_slow(startup)
+        && let Some(Moment { at, node, peer }) = chain.next_moment(8)
+    {
+        for node in [node, peer] {
+            chain.add_write(Moment {
+                at,
+                node,
+                peer: node,
+            });
+        }
+    } else if let Some(moment) = chain.next_moment(4) {
         chain.add_write(moment);
     }
     chain.add_reads();
@@ -108,7 +119,11 @@ impl FaultChain<'_> {
             1 | 2 if !others.is_empty() => {
                 self.add_fault(soon, json!({ "partition": { "groups": [[one], others] } }));
                 if self.faults.iter().all(|it| it.1.get("clock").is_none())
-                    && self.dice.happens(0.5)
+                    && (self.dice.happens(0.5)
+                        || self
+                            .assumed
+                            .iter()
+                            .any(|it| matches!(it, Assumption::MaxDrift(_))))
                 {
                     self.add_fault(
                         soon,

@@ -131,6 +131,12 @@ def measure(mutant: Mutant, given: argparse.Namespace) -> str:
         return f"{median:5.1f} s; seeds {list(seeds)}; {count} alarms"
     known = dict(it.split() for it in (HERE / "seeds.txt").read_text().splitlines())
     seed = known[f"{mutant.protocol}/{mutant.bug}"]
+    if seed == "unknown" and given.mode == "replay":
+        run = ["run", str(HERE / f"{mutant.protocol}-{mutant.bug}.toml")]
+        control = mutant.call([*run, "--set=replication.bug=none"], 600)[0]
+        if mutant.call(run, 600)[0] != 9 or control not in (0, 10):
+            sys.exit(f"its plan does not show {mutant.bug}")
+        return "no seed is known, but its plan shows it"
     if seed == "unknown":
         return "skipped: no seed is known"
     if given.mode == "replay":
