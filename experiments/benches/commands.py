@@ -27,6 +27,7 @@ TOP = Path(__file__).resolve().parents[2]
 TARGET = TOP / "target"
 BASELINE = "c332a785"
 NAMES = ["dynamo", "sweep", "sim", "no-history", "fuzz", "real", "check", "proxy"]
+NAMES += ["million"]
 BROKEN_KEY = re.compile(r"key .*(no linearizable order|not linearizable)")
 EXIT_INVALID, EXIT_BROKEN_PROMISE = 1, 9
 PR_SET_CHILD_SUBREAPER = 36
@@ -38,6 +39,8 @@ class Command:
 
     words: tuple[str, ...]
     codes: tuple[int, ...] = (0,)
+    newer_words: tuple[str, ...] = ()
+    """Further arguments, which the baseline does not know."""
 
 
 @dataclass(frozen=True)
@@ -105,6 +108,10 @@ def rows(quick: bool, history: Path | None) -> dict[str, Row]:
         "fuzz": Row(fuzz, usual),
         "real": Row(real, [*usual, OPERATIONS, AVAILABILITY]),
     }
+    million = ["run", str(Path(__file__).resolve().with_name("million-keys.toml"))]
+    million += ["--no-history", *(["--set=workload.keys=10000"] if quick else [])]
+    bulk = Command(tuple(million), newer_words=("--set=sim.bulk_load=true",))
+    found["million"] = Row(bulk, usual)
     if history is not None:
         check = Command(("check", str(history.resolve())), (EXIT_INVALID,))
         found["check"] = Row(check, [FIRST, *usual])
@@ -250,7 +257,9 @@ def compare(options: argparse.Namespace) -> None:
     rounds = options.rounds or (1 if options.quick else 3)
     for turn in range(rounds):
         for side, command in reversed(costs) if turn % 2 else costs:
-            cost = measure(programs[side], command, options.scratch)
+            newer = command.newer_words if side == "program" else ()
+            own = Command(command.words + newer, command.codes)
+            cost = measure(programs[side], own, options.scratch)
             costs[side, command].append(cost)
 
     print_head("command", "figure", "baseline", "program", "ratio")

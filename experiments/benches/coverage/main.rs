@@ -40,6 +40,18 @@ fn main() -> anyhow::Result<()> {
                     of_figure(&figure(metric), cell, split),
                 );
             }
+            for metric in OVER_TIME.map(figure) {
+                for bin in (5..40).step_by(3) {
+                    let cell: Runs = cell
+                        .iter()
+                        .filter_map(|(seed, run)| Some((*seed, run.in_bin(&metric, bin)?)))
+                        .collect();
+                    add(
+                        format!("over time: {}", metric.name),
+                        of_figure(&metric, &cell, &groups(&cell, GROUP)),
+                    );
+                }
+            }
             for metric in PRECISE {
                 add(format!("precision: {metric}"), of_precision(metric, cell));
             }
@@ -54,6 +66,20 @@ fn main() -> anyhow::Result<()> {
     for (row, found) in &rows {
         print(row, found);
     }
+    let points = rows
+        .iter()
+        .filter(|it| it.0.starts_with("over time"))
+        .flat_map(|it| it.1);
+    let points = Vec::from_iter(
+        points
+            .filter(|it| it.0.intervals >= FEWEST_INTERVALS)
+            .map(|it| it.0.share()),
+    );
+    println!(
+        "{} of {} points over time are under 88%",
+        points.iter().filter(|it| **it < 0.88).count(),
+        points.len()
+    );
     print("every figure of every cell", &every);
     every.retain(|(found, _)| found.intervals >= FEWEST_INTERVALS);
     let (all, mut low) = (every.len(), every);
@@ -203,6 +229,16 @@ const PLANS: [&str; 6] = [
     "loss",
     "partition",
     "quorums",
+];
+const OVER_TIME: [&str; 8] = [
+    "stale",
+    "availability",
+    "goodput",
+    "latency_get_ok_p50_ms",
+    "latency_put_ok_p90_ms",
+    "keys_diverged",
+    "hints_waiting",
+    "bytes_per_second",
 ];
 const PRECISE: [&str; 3] = ["stale", "t_staleness_p50_ms", "keys_diverged_at_heal"];
 const GROUP: usize = 5;

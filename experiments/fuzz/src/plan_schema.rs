@@ -41,7 +41,7 @@ impl PlanSchema {
         let file = schema::file();
         let mut workloads = strategies(workload::ENTRIES);
         // The steps of a script only make sense together, and sets are for other stores.
-        workloads.retain(|kind| !["script", "set"].contains(&kind.name.as_str()));
+        workloads.retain(|kind| !["script", "set", "trace"].contains(&kind.name.as_str()));
         // A protocol in Python needs a file, so only `--plan` reaches it.
         let mut replications = strategies(replication::ENTRIES);
         replications.extend(strategies(replication::SEAM.added()));

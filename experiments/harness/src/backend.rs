@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
@@ -124,4 +125,52 @@ pub fn jobs(backend: &str, asked: Option<NonZeroUsize>) -> usize {
         ),
         _ => 1,
     }
+}
+
+/// How many simulated runs of these plans fit into this many bytes of memory at once: at least one, and at most `jobs`.
+pub fn fitting_jobs<'a>(
+    jobs: usize,
+    plans: impl IntoIterator<Item = &'a Plan>,
+    free: u64,
+) -> usize {
+    let largest = plans
+        .into_iter()
+        .map(tidemark_plan::cost::memory)
+        .max()
+        .unwrap_or(1);
+    jobs.min((free / largest).max(1) as usize)
+}
+
+/// The bytes of memory that are available, within the limits of the process's control groups. A machine that does not say may have enough.
+#[must_use]
+pub fn free_memory() -> u64 {
+    let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
+    let (about, groups) = (
+        read("/proc/meminfo".as_ref()),
+        read("/proc/self/cgroup".as_ref()),
+    );
+    let kilobytes = about.lines().find_map(|line| {
+        line.strip_prefix("MemAvailable:")?
+            .trim()
+            .strip_suffix(" kB")?
+            .parse::<u64>()
+            .ok()
+    });
+    let own = Path::new("/sys/fs/cgroup").join(
+        groups
+            .lines()
+            .find_map(|it| it.strip_prefix("0::/"))
+            .unwrap_or_default(),
+    );
+    let limits = own.ancestors().flat_map(|it| {
+        [
+            it.join("memory.max"),
+            it.join("memory/memory.limit_in_bytes"),
+        ]
+    });
+    limits
+        .filter_map(|it| read(&it).trim().parse().ok())
+        .chain(kilobytes.map(|it| it.saturating_mul(1024)))
+        .min()
+        .unwrap_or(u64::MAX)
 }

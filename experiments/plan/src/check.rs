@@ -2,8 +2,8 @@
 
 use super::client::{MoveAfter, RoutingPolicy};
 use super::{
-    Plan, cost, durability, foreign, foreign_faults, machine, members, plugins, repairs, schema,
-    sessions, sites, text, validation,
+    Plan, cost, durability, foreign, foreign_faults, load_check, machine, members, phase, plugins,
+    repairs, schema, sessions, sites, text, validation,
 };
 use crate::Fault;
 use crate::errors::{at, of_option};
@@ -111,6 +111,7 @@ fn resolve_without_roles(plan: &mut Plan) -> Vec<PlanError> {
     errors.extend(network(plan));
     if errors.is_empty() {
         errors = stretched(plan);
+        errors.extend(phase::check(plan, text::faults));
     }
     errors
 }
@@ -198,17 +199,13 @@ fn strategies(plan: &Plan) -> Vec<PlanError> {
                     too_long(plan, &format!("workload.{option}"), time)
                 }),
             );
-            match workload.script() {
-                Some(found) => errors.extend(script(plan, found)),
-                None if plan.client.rate == 0.0 => {
-                    let reason = format!(
-                        "client.rate is missing; only a workload of kind \"script\" can omit it, and this is {:?}",
-                        plan.workload.kind
-                    );
-                    errors.push(PlanError::new(at("client"), reason).label("rate is missing here"));
-                }
-                None => {}
-            }
+            errors.extend(load_check::check(plan, &*workload));
+            errors.extend(
+                workload
+                    .script()
+                    .into_iter()
+                    .flat_map(|it| script(plan, it)),
+            );
         }
     }
     errors

@@ -1,5 +1,6 @@
 //! The plan's `[client]` options: how many clients there are, at what rate they ask, which nodes, and how they write.
 
+use crate::stages::{LoadStage, RateCurve};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -12,10 +13,15 @@ pub struct ClientOptions {
     /// Number of clients, named c1, c2 …
     #[schemars(range(min = 1, max = 1_000))]
     pub count: u16,
-    /// Total arrival rate per second across all clients (open loop). Only a `script` workload has no rate.
+    /// Total arrival rate per second across all clients (open loop). A `script` or a `trace` has its own times.
     #[serde(default, skip_serializing_if = "is_none")]
     #[schemars(extend("exclusiveMinimum" = 0, "maximum" = 10_000_000))]
     pub rate: f64,
+    /// Changes of the rate, one after another from the end of the warm-up, like `[{ duration = "5s", target = 800 }]`. The first
+    /// starts at `rate`, and the last target stays.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub stages: Vec<LoadStage>,
     /// How arrivals are spaced.
     #[serde(default)]
     pub arrivals: ArrivalProcess,
@@ -102,6 +108,11 @@ pub enum SiblingReconciliation {
 }
 
 impl ClientOptions {
+    #[must_use]
+    pub fn rates(&self) -> RateCurve {
+        RateCurve::new(self.rate, &self.stages)
+    }
+
     /// How long a client may keep sending one operation to this many nodes; zero if it sends it only once.
     #[must_use]
     pub fn sends_for(&self, nodes: usize) -> Duration {
@@ -127,6 +138,9 @@ impl ClientOptions {
     /// Multiplies every time by `scale`, and divides the arrival rate by it.
     pub fn stretch(&mut self, scale: f64) {
         self.rate /= scale;
+        for stage in &mut self.stages {
+            (stage.duration, stage.target) = (stage.duration.scaled(scale), stage.target / scale);
+        }
         self.failback_after = self.avoids_for().map(|span| span.scaled(scale));
         for span in [&mut self.timeout, &mut self.backoff] {
             *span = span.scaled(scale);

@@ -7,6 +7,7 @@ use crate::errors::at;
 use crate::workload::{self, Workload};
 use tidemark_core::event::DetailLevel;
 use tidemark_core::span::{Period, Span};
+use tidemark_metrics::judge::HORIZON;
 use tidemark_support::diagnostic::error::PlanError;
 
 /// Why no machine can run the plan with this back-end, or not in reasonable time.
@@ -27,7 +28,7 @@ pub fn describe(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> St
         .fold(0.0, f64::max);
     let time = time(duration(plans, backend, seeds, jobs));
     let disk = |bytes: f64| size((REPORT_BYTES + bytes) as u64);
-    match (runs, backend) {
+    let text = match (runs, backend) {
         (0 | 1, _) => format!(
             "a run in {backend} takes about {time} and {} of disk",
             disk(history)
@@ -40,7 +41,45 @@ pub fn describe(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> St
             "{runs} runs in {backend} take about {time}, {jobs} at a time; each uses {} of disk until it is analysed",
             disk(history)
         ),
+    };
+    match plans
+        .iter()
+        .map(|it| memory(it))
+        .max()
+        .filter(|_| !is_real(backend))
+    {
+        Some(bytes) => format!("{text}; a run needs about {} of memory", size(bytes)),
+        None => text,
     }
+}
+
+/// About how many bytes a simulated run needs at its peak.
+#[must_use]
+pub fn memory(plan: &Plan) -> u64 {
+    let value = workload::of(&plan.workload).map_or(0, |it| {
+        it.value_bytes()
+            .least()
+            .midpoint(it.value_bytes().greatest())
+    }) as f64;
+    let (nodes, operations) = (
+        plan.members().len() as f64,
+        operations(plan).min(HORIZON as f64),
+    );
+    let of_keys = match workload::trace_of(&plan.workload) {
+        Some(trace) => {
+            let (keys, bytes) = (trace.summary().keys as f64, trace.summary().bytes);
+            keys * (plan.replicas() as f64 * COPY_MEMORY + KEY_MEMORY)
+                + 1.5 * bytes.map_or(keys * value, |it| it as f64)
+        }
+        None => copies(plan) * COPY_MEMORY + keys(plan) * (KEY_MEMORY + 1.5 * value),
+    };
+    let of_operation = OPERATION_MEMORY * if plan.check_promises { 10.0 } else { 1.0 };
+    (LEAST_MEMORY + nodes * nodes * LINK_MEMORY + of_keys + operations * of_operation) as u64
+}
+
+/// The copies of initial keys on all nodes.
+fn copies(plan: &Plan) -> f64 {
+    workload::of(&plan.workload).map_or(0, |it| it.records()) as f64 * plan.replicas() as f64
 }
 
 /// How many seconds it takes to run these plans with `seeds` seeds each, `jobs` runs at a time.
@@ -71,7 +110,10 @@ fn simulated(plan: &Plan, keeps_history: bool) -> f64 {
         each += CHECKED;
     }
     let keys = keys(plan);
-    A_RUN + (estimated(plan) + keys * per_operation(plan)) * each + keys * A_KEY
+    A_RUN
+        + (estimated(plan) + keys * per_operation(plan)) * each
+        + keys * A_KEY
+        + copies(plan) * A_COPY
 }
 
 fn history_bytes(plan: &Plan) -> f64 {
@@ -88,6 +130,7 @@ fn history_bytes(plan: &Plan) -> f64 {
 /// How many keys get a first value beside the load: before it begins, or before each probe.
 fn keys(plan: &Plan) -> f64 {
     workload::of(&plan.workload).map_or(0.0, |workload| match workload.lead().is_zero() {
+        true if plan.sim.bulk_load => operations(plan).min(workload.records() as f64),
         true => workload.records() as f64,
         false => operations(plan),
     })
@@ -154,18 +197,24 @@ fn links(plan: &Plan) -> Option<PlanError> {
 
 /// Refuses more arrivals than processes on one machine can answer: those that wait would fill its memory.
 fn rate(plan: &Plan) -> Option<PlanError> {
-    let rate = plan.client.rate / plan.time_scale;
+    let rate = plan.client.rates().peak() / plan.time_scale;
     let reason = format!(
         "client.rate is {}, which is {rate:.0} per wall-clock second, but real processes handle \
          at most {MOST_ARRIVALS}; choose a lower rate, a larger time_scale, or the back-end sim",
-        plan.client.rate
+        plan.client.rates().peak()
     );
     let error = || PlanError::new(at("client.rate"), reason).label("most requests would queue up");
     (rate > MOST_ARRIVALS).then(error)
 }
 
 fn operations(plan: &Plan) -> f64 {
-    plan.client.rate * (seconds(plan.duration) - seconds(plan.warmup))
+    match workload::trace_of(&plan.workload) {
+        Some(trace) => trace.summary().operations() as f64,
+        None => plan
+            .client
+            .rates()
+            .arrivals(seconds(plan.duration) - seconds(plan.warmup)),
+    }
 }
 
 /// Estimates the events of a simulated run: those of the load, and those of the nodes' periodic work.
@@ -189,7 +238,7 @@ pub fn estimated(plan: &Plan) -> f64 {
     });
     let streams = plan.replication.stream().map_or(0.0, |stream| {
         let nodes = f64::from(plan.cluster.nodes);
-        let busy = (nodes / seconds(Span(stream.period.0))).min(plan.client.rate * nodes);
+        let busy = (nodes / seconds(Span(stream.period.0))).min(plan.client.rates().peak() * nodes);
         nodes * (busy + nodes / seconds(Span(stream.heartbeat())))
     });
     operations + A_ROUND * whole * (rounds * plan.members().len() as f64 + heartbeats + streams)
@@ -232,6 +281,7 @@ const READ_BACK: f64 = 4e-6;
 const CHECKED: f64 = 10e-6;
 /// The seconds that each key, each run, and the plots of a report take.
 const A_KEY: f64 = 20e-6;
+const A_COPY: f64 = 1e-6;
 const A_RUN: f64 = 0.01;
 const A_RUNS_REPORT: f64 = 0.15;
 const A_SWEEPS_REPORT: f64 = 0.05;
@@ -242,6 +292,12 @@ const OPERATION_BYTES: f64 = 600.0;
 const EVENT_BYTES: f64 = 140.0;
 /// The share of events that is written if only arrivals are kept.
 const ARRIVING: f64 = 0.3;
+/// Bytes of memory for the program, a pair of nodes, a stored copy, and a key and an operation that the observer follows.
+const LEAST_MEMORY: f64 = 100e6;
+const LINK_MEMORY: f64 = 2_000.0;
+const COPY_MEMORY: f64 = 320.0;
+const KEY_MEMORY: f64 = 2_500.0;
+const OPERATION_MEMORY: f64 = 1_000.0;
 /// More than any machine's memory.
 const MOST_BYTES: u64 = 1_000_000_000_000;
 /// Ports that nothing else on a machine needs.

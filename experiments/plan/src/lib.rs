@@ -6,6 +6,7 @@
 //!
 //! A plan as a person writes it: the question, the strategies, the network, the faults and the load.
 
+pub mod advice;
 mod backend_axis;
 mod backend_choice;
 pub mod backends;
@@ -22,9 +23,11 @@ mod foreign_faults;
 mod form;
 mod keys;
 mod layers;
+mod load_check;
 pub mod machine;
 pub mod members;
 mod oracle;
+mod phase;
 mod plan_folder;
 pub mod plot;
 mod plugins;
@@ -40,9 +43,11 @@ mod short_forms;
 mod sim_options;
 mod sites;
 pub mod sources;
+pub mod stages;
 pub mod starter;
 mod sweep_schema;
 pub mod text;
+mod time_scale;
 mod validation;
 mod vary;
 pub mod workload;
@@ -105,6 +110,9 @@ pub struct Plan {
     #[serde(default = "unscaled")]
     #[schemars(extend("exclusiveMinimum" = 0))]
     pub time_scale: f64,
+    /// The time that one point of a plot over time covers. By default 250ms, doubled until the load has at most 67 points.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_step: Option<Span>,
     /// How much detail of the run is recorded.
     #[serde(default)]
     pub events: DetailLevel,
@@ -168,6 +176,9 @@ pub struct Plan {
     #[serde(default)]
     #[schemars(schema_with = "schema::fault")]
     pub fault: Vec<Fault>,
+    /// Spans of time that have figures of their own, like `stale during spike`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub phase: Vec<phase::NamedPhase>,
     /// Options for the simulator only.
     #[serde(default)]
     pub sim: SimOptions,
@@ -273,50 +284,6 @@ impl Plan {
         let reasons: Vec<_> = errors.iter().map(ToString::to_string).collect();
         anyhow::ensure!(reasons.is_empty(), reasons.join("\n"));
         Ok(())
-    }
-
-    /// Multiplies every time by `time_scale`, and divides rates by it. The network stretches its own rules.
-    #[must_use]
-    pub fn scaled(mut self) -> Self {
-        let scale = self.time_scale;
-        if scale == 1.0 {
-            return self;
-        }
-        let stretch = |span: &mut Span| *span = span.scaled(scale);
-        for span in [&mut self.duration, &mut self.settle, &mut self.warmup] {
-            stretch(span);
-        }
-        self.client.stretch(scale);
-        self.admission.stretch(scale);
-        let choices = [
-            &mut self.replication,
-            &mut self.versioning,
-            &mut self.deletion,
-            &mut self.storage,
-            &mut self.membership,
-            &mut self.workload,
-        ];
-        for choice in choices
-            .into_iter()
-            .chain(&mut self.repair)
-            .chain(&mut self.selection)
-        {
-            stretch_options(&mut choice.options, scale);
-        }
-        for fault in &mut self.fault {
-            match fault {
-                Fault::Machine(fault) => fault.stretch(scale),
-                Fault::Members(change) => change.at = change.at.scaled(scale),
-                Fault::ByRole(fault) => fault.stretch(scale),
-                Fault::Rule(_) => {}
-            }
-        }
-        let HandoverOptions {
-            rate, retry, keep, ..
-        } = &mut self.handover;
-        *rate = ((f64::from(*rate) / scale) as u32).max(1);
-        (*retry, *keep) = (retry.scaled(scale), keep.scaled(scale));
-        self
     }
 
     /// The number of replicas of each key.
@@ -453,26 +420,6 @@ impl TryFrom<Options> for Fault {
                 Ok(Self::Rule(Box::new(rule)))
             }
         }
-    }
-}
-
-/// Stretches every option that is written as a time.
-fn stretch_options(options: &mut Options, scale: f64) {
-    for value in options.values_mut() {
-        stretch(value, scale);
-    }
-}
-
-fn stretch(value: &mut Value, scale: f64) {
-    match value {
-        Value::String(text) => {
-            if let Ok(span) = text.parse::<Span>() {
-                *text = span.scaled(scale).to_string();
-            }
-        }
-        Value::Object(inner) => stretch_options(inner, scale),
-        Value::Array(items) => items.iter_mut().for_each(|item| stretch(item, scale)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 

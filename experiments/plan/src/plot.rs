@@ -10,7 +10,7 @@ use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
 use tidemark_sweep::Axis;
 use tidemark_sweep::plot::{
-    AxisMapping, PaperWidth, PlotError, PlotOptions, axis_named, cases_named,
+    AxisMapping, PaperWidth, PlotError, PlotOptions, TIME, axis_named, cases_named,
 };
 use toml::Table;
 
@@ -25,7 +25,7 @@ pub fn stored(plan_toml: &str, axes: &[Axis]) -> Vec<PlotOptions> {
         plot.series.retain(is_axis);
         plot.panels.retain(is_axis);
         plot.only.retain(|text| cases_named(axes, text).is_ok());
-        let is_known = |x: &String| is_axis(x) || x.parse::<MetricName>().is_ok();
+        let is_known = |x: &String| x == TIME || is_axis(x) || x.parse::<MetricName>().is_ok();
         if !plot.x.iter().all(is_known) {
             (plot.x, plot.x_label, plot.x_scale) = (None, None, None);
         }
@@ -51,6 +51,7 @@ pub fn resolve(plot: &mut PlotOptions, axes: &[Axis]) -> Result<Vec<String>, Plo
     }
     plot.y.clone_from(&names);
     if let Some(x) = &mut plot.x
+        && x != TIME
         && let Err(no_axis) = axis_named(axes, x)
     {
         let figure = x.parse::<MetricName>().map_err(|_| {
@@ -60,7 +61,7 @@ pub fn resolve(plot: &mut PlotOptions, axes: &[Axis]) -> Result<Vec<String>, Plo
             } else {
                 &meant
             };
-            let reason = format!("is {x:?}, but {no_axis}, or a figure such as {example}");
+            let reason = format!("is {x:?}, but {no_axis}, or time, or a figure such as {example}");
             PlotError::new("x", reason)
         })?;
         *x = figure.name().to_owned();
@@ -87,9 +88,11 @@ pub(super) fn figures(
         }
     }
     let plots: Vec<PlotOptions> = oracle::checked(draft, PLOT, &schema())?;
-    let Some(mut axes) = axes.or_else(|| plots.is_empty().then(Vec::new)) else {
+    let Some(mut axes) =
+        axes.or_else(|| plots.iter().all(|it| it.is_over_time(&[])).then(Vec::new))
+    else {
         let reason = format!("{PLOT} draws the cells of a sweep, but the plan has no [vary]");
-        let help = format!("add [vary], or remove the plots with {PLOT} = []");
+        let help = format!("add [vary] or x = \"time\", or remove the plots with {PLOT} = []");
         return Err(vec![PlanError::new(root, reason).of_key().help(help)]);
     };
     // The command line may add back-ends, so a plot can name that axis in any plan.

@@ -8,6 +8,8 @@ mod table;
 mod text;
 mod unit;
 
+pub(crate) use format::sheet::{Sheet, fields};
+pub(crate) use numbers::{number, split};
 pub use table::LatencyTable;
 pub use {column::LatencyColumn, table::subject, unit::Unit};
 

@@ -42,7 +42,7 @@ impl FromStr for MetricName {
                 Some(_) => Ok(Self(name)),
                 None => Err(format!(
                     "{of_whole} is not computed for single phases; choose goodput, availability, stale, siblings, \
-                         messages, or a figure of latency, t-staleness or k-staleness"
+                         a rate, a counter, messages, or a figure of latency, t-staleness or k-staleness"
                 )),
             };
         }

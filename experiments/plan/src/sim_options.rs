@@ -22,6 +22,11 @@ pub struct SimOptions {
     /// fates of the others as they are, but real processes decide differently.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub draw_by_time: bool,
+    /// Whether the initial keys go straight into the nodes' storage, without messages. The history and the figures then leave out the
+    /// keys that no operation touches. Only for quorums and fire-and-forget.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub bulk_load: bool,
 }
 
 impl Default for SimOptions {
@@ -31,6 +36,7 @@ impl Default for SimOptions {
             service: None,
             sync_latency: None,
             draw_by_time: false,
+            bulk_load: false,
         }
     }
 }

@@ -126,7 +126,7 @@ pub(crate) fn plots() -> Value {
             "type": "object",
             "properties": {
                 "name": text("The name of its files. By default plot-1, plot-2 and so on."),
-                "x": text("An axis of the sweep, by its path or its last word, or a figure for a trade-off. By default the axis of numbers with the most cases, if it has three or more."),
+                "x": text("An axis of the sweep, by its path or its last word, a figure for a trade-off, or \"time\". By default the axis of numbers with the most cases, if it has three or more."),
                 "y": texts("The figures, each in its own panels. By default those of `report`."),
                 "distribution": word(&Distribution::ALL.map(Distribution::name), "Draws the cumulative distribution of this time for each cell, in place of x and y."),
                 "series": texts("The axes whose cases differ by colour, marker and dashes."),

@@ -136,6 +136,8 @@ pub fn setup(plans: &[&Plan]) -> String {
         quorum("W", |options| options.names()[1].clone()),
     ];
     let rate = each(&|plan| match plan.client.rate {
+        _ if plan.workload.kind == "trace" => String::new(),
+        _ if !plan.client.stages.is_empty() => format!("up to {}", plan.client.rates().peak()),
         0.0 => String::new(),
         rate => rate.to_string(),
     });

@@ -74,6 +74,13 @@ impl Sweep {
         self.aside.contains_key(VARY)
     }
 
+    /// Its `[[plot]]` tables, to follow the text of a plan; empty if it has none.
+    pub fn plots_toml(&self) -> anyhow::Result<String> {
+        let mut plots = self.aside.clone();
+        plots.retain(|key, _| key == PLOT);
+        Ok(text::values_and_tables(&plots)?.1)
+    }
+
     /// The description of the sweep that the observer needs.
     #[must_use]
     pub fn facts(&self) -> SweepFacts {
@@ -211,7 +218,11 @@ impl UnresolvedPlan {
         let named = || names.iter().filter(|name| !name.label.is_empty());
         let labels: Vec<_> = named().map(|name| name.label.as_str()).collect();
         let faults = cells.iter().flat_map(|cell| text::faults(&cell.plan));
-        let faults = Some(faults.collect()).filter(|_| cells.len() == names.len());
+        let phases = cells
+            .iter()
+            .flat_map(|cell| &cell.plan.phase)
+            .map(|it| it.name.clone());
+        let faults = Some(faults.chain(phases).collect()).filter(|_| cells.len() == names.len());
         let oracles = oracle::read(
             whole,
             &labels,

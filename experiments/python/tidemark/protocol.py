@@ -114,6 +114,25 @@ class Protocol:
         """Adds a line to the explanation of a broken promise."""
         self._link.command("note", str(text))
 
+    def add_count(self, name: str, amount: int = 1) -> None:
+        """Adds to the figures `counter.NAME` and `counter.NAME.per_second`."""
+        if not isinstance(amount, int) or not 0 <= amount < 2**63:
+            raise ValueError(f"a counter takes whole numbers from 0, not {amount!r}")
+        self._link.command("count", self._figure_name(name), int(amount))
+
+    def add_timing(self, name: str, time: timedelta | float) -> None:
+        """Adds this time or these seconds to `timing.NAME_p99_ms` and so on."""
+        seconds = time.total_seconds() if isinstance(time, timedelta) else time
+        if not 0 <= seconds < 2**32:
+            raise ValueError(f"a timing takes times from 0, not {time!r}")
+        self._link.command("timing", self._figure_name(name), seconds)
+
+    @staticmethod
+    def _figure_name(name: str) -> str:
+        if len(name) > 40 or not (name.isascii() and name.replace("_", "a").isalnum()):
+            raise ValueError(f"{name!r} is not 1 to 40 letters, digits and underscores")
+        return name
+
     def replicas(self, key: bytes) -> list[str]:
         """The nodes that should hold a key, in the order of its preference list."""
         known = self._link.replicas

@@ -175,11 +175,11 @@ class Result:
     ) -> Plot:
         """Draws figures of a sweep, like `plot(x="loss", y="stale", series="w")`.
 
-        For a run, name one of its `plots`, and give no other arguments.
+        For a run, name one of its `plots`, or figures to draw over time.
 
         Args:
             metrics: The same as `y`.
-            x: An axis, by its path or its last word, or a figure for a trade-off. By
+            x: An axis, by its path or its last word, a figure, or "time". By
                 default the axis of numbers with the most cases, if it has three.
             y: The figures; by default those of the report.
             series: The axes whose cases differ by colour, marker and dashes.

@@ -204,6 +204,8 @@ fn keys(plan: &str) -> anyhow::Result<BTreeMap<String, String>> {
 
 fn flatten(path: &str, value: &Value, keys: &mut BTreeMap<String, String>) {
     match value {
+        // The counts of a trace follow from its hash and the options.
+        _ if path.starts_with("workload.found.") && !path.ends_with(".sha256") => {}
         Value::Table(table) => {
             for (key, value) in table {
                 let dot = if path.is_empty() { "" } else { "." };

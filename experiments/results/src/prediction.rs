@@ -136,7 +136,7 @@ fn writes_per_second(plan: &Plan) -> f64 {
         PROBE => 2.0,
         _ => 1.0 - reads.unwrap_or(0.5),
     };
-    plan.client.rate * writes
+    plan.client.rates().peak() * writes
 }
 
 pub fn quorums(plan: &Plan) -> anyhow::Result<Quorums> {

@@ -64,6 +64,23 @@ fn requests(plan: &Plan, count: usize) -> Result<Vec<(Bytes, AccessKind)>, Optio
         let keys = keys.iter().cycle().take(count).cloned();
         asked.extend(keys.map(|key| (key, AccessKind::Both)));
     }
+    // A result opens without its trace.
+    if let Some(trace) = workload.trace().filter(|it| it.scan().is_ok()) {
+        let rows = trace
+            .replay(plan.warmup.0, 1.0)
+            .take(count)
+            .map(|it| it.row);
+        asked.extend(rows.map(|it| {
+            (
+                it.key,
+                if it.kind == tidemark_core::event::OperationKind::Get {
+                    AccessKind::Read
+                } else {
+                    update
+                },
+            )
+        }));
+    }
     while let Some(intent) = workload.next(&mut chance)
         && asked.len() < count
     {

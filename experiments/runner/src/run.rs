@@ -162,7 +162,7 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
         None if sweep.varies() => {
             return checked(sweep, vec![backend.name.to_owned()]);
         }
-        None => SingleRun::whole(sweep),
+        None => SingleRun::whole(sweep.plots_toml()?, sweep),
         // Several seeds make a sweep of a single cell.
         Some(cell) if sweep.varies() && request.has_seeds() => {
             let (label, slug) = (sweep.cell(cell)?.label.clone(), &sweep.cell(cell)?.slug);
@@ -194,13 +194,14 @@ fn run_single(
         plan,
         oracles,
         cell,
+        plots,
     } = one;
     say_unhonoured([&plan]);
     let carrier = [backend.name.to_owned()];
     let replayed = replay(request, &carrier, cell.as_deref(), Some(plan.seed));
     let (out, backend_name) = (&request.out, backend.name);
     let create = || {
-        RunFolder::create(
+        let (folder, mut record) = RunFolder::create(
             out,
             &name,
             backend_name,
@@ -208,7 +209,14 @@ fn run_single(
             oracles.clone(),
             replayed.clone(),
         )
-        .class(ErrorClass::File)
+        .class(ErrorClass::File)?;
+        if !plots.is_empty() {
+            record.manifest.plan_toml += &format!("\n{plots}");
+            folder
+                .write_json("manifest.json", &record)
+                .class(ErrorClass::File)?;
+        }
+        Ok((folder, record))
     };
     if request.live || request.hosts.is_some() {
         return steered(request, &plan, &create);
@@ -287,17 +295,20 @@ struct SingleRun {
     name: String,
     plan: Plan,
     oracles: Vec<Oracle>,
+    /// Its `[[plot]]` tables.
+    plots: String,
     /// The cell's name in paths; `None` if the plan varies nothing.
     cell: Option<String>,
 }
 
 impl SingleRun {
-    fn whole(sweep: Sweep) -> Self {
+    fn whole(plots: String, sweep: Sweep) -> Self {
         Self {
             name: sweep.name,
             plan: sweep.plan,
             oracles: sweep.oracles,
             cell: None,
+            plots,
         }
     }
 
@@ -308,6 +319,7 @@ impl SingleRun {
             plan: cell.seeded(seed),
             oracles: sweep.facts().oracles_of(&cell.label),
             cell: Some(cell.slug.clone()),
+            plots: String::new(),
         })
     }
 }

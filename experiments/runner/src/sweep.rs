@@ -13,7 +13,7 @@ use std::thread;
 use std::time::Duration;
 use tidemark_core::event::Milestone;
 use tidemark_core::registry::{Options, find};
-use tidemark_harness::backend::{Progress, RunContext};
+use tidemark_harness::backend::{Progress, RunContext, fitting_jobs, free_memory};
 use tidemark_plan::backends::is_real;
 use tidemark_plan::{Cell, Plan, Sweep};
 use tidemark_results::record::sweep::run_of;
@@ -154,6 +154,14 @@ pub(crate) fn carry_out_some(
 ) -> anyhow::Result<Milestone> {
     let is_real = |number: &u64| is_real(&sweep.cells[run_of(&record.sweep, *number).0].backend);
     let (real, simulated): (Vec<_>, Vec<_>) = numbers.iter().copied().partition(is_real);
+    let wanted = jobs.simulated.min(simulated.len());
+    let at_once = fitting_jobs(wanted, sweep.cells.iter().map(|it| &it.plan), free_memory());
+    if at_once < wanted {
+        eprintln!(
+            "tidemark: the free memory is enough for {} at a time, not for {wanted}",
+            counted(at_once as u64, "runs")
+        );
+    }
     let shown = shown(sweep, numbers.len());
     let failed = OnceLock::new();
     let work = |numbers: &[u64], next: &AtomicUsize| {
@@ -195,14 +203,19 @@ pub(crate) fn carry_out_some(
                 // Without a terminal, such as in CI, lines take the bar's place.
                 if shown.is_hidden() && shown.elapsed() >= next_line {
                     next_line += LINE_EVERY;
-                    eprintln!("{}: {done} of {} runs{left}", shown.prefix(), numbers.len());
+                    eprintln!(
+                        "{}: {done} of {} runs{}",
+                        shown.prefix(),
+                        numbers.len(),
+                        shown.message()
+                    );
                 }
                 thread::park_timeout(SHOWN_EVERY);
             }
         });
         let next = AtomicUsize::new(0);
         thread::scope(|scope| {
-            for _ in 0..jobs.simulated.min(simulated.len()) {
+            for _ in 0..at_once {
                 scope.spawn(|| work(&simulated, &next));
             }
         });

@@ -7,6 +7,7 @@
 //! The simulator: the same nodes, clients and fault model on one queue, in virtual time, from one seed.
 
 mod after_run;
+mod bulk_load;
 mod calls;
 mod connections;
 mod event;
@@ -106,6 +107,7 @@ impl Simulation {
         events: &mut Vec<Event>,
     ) -> anyhow::Result<Option<Milestone>> {
         let ended = self.world.run_batch(pace);
+        self.world.drop_untouched();
         events.clear();
         std::mem::swap(events, &mut self.world.events);
         let most = self.world.options.happenings;
@@ -155,13 +157,7 @@ pub struct EventCount {
 
 /// Refuses values that do not fit into memory, before the system kills other programs to make room.
 pub fn check_memory(plan: &Plan) -> anyhow::Result<()> {
-    // A machine that does not say how much memory is free may have enough.
-    let about = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let free = about.lines().find_map(|line| {
-        let free = line.strip_prefix("MemAvailable:")?;
-        free.trim().strip_suffix(" kB")?.parse::<u64>().ok()
-    });
-    let free = free.map_or(u64::MAX, |kilobytes| kilobytes.saturating_mul(1024));
+    let free = tidemark_harness::backend::free_memory();
     let needed = preloaded(&*workload::of(&plan.workload)?);
     ensure!(
         needed < free,

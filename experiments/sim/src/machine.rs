@@ -24,7 +24,7 @@ pub(super) struct Machine {
     /// What waits while the node is paused; `None` if it is not.
     pub(super) paused: Option<PausedState>,
     pub(super) first_damage: Option<Duration>,
-    replica: Option<Replica>,
+    pub(super) replica: Option<Replica>,
     conditions: MachineConditions,
     /// The conditions as the disk sees them.
     shared: SharedConditions,

@@ -41,6 +41,8 @@ pub(super) struct World {
     pub(super) machines: Vec<Machine>,
     pub(super) clients: Clients,
     clients_alarm: Option<Duration>,
+    /// After a bulk load: the only keys that events may be about.
+    pub(super) touched: Option<std::collections::BTreeSet<bytes::Bytes>>,
     administrator: MembershipAdmin,
     administrator_alarm: Option<Duration>,
     pub(super) calls: OpenCalls,
@@ -70,7 +72,7 @@ impl World {
             lanes: MessageChannels::new(nodes, gateways, usize::from(plan.client.count)),
             connections: TcpConnections::of(plan),
             machines: Vec::with_capacity(nodes + gateways),
-            clients: Clients::new(plan)?,
+            clients: Self::clients(plan)?,
             clients_alarm: None,
             administrator: MembershipAdmin::of(plan),
             administrator_alarm: None,
@@ -78,6 +80,7 @@ impl World {
             actions: Vec::new(),
             outputs: Vec::new(),
             remarks: None,
+            touched: None,
             config,
             options: plan.sim.clone(),
         })
@@ -117,6 +120,7 @@ impl World {
                 self.queue.push(until, SimEvent::Recover { node, effect });
             }
         }
+        self.bulk_load(plan)?;
         self.administer();
         let healed = plan.duration.0;
         let ended = healed + plan.settle.0;

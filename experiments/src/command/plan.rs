@@ -7,13 +7,13 @@ use clap::Subcommand;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tidemark_harness::backend::jobs;
+use tidemark_harness::backend::{fitting_jobs, free_memory, jobs};
 use tidemark_plan::backends::PLANNED_FOR;
 use tidemark_plan::cost::describe;
 use tidemark_plan::starter::starter;
 use tidemark_plan::text::{explained, outline};
 use tidemark_plan::workload::unhonoured;
-use tidemark_plan::{Sweep, UnresolvedPlan, schema};
+use tidemark_plan::{Sweep, UnresolvedPlan, advice, schema};
 use tidemark_results::fit::warn_of;
 use tidemark_runner::run::DEFAULT_BACKEND;
 use tidemark_stats::words::counted;
@@ -117,6 +117,13 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                     counted(plans.len() as u64, "cells")
                 );
             }
+            let notes = plans
+                .iter()
+                .flat_map(|it| advice::notes(it).into_iter().chain(advice::bulk_load(it)));
+            for note in std::collections::BTreeSet::from_iter(notes) {
+                text += &escaped(&note);
+                text.push('\n');
+            }
             text += &cost(&sweep);
             // Not every plan can be simulated.
             if which.backend.is_none()
@@ -152,7 +159,11 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 
 fn cost(sweep: &Sweep) -> String {
     let plans: Vec<_> = sweep.cells.iter().map(|cell| &cell.plan).collect();
-    let jobs = jobs(&sweep.backend, None);
+    let jobs = fitting_jobs(
+        jobs(&sweep.backend, None),
+        plans.iter().copied(),
+        free_memory(),
+    );
     describe(&plans, &sweep.backend, sweep.seeds.len(), jobs) + "\n"
 }
 

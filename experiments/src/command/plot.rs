@@ -14,7 +14,8 @@ pub(super) struct Arguments {
     /// The folder of a run or of a sweep.
     result: PathBuf,
     /// What to plot. For a sweep: figures from `tidemark list`, like `--y stale,availability`; by default the ones that its plan
-    /// reports. For a run: one of its report's plots: staleness, availability, freshness, latency, siblings or clock-distance.
+    /// reports. For a run: figures over time, or one of its report's plots:
+    /// staleness, availability, freshness, latency, siblings or clock-distance.
     #[arg(
         long = "metric",
         visible_alias = "y",
@@ -31,7 +32,7 @@ pub(super) struct Arguments {
 
 #[derive(clap::Args)]
 struct SweepPlotArguments {
-    /// An axis of the sweep, by its path or its last word, or a figure for a trade-off. By default the axis of numbers with the
+    /// An axis of the sweep, by its path or its last word, a figure for a trade-off, or `time`. By default the axis of numbers with the
     /// most cases, if it has three or more.
     #[arg(long, value_name = "AXIS_OR_FIGURE")]
     x: Option<String>,
@@ -88,22 +89,29 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         sweep,
     } = arguments;
     let mut options = sweep.options();
+    let is_plain = options == PlotOptions::default() && sweep.data.is_none();
+    options.y.clone_from(y);
+    let refused = |PlotError { key, reason }| anyhow!("--{} {reason}", key.replace('_', "-"));
     let plot = match SweepFolder::open(result) {
-        Some((folder, record)) => {
-            options.y.clone_from(y);
-            let plot = folder.plot(&record, options).class(ErrorClass::File)?;
-            plot.map_err(|PlotError { key, reason }| {
-                anyhow!("--{} {reason}", key.replace('_', "-"))
-            })
-        }
+        Some((folder, record)) => folder
+            .plot(&record, options)
+            .class(ErrorClass::File)?
+            .map_err(refused),
         None => {
-            let (folder, _) = RunFolder::open(result).class(ErrorClass::File)?;
-            match options == PlotOptions::default() && sweep.data.is_none() {
-                true => chosen(folder.plots(&folder.figures().class(ErrorClass::File)?), y),
-                false => Err(anyhow!(
-                    "{} is a single run, which takes only --metric and --out; the other options work only for sweeps",
-                    result.display()
-                )),
+            let (folder, record) = RunFolder::open(result).class(ErrorClass::File)?;
+            let over_time = folder
+                .plot(&record, options)
+                .class(ErrorClass::File)?
+                .map_err(refused);
+            match is_plain {
+                true => {
+                    let plots = folder
+                        .figures()
+                        .and_then(|it| folder.all_plots(&record, &it));
+                    chosen(plots.class(ErrorClass::File)?, y)
+                        .or_else(|error| over_time.map_err(|_| error))
+                }
+                false => over_time,
             }
         }
     };

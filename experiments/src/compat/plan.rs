@@ -53,6 +53,7 @@ released_struct! {
         fault: Vec<Fault> as converted,
         sim: SimOptions as converted,
     }
+    drops { phase: Vec::new(), time_step: None, }
     refuses { selection: None, }
 }
 
@@ -66,7 +67,7 @@ released_struct! {
         service: Option<Distribution>,
         sync_latency: Option<Distribution>,
     }
-    refuses { draw_by_time: false, }
+    refuses { draw_by_time: false, bulk_load: false, }
 }
 
 released_traits!(SimOptions: Default, Serialize, Deserialize, JsonSchema);

@@ -194,6 +194,8 @@ pub fn figures() -> Figures {
             after_partition_s: None,
         }),
         other_hint_ends: Default::default(),
+        windows: Vec::new(),
+        rates: Vec::new(),
         repairs: MaybeMeasured::Known(Repairs {
             paths: vec![RepairPath {
                 name: "read".to_owned(),

@@ -1,6 +1,7 @@
 //! Tests that run plans in the simulator.
 
 mod answers;
+mod bulk_load;
 mod causes;
 mod connections;
 mod determinism;
@@ -13,6 +14,7 @@ mod logs;
 mod machines;
 mod maintenance;
 mod negative;
+mod over_time;
 mod overload;
 mod plots;
 mod predictions;
@@ -25,5 +27,7 @@ mod site_figures;
 mod stored_plans;
 mod sweep_figures;
 mod sweeps;
+mod traces;
 mod updates;
+mod workbench;
 mod ycsb;

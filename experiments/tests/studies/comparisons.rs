@@ -186,7 +186,7 @@ fn a_limit_decides_the_exit_code_and_json_has_every_figure() {
     assert!(page.contains("Clock distance over time"));
     let wrong = tidemark(
         folder.path(),
-        &["plot", &one, "--metric", "stale", "--out", "figure.pdf"],
+        &["plot", &one, "--metric", "stail", "--out", "figure.pdf"],
     );
     let error = said(&wrong);
     assert!(

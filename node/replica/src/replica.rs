@@ -1,6 +1,7 @@
 //! The core of a node or gateway: it turns inputs into outputs, and leaves all I/O to its shell.
 
 mod batch;
+mod bulk_load;
 mod inventory;
 mod start;
 

@@ -5,6 +5,7 @@
 
 pub mod extended;
 mod others;
+pub mod own;
 
 pub(crate) use others::OTHERS;
 
@@ -131,6 +132,9 @@ impl<'a> FigureDefinition<'a> {
                     ..*figure
                 });
             }
+if own::is_own(name) {
+return own::named(name);
+}
             if let Some(number) = number_in(name) {
                 let pattern = name.replacen(&format!("_{number}_"), "_N_", 1);
                 return BY_NAME.get(pattern.as_str()).map(|it| FigureDefinition { name, ..*it });
@@ -181,10 +185,10 @@ impl<'a> FigureDefinition<'a> {
     #[must_use]
     pub fn is_total(&self) -> bool {
         let name = self.name.split(' ').next().unwrap_or_default();
-        let is_ratio = ["_mean", "_per_", "copies_moved"]
+        let is_ratio = ["_mean", "_per_", "copies_moved", "_balance"]
             .iter()
             .any(|it| name.contains(it));
-        self.unit == Unit::Count && !is_ratio
+        self.unit == Unit::Count && (!is_ratio || own::is_own(name))
     }
 
     /// The phase that it is limited to.
@@ -290,7 +294,14 @@ pub const FAULTS: &str = "faults";
 /// Another name for [`FAULTS`].
 pub const THE_FAULT: &str = "the fault";
 /// The figures of each phase, beside the main figures and [`PHASED_FAMILIES`].
-const PHASED: [&str; 7] = [
+const PHASED: [&str; 14] = [
+    "keys_diverged",
+    "hints_waiting",
+    "offered_load",
+    "served_load",
+    "attempts_per_second",
+    "messages_per_second",
+    "bytes_per_second",
     "reads_available",
     "writes_available",
     "stale_single_value",
@@ -299,7 +310,7 @@ const PHASED: [&str; 7] = [
     "messages_touched",
     "operations_touched",
 ];
-const PHASED_FAMILIES: [&str; 3] = ["t_staleness_", "k_staleness_", "latency_"];
+const PHASED_FAMILIES: [&str; 4] = [own::COUNTER, "t_staleness_", "k_staleness_", "latency_"];
 /// Between the name of a figure and the site to whose clients it is limited.
 pub const IN: &str = " in ";
 /// The figures that are also computed for each site.

@@ -38,7 +38,7 @@ impl FigureDefinition<'_> {
 const CHANCES: &[(Chance, &str)] = &[
     (
         Chance::Request,
-        "availability reads_available writes_available goodput outage_ failures_",
+        "availability reads_available writes_available goodput offered_ served_ attempts_ outage_ failures_",
     ),
     (Chance::AnsweredRead, "latency_get_ok_ requests_per_read"),
     (
@@ -53,7 +53,7 @@ const CHANCES: &[(Chance, &str)] = &[
     ),
     (
         Chance::StoredKey,
-        "keys_diverged_ converged_ siblings_at_end content_div order_div",
+        "keys_diverged converged_ siblings_at_end content_div order_div",
     ),
     (
         Chance::ReturnedValue,
@@ -72,7 +72,7 @@ const DETAILS: &[(DetailLevel, &str)] = &[
     ),
     (
         DetailLevel::Arrivals,
-        "lost_writes lost_with_storage overwritten_unseen keys_diverged_ converged_ content_div order_div replication_lag_ remote_ \
+        "lost_writes lost_with_storage overwritten_unseen keys_diverged converged_ content_div order_div replication_lag_ remote_ \
          hints_ sweep_keys_ read_repair_mended hint_repair_mended sweep_repair_mended pull_repair_mended",
     ),
     (

@@ -46,6 +46,12 @@ pub struct Figures {
     pub whole: PhaseFigures,
     /// The measured time, split wherever a fault began or ended.
     pub phases: Vec<PhaseFigures>,
+    /// The spans of time that the plan has named.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub windows: Vec<PhaseFigures>,
+    /// Load, traffic, mean levels and a strategy's counters, by phase.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rates: Vec<RateFigure>,
     /// The measured time in bins of equal length.
     pub over_time: Vec<TimeBin>,
     /// P(fresh | age) and t-visibility.
@@ -122,6 +128,13 @@ pub struct Figures {
     pub service_incidents: Vec<Incident>,
     /// What the figures above leave out.
     pub excluded: Vec<ExcludedCount>,
+}
+
+impl Figures {
+    /// The phases, the spans that the plan has named, and the whole measured time.
+    pub fn spans(&self) -> impl Iterator<Item = &PhaseFigures> + Clone {
+        self.phases.iter().chain(&self.windows).chain([&self.whole])
+    }
 }
 
 fn not_computed<T>() -> MaybeMeasured<T> {
@@ -275,6 +288,16 @@ pub struct PhaseFigures {
     pub messages_touched: MaybeMeasured<u64>,
     /// Operations that had a message touched by a fault.
     pub operations_touched: MaybeMeasured<u64>,
+}
+
+/// What was counted in a phase, as a rate, a mean over time, or a total.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RateFigure {
+    pub metric: String,
+    pub phase: String,
+    pub value: Option<f64>,
+    /// The operations that the workload offered in that phase.
+    pub count: u64,
 }
 
 /// One bin of the measured time.

@@ -80,6 +80,12 @@ pub fn phase_tag(tag: &str, phase: usize) -> String {
     format!("{tag}.phase{}", phase + 1)
 }
 
+/// The same for a span of time that the plan has named.
+#[must_use]
+pub fn window_tag(tag: &str, window: usize) -> String {
+    format!("{tag}.window{}", window + 1)
+}
+
 /// Formats a prediction like the log of a run.
 #[must_use]
 pub fn predicted(prediction: &Prediction) -> String {

@@ -25,6 +25,7 @@ pub mod ring;
 pub mod rows;
 mod site;
 pub mod tally;
+pub mod timeline;
 
 // The fixtures name this crate as others do. Its unit tests compile them again, because they need its own types.
 #[cfg(test)]

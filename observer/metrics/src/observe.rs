@@ -7,15 +7,16 @@ mod objects;
 pub mod oracles;
 mod parts;
 mod stale_reads;
+mod windows;
 
 pub use crate::metric::sides::Side;
+pub use crate::phases::Window;
 pub use facts::RunFacts;
 pub use live::OnlineObserver;
 pub use live::ReturnCallback;
 
 use crate::coverage::run::RunCoverage;
-use crate::figures::{Figures, MaybeMeasured, RunFigures, WHOLE};
-use crate::hlog;
+use crate::figures::{Figures, MaybeMeasured, WHOLE};
 use crate::judge::{Lookahead, StalenessJudge};
 use crate::messages::{InFlightMessages, Message};
 use crate::metric::arrivals::Arrivals;
@@ -34,6 +35,7 @@ use crate::metric::legs::OneWayDelays;
 use crate::metric::lifecycle::Lifecycle;
 use crate::metric::lost_writes::LostWrites;
 use crate::metric::members::MembershipChanges;
+use crate::metric::over_time::OverTime;
 use crate::metric::per_node::PerNode;
 use crate::metric::per_site::PerSite;
 use crate::metric::remote_visible::RemoteVisibility;
@@ -46,6 +48,7 @@ use crate::metric::{Metric, ObservedEvent, PlainMetrics, RunContext, freshness};
 use crate::phases::{Phase, Phases};
 use crate::replica_contents::ReplicaContents;
 use crate::site::Sites;
+use crate::{hlog, timeline};
 use parts::{excluded, over_time, phase};
 use stale_reads::StaleReads;
 use std::io::Read;
@@ -53,6 +56,7 @@ use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation};
 use tidemark_history::{ClockFigures, EventReader, FILES, HistoryError, clocks};
 use tidemark_stats::lookup::memory;
+use windows::WindowObservers;
 
 /// The results of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -110,6 +114,9 @@ pub struct RunObserver {
     sites: Sites,
     judge: StalenessJudge,
     plain: PlainMetrics,
+    over_time: OverTime,
+    windows: WindowObservers,
+    waiting_hints: u64,
     atomicity: Atomicity,
     availability: Availability,
     staleness: Staleness,
@@ -168,6 +175,9 @@ impl RunObserver {
             memory: memory(time_scale),
             judge: StalenessJudge::new(facts.view),
             plain: PlainMetrics::new(facts.detail),
+            over_time: OverTime::new(facts.time_step, time_scale, &facts.windows),
+            windows: WindowObservers::new(&facts.windows),
+            waiting_hints: 0,
             facts,
             phases: Phases::default(),
             availability: Availability::default(),
@@ -259,9 +269,16 @@ impl RunObserver {
         self.members.observe(&seen);
         self.convergence.observe(&seen);
         self.divergence.observe(&seen);
+        if let Event::Upkeep(_) | Event::Machine { .. } = event {
+            self.waiting_hints = self.repair.hints.totals().0.outstanding;
+        }
+        let levels = [self.convergence.diverged_keys(), self.waiting_hints];
+        self.over_time.set_levels(&seen, self.end, levels);
         if matches!(event, Event::Stored(_)) {
             return;
         }
+        self.over_time.observe(&seen);
+        self.windows.observe(&seen);
         self.atomicity.observe(&seen);
         self.availability.observe(&seen);
         self.failures.observe(&seen);
@@ -290,6 +307,7 @@ impl RunObserver {
         let phases = self.phases.all(self.end);
         let run = RunContext {
             seed: self.facts.seed,
+            nodes: self.facts.nodes,
             detail: self.facts.detail,
             phases: &phases,
             course: &self.phases,
@@ -318,6 +336,8 @@ impl RunObserver {
         let mut figures = Figures {
             coverage: Some(coverage),
             service_incidents,
+            windows: Vec::new(),
+            rates: self.over_time.rates(&run),
             run: self.run_figures(&whole),
             faults: exposed.faults,
             whole: phase(
@@ -401,6 +421,8 @@ impl RunObserver {
         figures.values.extend(self.per_node.report(&run));
         figures.values.extend(self.convergence.last_reads(&run));
         figures.excluded.extend(excluded(&self.plain.excluded()));
+        figures.values.extend(self.over_time.timing_values());
+        let of_windows = self.windows.report(&run, &mut figures);
         figures.oracles = oracles::check_run(&self.facts.oracles, &figures);
         let mut files = self.latency.hgrm();
         let mut distributions = self.latency.distributions(&run);
@@ -408,6 +430,9 @@ impl RunObserver {
         distributions.push(("t_star".to_owned(), self.arrivals.t_star()));
         distributions.extend(self.detection.distributions());
         distributions.extend(self.remote_visible.distribution());
+        distributions.extend(of_windows.into_iter().chain(self.over_time.timings()));
+        let bins = serde_json::to_string(&self.over_time.timeline(&run));
+        files.push((timeline::FILE.to_owned(), bins.expect("its keys are text")));
         let log = hlog::write(whole.from, whole.until - whole.from, &distributions);
         files.push((hlog::FILE.to_owned(), log));
         files.push((stale_reads::FILE.to_owned(), self.stale_reads.report(&run)));
@@ -434,6 +459,7 @@ impl RunObserver {
         };
         self.plain.observe(&seen);
         if let Event::Fate(_) = event {
+            self.over_time.observe(&seen);
             self.exposure.observe(&seen);
         } else {
             self.legs.observe(&seen);
@@ -446,24 +472,6 @@ impl RunObserver {
         }
         if self.facts.detail >= DetailLevel::Faults {
             self.causes.observe(&seen);
-        }
-    }
-
-    fn run_figures(&self, whole: &Phase) -> RunFigures {
-        RunFigures {
-            plan: self.facts.plan.clone(),
-            backend: self.facts.backend.clone(),
-            seed: self.facts.seed,
-            detail: self.facts.detail,
-            ended: self.phases.milestone(),
-            from_s: whole.from.as_secs_f64(),
-            until_s: whole.until.as_secs_f64(),
-            ended_s: self.end.as_secs_f64(),
-            clock_error_ms: clocks::error_ms(&self.clocks),
-            operations: self.operations,
-            unfinished: self.judge.unfinished(),
-            events: self.events,
-            by_hand: self.judge.is_by_hand(),
         }
     }
 }

@@ -32,6 +32,26 @@ pub(crate) struct PhaseAndBlock {
     pub(crate) block: u32,
 }
 
+/// A span of time that a plan has named. It is measured like a phase, but may overlap others.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Window {
+    pub name: String,
+    pub span: std::ops::Range<Duration>,
+}
+
+impl Window {
+    /// Its part before the end of the run.
+    pub(crate) fn phase(&self, end: Duration) -> Phase {
+        let from = self.span.start;
+        Phase {
+            name: self.name.clone(),
+            from,
+            until: self.span.end.min(end).max(from),
+            fault: false,
+        }
+    }
+}
+
 /// Where a phase lies among the faults, which are given by their names.
 pub(crate) enum PhaseKind<'a> {
     Before,
@@ -94,6 +114,13 @@ impl Phases {
             phase: self.cuts.partition_point(|cut| *cut <= at),
             block: u32::try_from(nanoseconds(since) / nanoseconds(BLOCK)).unwrap_or(u32::MAX),
         })
+    }
+
+    /// When the next phase begins.
+    pub(crate) fn next_cut(&self, after: Duration) -> Option<Duration> {
+        self.cuts
+            .get(self.cuts.partition_point(|cut| *cut <= after))
+            .copied()
     }
 
     /// The index of the block that contains `at`, or 0 before the measured time.

@@ -18,7 +18,7 @@ use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 #[must_use]
 pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     let mut rows = Rows::default();
-    for phase in figures.phases.iter().chain([&figures.whole]) {
+    for phase in figures.spans() {
         rows.phase(phase);
     }
     rows.phase = WHOLE.to_owned();
@@ -77,6 +77,10 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     rows.detection(figures);
     rows.reads(figures);
     rows.failures(figures);
+    for rate in &figures.rates {
+        rows.phase.clone_from(&rate.phase);
+        rows.value(&rate.metric, rate.value, rate.count);
+    }
     rows.rows
 }
 
@@ -303,7 +307,7 @@ impl Rows {
         match value.known() {
             Some(Value::Share { rate, .. }) => self.rate(name, rate),
             Some(Value::Spread(Some(spread))) => {
-                let (metric, unit) = name.split_once("_mean").unwrap_or((name, ""));
+                let (metric, unit) = name.rsplit_once("_mean").unwrap_or((name, ""));
                 self.spread(metric, unit, Some(spread));
             }
             Some(value) => self.value(name, value.number(), value.count()),

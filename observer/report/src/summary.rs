@@ -157,9 +157,9 @@ fn phases(figures: &Figures, lines: usize, style: ColourMode) -> Vec<String> {
         "k p50 / max",
         "siblings",
     ];
-    let (room, count) = (lines - 2, figures.phases.len());
+    let (room, count) = (lines - 2, figures.spans().count() - 1);
     let shown = if count > room { room - 1 } else { count };
-    let rows = figures.phases[..shown].iter().chain([&figures.whole]);
+    let rows = figures.spans().take(shown).chain([&figures.whole]);
     let rows = rows.map(|phase| (phase.fault, cells(phase)));
     let mut table = marked(heads, rows).lines(COLUMNS, style);
     if shown < count {

@@ -307,4 +307,38 @@ mod tests {
     }
 
     const PAIRS: u32 = 200;
+
+    /// If this fails, further seeds on one side hide a difference, or make one up.
+    #[test]
+    fn a_side_with_further_seeds_is_tested_with_all_of_them() {
+        let (figure, mut chance) = (
+            FigureDefinition::named("stale").expect("it is one"),
+            Xoshiro256PlusPlus::seed_from_u64(1),
+        );
+        let mut found = |shift: f64, tries| {
+            let mut skewed = || -0.01 * (chance.next_u64() as f64 / u64::MAX as f64).ln();
+            let is_found = |_: &u32| {
+                let of_seeds = Vec::from_iter((0..40).map(|_| skewed() / 2.0));
+                let mut cell = |seeds, shift| {
+                    (0..seeds)
+                        .zip(&of_seeds)
+                        .map(|(seed, own)| {
+                            (
+                                seed,
+                                RunSummary::made(&[("stale", shift + own + skewed())], &[]),
+                            )
+                        })
+                        .collect()
+                };
+                let (many, few) = (cell(40, shift), cell(10, 0.0));
+                let difference = Contrast::new([vec![&many], vec![&few]], false)
+                    .of(&figure)
+                    .0;
+                difference.low > Some(0.0) || difference.high < Some(0.0)
+            };
+            (0..tries).filter(is_found).count()
+        };
+        let (alarms, hits) = (found(0.0, 500), found(0.015, 40));
+        assert!(alarms <= 25 && hits >= 30, "{alarms} of 500, {hits} of 40");
+    }
 }

@@ -12,12 +12,14 @@
 pub mod choice;
 mod compat;
 mod contrast;
+mod course;
 mod cumulative;
 mod finding;
 mod headline;
 mod leading;
 mod oracles;
 mod over_seeds;
+pub mod over_time;
 pub mod overlay;
 mod parity;
 pub mod plot;
@@ -304,7 +306,8 @@ impl SweepFigures {
         let mut names = oracles.chain(&self.facts.report);
         let is_asked_for = metric.shown == Visibility::Always
             || names.any(|name| name == metric.name)
-            || self.facts.topics().any(|name| name == metric.name);
+            || self.facts.topics().any(|name| name == metric.name)
+            || ["offered_load", "served_load"].contains(&metric.name) && self.is_about_load();
         is_asked_for && self.has(metric.name)
     }
 

@@ -4,7 +4,7 @@ use super::RunSummary;
 use super::pool::{PoolingMethod, SeedContributions};
 use std::collections::BTreeMap;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figure::{FigureDefinition, own};
 
 /// The runs of a cell, by seed.
 pub(super) type RunsBySeed = BTreeMap<u64, RunSummary>;
@@ -33,7 +33,12 @@ impl<'a> PooledRuns<'a> {
         let mut all: Vec<_> = complete.collect();
         let complete = all.len() as u64;
         let has_value = |run: &&RunSummary| run.value(figure).0.is_some();
-        all.retain(|(_, runs)| method != PoolingMethod::Mean || runs.iter().all(has_value));
+        // A counter that some runs have is 0 in the others.
+        let is_counter = figure.name.starts_with(own::COUNTER)
+            && all.iter().any(|it| it.1.iter().any(has_value));
+        all.retain(|(_, runs)| {
+            is_counter || method != PoolingMethod::Mean || runs.iter().all(has_value)
+        });
         let (seeds, runs) = all.into_iter().unzip();
         Self {
             seeds,

@@ -69,6 +69,12 @@ pub struct PlotError {
 }
 
 impl PlotOptions {
+    /// Whether x is the time in a run. An axis of the sweep with that name comes first.
+    #[must_use]
+    pub fn is_over_time(&self, axes: &[crate::Axis]) -> bool {
+        self.x.as_deref() == Some(TIME) && axis_named(axes, TIME).is_err()
+    }
+
     /// These options, with those of `base` for whatever they leave open.
     #[must_use]
     pub fn or(self, base: Self) -> Self {
@@ -214,6 +220,7 @@ fn one_or_more<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>
     })
 }
 
+pub const TIME: &str = "time";
 /// Units of length, in millimetres.
 const LENGTHS: [(&str, f64); 4] = [("mm", 1.0), ("cm", 10.0), ("in", 25.4), ("pt", 25.4 / 72.0)];
 const COLUMN_MM: f64 = 85.0;

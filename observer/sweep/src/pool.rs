@@ -21,6 +21,8 @@ pub(super) enum SeedContributions {
         /// For each seed, how many events would add 1 to its mean; 0 if the figure counts no events.
         exposures: Vec<f64>,
         domain: Domain,
+        /// Whether it is a percentile that a few runs cannot bound.
+        is_erratic: bool,
     },
     /// The largest value of each seed's runs.
     Maxima(Vec<f64>),
@@ -65,8 +67,10 @@ impl SeedContributions {
             PoolingMethod::Mean => Self::Means {
                 means: each(&|runs| runs.iter().filter_map(value).sum::<f64>() / runs.len() as f64),
                 exposures: each(&|runs| runs.iter().map(|run| run.exposure(figure)).sum()),
+                is_erratic: is_erratic(figure, &seeds.concat()),
                 domain: match figure.unit.bounds() {
                     (0.0, 1.0) => Domain::Share,
+                    _ if ["load_balance", "key_balance"].contains(&figure.name) => Domain::Share,
                     (0.0, _) => Domain::Positive,
                     _ => Domain::Signed,
                 },
@@ -121,10 +125,14 @@ impl SeedContributions {
                 means,
                 exposures,
                 domain,
+                is_erratic,
             } => {
                 found.influence = seeds.iter().map(|seed| means[*seed] - value).collect();
                 let margin = margin(&self.replicates(seeds));
                 found.sampling = margin.map(|margin| domain.interval(value, margin));
+                if *is_erratic && seeds.len() < ENOUGH_RUNS {
+                    found.sampling = found.sampling.map(|(low, _)| (low, f64::INFINITY));
+                }
                 let exposure = sum(exposures, seeds);
                 if exposure > 0.0 {
                     found.unseen = domain.allowing(value, UNSEEN_EVENTS / exposure);
@@ -213,6 +221,23 @@ impl PoolingMethod {
         }
     }
 }
+
+/// Whether an averaged percentile may be far larger in a rare run: in some run it is 0, or has few values above it. Latencies are
+/// nearly independent of each other, so those of all runs count together.
+fn is_erratic(figure: &FigureDefinition<'_>, runs: &[&RunSummary]) -> bool {
+    figure.percentile().is_some_and(|percentile| {
+        let above = |run: &&RunSummary| run.value(figure).1 as f64 * (1.0 - percentile);
+        match figure.name.starts_with("latency_") {
+            true => runs.iter().map(above).sum::<f64>() < UNSEEN_EVENTS,
+            false => runs
+                .iter()
+                .any(|run| above(run) < UNSEEN_EVENTS || run.value(figure).0 == Some(0.0)),
+        }
+    })
+}
+
+/// So many runs include one of a kind that makes up a tenth of all, in 95% of the tries.
+const ENOUGH_RUNS: usize = 30;
 
 /// The share of all values that are at most this time, with all seeds and without each of them.
 fn share_up_to(seeds: &[&CumulativeBuckets], time: u64) -> Replicates {

@@ -64,6 +64,47 @@ impl SeedGroups {
         pool: &SeedContributions,
         scale: impl Fn(f64) -> f64,
     ) -> (f64, f64) {
+        if self.pairs.is_empty() || self.singles.is_empty() {
+            return self.widen_by_test(ends, pool, &scale);
+        }
+        // If only one side has further seeds, those could never change sides, and would keep the difference in every relabelling. So
+        // either the shared seeds or all runs, taken as unpaired, must show it.
+        let shared = Self {
+            seeds: [0, 1].map(|side| {
+                self.pairs
+                    .iter()
+                    .map(|pair| self.seeds[side][pair[side]])
+                    .collect()
+            }),
+            pairs: (0..self.pairs.len()).map(|it| [it, it]).collect(),
+            singles: Vec::new(),
+        };
+        let is_alike =
+            (pool.value(&shared.seeds[0]) > pool.value(&shared.seeds[1])) == (ends.0 > 0.0);
+        if is_alike
+            && shared.relabellings() >= FEWEST
+            && shared.widen_by_test(ends, pool, &scale) == ends
+        {
+            return ends;
+        }
+        let singles = [0, 1]
+            .into_iter()
+            .flat_map(|side| (0..self.seeds[side].len()).map(move |it| (side, it)))
+            .collect();
+        Self {
+            seeds: self.seeds.clone(),
+            pairs: Vec::new(),
+            singles,
+        }
+        .widen_by_test(ends, pool, &scale)
+    }
+
+    fn widen_by_test(
+        &self,
+        ends: (f64, f64),
+        pool: &SeedContributions,
+        scale: &dyn Fn(f64) -> f64,
+    ) -> (f64, f64) {
         let (low, high) = ends;
         if (low <= 0.0 && high >= 0.0) || self.relabellings() < FEWEST {
             return ends;
@@ -134,6 +175,7 @@ mod tests {
         let seeds = [(0, one), (first, other)]
             .map(|(first, runs)| (first..).take(runs.len()).collect::<Vec<u64>>());
         let pool = SeedContributions::Means {
+            is_erratic: false,
             means: [one, other].concat(),
             exposures: Vec::new(),
             domain: tidemark_stats::score::Domain::Positive,

@@ -1,8 +1,10 @@
 //! The figures and distributions that a sweep keeps of each run or prediction.
 
+use super::course::RunCourse;
 use super::steps::CumulativeBuckets;
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tidemark_core::time::nanoseconds;
 use tidemark_metrics::figure::{
     Aggregation, DURING, FAULTS, FigureDefinition, T_STAR, THE_FAULT, Unit,
@@ -11,6 +13,7 @@ use tidemark_metrics::figures::{Figures, SummaryRow, WHOLE};
 use tidemark_metrics::hlog;
 use tidemark_metrics::hlog::HlogError;
 use tidemark_metrics::rows::{during_faults, rows};
+use tidemark_metrics::timeline::Timeline;
 use tidemark_stats::interval::wilson;
 use tidemark_stats::spread::NEVER;
 
@@ -21,6 +24,9 @@ pub struct RunSummary {
     histograms: BTreeMap<String, CumulativeBuckets>,
     /// The name of each phase, and whether it has a fault.
     phases: Vec<(String, bool)>,
+    /// The names of the spans of time that its plan has.
+    windows: Vec<String>,
+    pub(super) course: Arc<RunCourse>,
     /// The measured time in seconds; 0 if it is not known.
     length_s: f64,
     /// Whether this is a prediction, whose trials are independent.
@@ -47,6 +53,8 @@ impl RunSummary {
         let phases = figures.phases.iter();
         Ok(Self {
             phases: phases.map(|it| (it.name.clone(), it.fault)).collect(),
+            windows: figures.windows.iter().map(|it| it.name.clone()).collect(),
+            course: Arc::new(RunCourse::of(figures, scale)),
             length_s: (figures.whole.until_s - figures.whole.from_s) / scale,
             ..Self::of_rows(rows, hlog, scale)?
         })
@@ -80,6 +88,51 @@ impl RunSummary {
             histograms: steps(hlog, scale)?,
             ..Self::default()
         })
+    }
+
+    /// Adds the content of the run's `timeline.json`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_timeline(mut self, timeline: Timeline) -> Self {
+        Arc::make_mut(&mut self.course).timeline = timeline;
+        self
+    }
+
+    /// One figure of the run in one bin of time, as if that were a whole run. `None` if the bin is outside the run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_bin(&self, figure: &FigureDefinition<'_>, bin: usize) -> Option<Self> {
+        let RunCourse {
+            timeline, scale, ..
+        } = &*self.course;
+        let (from, until) = timeline.span(figure, bin)?;
+        let mut run = Self {
+            length_s: (until - from) / scale,
+            ..Self::default()
+        };
+        let mut found = timeline
+            .value(figure, bin)
+            .map(|it| (it.0 * factor(figure.unit, *scale), it.1));
+        if let Aggregation::Quantile(tag, quantile) = figure.over_seeds {
+            let times = CumulativeBuckets::summed(
+                timeline
+                    .times(tag, bin)
+                    .map(|(ns, count)| ((ns as f64 / scale) as u64, count)),
+            );
+            found = (times.len() > 0).then(|| (times.at(quantile), times.len()));
+            run.histograms.insert(tag.to_owned(), times);
+        }
+        run.values.extend(found.map(|(value, count)| {
+            (
+                figure.name.to_owned(),
+                FigureValue {
+                    value: Some(value),
+                    interval: None,
+                    count,
+                },
+            )
+        }));
+        Some(run)
     }
 
     /// Takes the distributions of a prediction.
@@ -141,8 +194,13 @@ impl RunSummary {
         if let Aggregation::Quantile(tag, _) = figure.over_seeds
             && figure.site().is_none()
         {
+            let window = self
+                .windows
+                .iter()
+                .position(|it| Some(it.as_str()) == figure.phase());
             let phases = figure.phase().map(|phase| self.phases_named(phase));
             match phases.filter(|phases| phases.len() < self.phases.len().max(1)) {
+                _ if let Some(window) = window => tags.push(hlog::window_tag(tag, window)),
                 Some(phases) => tags.extend(phases.iter().map(|it| hlog::phase_tag(tag, *it))),
                 None => tags.push(tag.to_owned()),
             }

@@ -68,7 +68,7 @@ impl CumulativeBuckets {
         Some(self.0[self.0.partition_point(|(end, _)| up_to(*end) < rank)].0)
     }
 
-    fn summed(counts: impl Iterator<Item = (u64, u64)>) -> Self {
+    pub(super) fn summed(counts: impl Iterator<Item = (u64, u64)>) -> Self {
         let sums = counts.scan(0, |sum, (end, count)| {
             *sum += count;
             Some((end, *sum))

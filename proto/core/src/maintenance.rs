@@ -73,11 +73,24 @@ pub enum MaintenanceKind {
     HintPassedOn,
     /// It found `count` hints in its storage when it started.
     HintsRestored,
+    /// Its strategy added `count` to the counter that the key names.
+    Counted,
+    /// Its strategy added `count` nanoseconds to the timings that the key names.
+    Timed,
+}
+
+/// Whether a strategy may call a counter or a timing so.
+#[must_use]
+pub fn is_figure_name(name: &str) -> bool {
+    (1..=40).contains(&name.len())
+        && name
+            .bytes()
+            .all(|it| it.is_ascii_alphanumeric() || it == b'_')
 }
 
 impl MaintenanceKind {
     /// All maintenance tasks.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 23] = [
         Self::BelievesUp,
         Self::Suspects,
         Self::BelievesDown,
@@ -99,6 +112,8 @@ impl MaintenanceKind {
         Self::CommitUndone,
         Self::HintPassedOn,
         Self::HintsRestored,
+        Self::Counted,
+        Self::Timed,
     ];
 
     /// Returns the lowest level of detail at which the maintenance task is kept. Tasks about single writes or keys need [`DetailLevel::Arrivals`].
@@ -125,6 +140,7 @@ impl MaintenanceKind {
             | Self::HintPassedOn
             | Self::HintsRestored
             | Self::Collected => DetailLevel::Arrivals,
+            Self::Counted | Self::Timed => DetailLevel::None,
         }
     }
 }

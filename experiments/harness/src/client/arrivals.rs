@@ -4,21 +4,31 @@ use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::time::Duration;
 use tidemark_plan::client::{ArrivalProcess, ClientOptions};
+use tidemark_plan::stages::RateCurve;
 
+#[derive(Clone)]
 pub(super) struct ArrivalTimes {
     spacing: ArrivalProcess,
     /// Arrivals per second.
     rate: f64,
+    /// With stages: their rates, when they begin, and how many arrivals they expect until the last one.
+    stages: Option<(RateCurve, Duration, f64)>,
     /// Every arrival is before this time.
     end: Duration,
     chance: Xoshiro256PlusPlus,
 }
 
 impl ArrivalTimes {
-    pub(super) fn new(options: &ClientOptions, end: Duration, chance: Xoshiro256PlusPlus) -> Self {
+    pub(super) fn new(
+        options: &ClientOptions,
+        first: Duration,
+        end: Duration,
+        chance: Xoshiro256PlusPlus,
+    ) -> Self {
         Self {
             spacing: options.arrivals,
             rate: options.rate,
+            stages: (!options.stages.is_empty()).then(|| (options.rates(), first, 0.0)),
             end,
             chance,
         }
@@ -30,7 +40,13 @@ impl ArrivalTimes {
             ArrivalProcess::Fixed => 1.0,
             ArrivalProcess::Poisson => exponential(&mut self.chance),
         };
-        let next = last + Duration::from_nanos((gap / self.rate * 1e9).round() as u64);
+        let next = match &mut self.stages {
+            Some((rates, first, arrivals)) => {
+                *arrivals += gap.max(f64::EPSILON);
+                first.checked_add(rates.time_of(*arrivals)?)?.max(last)
+            }
+            None => last + Duration::from_nanos((gap / self.rate * 1e9).round() as u64),
+        };
         (next < self.end).then_some(next)
     }
 }

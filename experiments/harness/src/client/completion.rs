@@ -9,7 +9,9 @@ use super::{ClientAction, Clients, ScheduledTask, returned};
 use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind, Purpose};
 use tidemark_plan::client::{ContextPolicy, SiblingReconciliation};
-use tidemark_replica::request::{Answer, Refusal, Reply, StatusCode, WriteQuorumOptions};
+use tidemark_replica::request::{
+    Answer, Refusal, Reply, RequestKind, ReturnSiblings, StatusCode, WriteQuorumOptions,
+};
 
 impl Clients {
     pub(super) fn conclude(
@@ -63,16 +65,34 @@ impl Clients {
         answer: Answer,
         actions: &mut Vec<ClientAction>,
     ) {
-        let then = flight.then;
+        let (then, value_bytes) = (flight.then, flight.value_bytes);
         let is_total = flight.operation.kind == OperationKind::Get && self.workload.counts();
         let is_needed =
             is_total || matches!(then, FollowUp::Change(_)) || self.workload.script().is_some();
         let value = is_needed.then(|| chosen(&answer)).flatten();
+        let wants_siblings = matches!(
+            flight.request.call,
+            RequestKind::Put {
+                siblings: ReturnSiblings::Returned,
+                ..
+            }
+        );
+        let siblings = Vec::from_iter(
+            answer
+                .versions
+                .iter()
+                .filter(|_| wants_siblings)
+                .map(|it| it.operation),
+        );
         let (mut operation, mut seen) = succeeded(flight.operation, now, answer);
+        operation.versions.extend(siblings);
         if is_total {
             operation.count = value.as_deref().map_or(Some(0), total_of);
         }
         seen.value = value;
+        if let Some(trace) = &mut self.trace {
+            trace.remember(&seen);
+        }
         let (client, key) = (operation.id.issuer(), operation.key.clone());
         let intended = operation.intended;
         let has_siblings =
@@ -87,7 +107,15 @@ impl Clients {
             FollowUp::Write(kind) => {
                 // The workload asked for the write, so its latency includes the read before it.
                 let write = self.beginning(now, intended, client, key);
-                self.write(write, kind, Some(seen), actions);
+                self.write(
+                    OperationStart {
+                        value_bytes,
+                        ..write
+                    },
+                    kind,
+                    Some(seen),
+                    actions,
+                );
             }
             FollowUp::Change(change) => {
                 let write = self.beginning(now, intended, client, key);

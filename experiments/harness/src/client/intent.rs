@@ -28,15 +28,18 @@ impl Clients {
         );
     }
 
+    pub(super) fn random_client(&mut self) -> NodeId {
+        let index = (u128::from(self.choices.next_u64()) * u128::from(self.options.count)) >> 64;
+        NodeId::client(1 + index as u16)
+    }
+
     pub(super) fn arrive(
         &mut self,
         now: Duration,
         intended: Duration,
         actions: &mut Vec<ClientAction>,
     ) {
-        let count = u64::from(self.options.count);
-        let index = (u128::from(self.choices.next_u64()) * u128::from(count)) >> 64;
-        let client = NodeId::client(1 + index as u16);
+        let client = self.random_client();
         if let Some(intent) = self.workload.next(&mut self.intents) {
             self.pursue((now, intended), client, intent, actions);
         }
@@ -95,7 +98,7 @@ impl Clients {
         }
     }
 
-    fn update(
+    pub(super) fn update(
         &mut self,
         first: OperationStart,
         kind: OperationKind,

@@ -5,14 +5,17 @@ mod arrivals;
 mod change;
 mod completion;
 mod failover;
+mod initial_keys;
 mod intent;
 mod pending_operation;
 mod request_options;
 mod route;
 mod scan;
 mod script;
+mod trace;
 mod value;
 
+pub use initial_keys::InitialKey;
 use tidemark_plan::client::ClientOptions;
 pub use value::{is_intact, writer_of};
 
@@ -28,7 +31,8 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Duration;
 use tidemark_core::event::{Event, MachineChange, Operation, OperationKind, Purpose};
 use tidemark_core::id::{NodeId, OperationId};
-use tidemark_plan::workload::{ConditionalWrite, ObjectKind, ScheduledStep, Workload};
+use tidemark_plan::workload::trace::TraceOperation;
+use tidemark_plan::workload::{ObjectKind, ScheduledStep, Workload};
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::random;
 use tidemark_replica::request::{
@@ -73,6 +77,7 @@ pub struct Clients {
     watches: Option<ClientClocks>,
     /// When the next arrival is due; `None` if there are no more.
     arrival: Option<Duration>,
+    trace: Option<trace::TraceReplay>,
     sessions: Vec<Session>,
     /// When each task is due. Tasks due at the same time keep the order in which they were planned.
     due: BinaryHeap<Reverse<(Duration, u64)>>,
@@ -114,6 +119,7 @@ enum ScheduledTask {
         key: Bytes,
     },
     Step(Box<ScheduledStep>),
+    TraceRow(Box<TraceOperation>),
     Retry(Box<PendingOperation>),
     Clock(NodeId, MachineChange),
     Conclude(Box<PendingOperation>, Box<Reply>),
@@ -122,6 +128,15 @@ enum ScheduledTask {
 impl Clients {
     /// Creates the plan's clients. Call [`Plan::scaled`] on the plan first.
     pub fn new(plan: &Plan) -> anyhow::Result<Self> {
+        Self::create(plan, true)
+    }
+
+    /// The same, but the back-end stores the initial keys itself; see [`Clients::bulk_load`].
+    pub fn without_preload(plan: &Plan) -> anyhow::Result<Self> {
+        Self::create(plan, false)
+    }
+
+    fn create(plan: &Plan, writes_keys: bool) -> anyhow::Result<Self> {
         let workload = workload::of(&plan.workload)?;
         let first = plan.warmup.0.saturating_sub(workload.lead());
         let stream = |purpose| random::stream(plan.seed, purpose, NodeId::client(1));
@@ -135,6 +150,7 @@ impl Clients {
             intents: stream("intents"),
             arrivals: ArrivalTimes::new(
                 &plan.client,
+                first,
                 plan.duration
                     .0
                     .saturating_sub(workload.lead() + workload.closing().0),
@@ -145,6 +161,10 @@ impl Clients {
             watches: ClientClocks::of(plan),
             lengths: stream("value lengths"),
             arrival: None,
+            trace: workload
+                .trace()
+                .map(|it| trace::TraceReplay::new(it, plan))
+                .transpose()?,
             sessions: plan.clients().iter().map(|_| Session::default()).collect(),
             due: BinaryHeap::new(),
             tasks: BTreeMap::new(),
@@ -157,15 +177,13 @@ impl Clients {
             left_out: 0,
             workload,
         };
-        let keys = clients.workload.preload();
-        // Spread over the first half of the warm-up, so that the store can settle in the second half.
-        let pace = plan.warmup.0.div_f64(2.0 * keys.len().max(1) as f64);
-        for (key, index) in keys.into_iter().zip(0u32..) {
-            clients.plan(pace.saturating_mul(index), ScheduledTask::Preload(key));
+        if writes_keys {
+            clients.plan_preload(plan.warmup.0);
         }
         clients.plan_clock_faults();
         clients.plan_closing(plan.duration.0);
-        if !clients.plan_script()? {
+        clients.plan_trace();
+        if !clients.plan_script()? && clients.trace.is_none() {
             clients.arrival = clients.arrivals.after(first);
         }
         Ok(clients)
@@ -243,6 +261,7 @@ impl Clients {
             | ScheduledTask::ProbeWrite { .. }
             | ScheduledTask::ProbeRead { .. }
             | ScheduledTask::Step(_)
+            | ScheduledTask::TraceRow(_)
             | ScheduledTask::Clock(..) => None,
         });
         let under_way = std::mem::take(&mut self.flights).into_values();
@@ -265,9 +284,8 @@ impl Clients {
     ) {
         match task {
             ScheduledTask::Preload(key) => {
-                self.preloads += 1;
-                let client = 1 + (self.preloads % u64::from(self.options.count)) as u16;
-                self.preload(now, intended, NodeId::client(client), key, actions);
+                let client = self.next_loader();
+                self.preload(now, intended, client, key, actions);
             }
             ScheduledTask::ProbeWrite { .. } if self.is_held => self.left_out += 1,
             ScheduledTask::ProbeWrite { client, key, wait } => {
@@ -285,6 +303,7 @@ impl Clients {
                 let read = self.beginning(now, intended, client, key);
                 self.get(read, actions);
             }
+            ScheduledTask::TraceRow(operation) => self.replay(now, *operation, actions),
             ScheduledTask::Step(scheduled) => self.step(now, intended, *scheduled, actions),
             ScheduledTask::Clock(node, change) => {
                 actions.push(ClientAction::Note(Event::Machine {
@@ -296,38 +315,6 @@ impl Clients {
             ScheduledTask::Retry(flight) => self.send(now, flight, actions),
             ScheduledTask::Conclude(flight, reply) => self.conclude(now, flight, *reply, actions),
         }
-    }
-
-    fn preload(
-        &mut self,
-        now: Duration,
-        intended: Duration,
-        client: NodeId,
-        key: Bytes,
-        actions: &mut Vec<ClientAction>,
-    ) {
-        actions.push(self.placed(&key));
-        let write = self.beginning(now, intended, client, key);
-        let purpose = Purpose::Preload;
-        let needs = WriteQuorumOptions {
-            quorum: Some(self.all_replicas),
-            ..WriteQuorumOptions::default()
-        };
-        let write = OperationStart { purpose, ..write };
-        // A blind write that arrives late would replace what it had not read.
-        if self.object == ObjectKind::CasRegister {
-            let flight = self.changing(write, ConditionalWrite::CompareAndSet, None, needs);
-            return self.begin(flight, actions);
-        }
-        self.put(write, None, needs, actions);
-    }
-
-    /// Reports which nodes replicate a key, when it is first written.
-    fn placed(&self, key: &Bytes) -> ClientAction {
-        ClientAction::Note(Event::Placed {
-            key: key.clone(),
-            nodes: self.router.replicas(key),
-        })
     }
 
     fn get(&mut self, beginning: OperationStart, actions: &mut Vec<ClientAction>) {
@@ -359,7 +346,7 @@ impl Clients {
         needs: WriteQuorumOptions,
         actions: &mut Vec<ClientAction>,
     ) {
-        let value_bytes = self.value_bytes();
+        let value_bytes = beginning.value_bytes.unwrap_or_else(|| self.value_bytes());
         self.begin(
             PendingOperation::put(beginning, seen, value_bytes, needs),
             actions,
@@ -401,6 +388,7 @@ impl Clients {
             intended,
             invoked: now,
             then,
+            value_bytes: None,
         }
     }
 

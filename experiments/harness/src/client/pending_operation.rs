@@ -21,6 +21,7 @@ pub(super) struct PendingOperation {
     /// The token of its reply.
     pub(super) token: Bytes,
     pub(super) then: FollowUp,
+    pub(super) value_bytes: Option<u64>,
     /// The node to ask; `None` to follow the route.
     pub(super) node: Option<NodeId>,
     /// The nodes for the retries that are still to come.
@@ -60,6 +61,8 @@ pub(super) struct OperationStart {
     pub(super) intended: Duration,
     pub(super) invoked: Duration,
     pub(super) then: FollowUp,
+    /// The size of the value to write, now or after this read; `None` to draw one.
+    pub(super) value_bytes: Option<u64>,
 }
 
 impl OperationStart {
@@ -72,6 +75,7 @@ impl OperationStart {
             intended: operation.intended,
             invoked: operation.invoked,
             then: FollowUp::Nothing,
+            value_bytes: None,
         }
     }
 }
@@ -196,6 +200,7 @@ impl PendingOperation {
             intended,
             invoked,
             then,
+            value_bytes,
         } = beginning;
         Self {
             request: Request {
@@ -209,6 +214,7 @@ impl PendingOperation {
             tokens: Vec::new(),
             token: Bytes::new(),
             then,
+            value_bytes,
             node: None,
             retry_at: Vec::new(),
             deadline: Duration::ZERO,

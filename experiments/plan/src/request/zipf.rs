@@ -5,27 +5,31 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 
 /// Popularity by Zipf's law.
 pub struct Zipf {
-    /// For each record, the sum of its weight and those of all more popular records.
+    /// For each record, the sum of its weight and those of all more popular records. Empty until the first draw.
     cumulative: Vec<f64>,
+    records: u64,
+    exponent: f64,
 }
 
 impl Zipf {
     /// For at most `records` records. `exponent` is s, 0 or more.
     #[must_use]
     pub fn new(records: u64, exponent: f64) -> Self {
-        let mut total = 0.0;
-        let cumulative = (1..=records).map(|rank| {
-            total += libm::pow(rank as f64, -exponent);
-            total
-        });
         Self {
-            cumulative: cumulative.collect(),
+            cumulative: Vec::new(),
+            records,
+            exponent,
         }
     }
 }
 
 impl Popularity for Zipf {
     fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
+        for rank in self.cumulative.len() as u64 + 1..=self.records {
+            self.cumulative.push(
+                self.cumulative.last().unwrap_or(&0.0) + libm::pow(rank as f64, -self.exponent),
+            );
+        }
         let sums = &self.cumulative[..records as usize];
         let last = sums.len() - 1;
         let point = unit(chance) * sums[last];

@@ -176,11 +176,11 @@ pub(super) fn are_several(text: &str) -> bool {
 }
 
 /// A number, and the letters after it.
-fn split(text: &str) -> (&str, &str) {
+pub(crate) fn split(text: &str) -> (&str, &str) {
     text.split_at(text.trim_end_matches(char::is_alphabetic).len())
 }
 
-fn number(digits: &str, mark: char) -> Option<f64> {
+pub(crate) fn number(digits: &str, mark: char) -> Option<f64> {
     let group = if mark == '.' { ',' } else { '.' };
     if mark == '.' && !digits.contains([',', '\'']) {
         return digits.parse().ok();

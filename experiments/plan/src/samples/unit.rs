@@ -6,7 +6,7 @@ use std::fmt::{Display, Formatter, Result as Formatted};
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Unit {
     name: &'static str,
-    ns: f64,
+    pub(crate) ns: f64,
 }
 
 impl Unit {
@@ -40,7 +40,7 @@ impl Unit {
     }
 
     /// The unit that a column's name has, as in `rtt (us)`, `latencyMicros` or `duration_seconds_p99`. Fails if that is unclear.
-    pub(super) fn of(name: &str) -> Result<Option<Self>, String> {
+    pub(crate) fn of(name: &str) -> Result<Option<Self>, String> {
         let words = words(name);
         let mut found = None;
         for (index, word) in words.iter().enumerate() {

@@ -1,7 +1,7 @@
 //! A few hot keys take most of the operations.
 
 use super::mix::OperationMix;
-use super::{Build, check_records, check_share};
+use super::{Build, check_deletes, check_records, check_share};
 use crate::request::{Hotspot, LengthDistribution};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,10 +20,11 @@ pub(super) const ENTRY: Entry<Build> = Entry {
             hot_keys: hot,
             hot_share: share,
             reads,
+            deletes,
             value_bytes,
         } = parse(options)?;
         check_records("keys", keys)?;
-        check_share("reads", reads)?;
+        check_deletes(reads, deletes)?;
         check_share("hot_share", share)?;
         if !(1..keys).contains(&hot) {
             let reason =
@@ -31,7 +32,12 @@ pub(super) const ENTRY: Entry<Build> = Entry {
             return Err(OptionError::of("hot_keys", reason));
         }
         let popularity = Box::new(Hotspot { hot, share });
-        let mix = OperationMix::reads_and_updates(keys, popularity, reads, value_bytes);
+        let mix = OperationMix::reads_updates_and_deletes(
+            keys,
+            popularity,
+            (reads, deletes),
+            value_bytes,
+        );
         Ok(Box::new(mix))
     },
 };
@@ -45,8 +51,12 @@ struct ClusteredOptions {
     hot_keys: u64,
     /// The share of arrivals on hot keys, 0 to 1.
     hot_share: f64,
-    /// The share of operations that read, 0 to 1; the others write.
+    /// The share of operations that read, 0 to 1; the others write or delete.
     reads: f64,
+    /// The share of operations that delete, 0 to 1.
+    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    deletes: f64,
     /// Length of a value in bytes.
     value_bytes: LengthDistribution,
 }

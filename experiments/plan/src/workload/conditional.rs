@@ -30,7 +30,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct Conditional {
     /// Number of keys. With few keys, more compare-and-sets meet another value.
     keys: u64,
-    /// The share of operations that only read, 0 to 1. What `reads`, `takes` and `expires` leave are compare-and-sets after a read.
+    /// The share of operations that only read, 0 to 1. What the other shares leave are compare-and-sets after a read.
     reads: f64,
     /// The share of operations that delete a key and return its value, 0 to 1.
     #[serde(default)]
@@ -41,6 +41,10 @@ struct Conditional {
     /// How long a key lives after such an operation.
     #[serde(default = "default_expire_after")]
     expire_after: Span,
+    /// The share of operations that delete a key without reading its value, 0 to 1.
+    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    deletes: f64,
     /// Length of a value in bytes.
     value_bytes: LengthDistribution,
 }
@@ -51,9 +55,11 @@ impl Conditional {
         check_share("reads", self.reads)?;
         check_share("takes", self.takes)?;
         check_share("expires", self.expires)?;
-        let sum = self.reads + self.takes + self.expires;
+        check_share("deletes", self.deletes)?;
+        let sum = self.deletes + self.reads + self.takes + self.expires;
         if sum > 1.0 + f64::EPSILON {
-            let reason = format!("reads, takes and expires add up to {sum:.3}; choose at most 1");
+            let reason =
+                format!("reads, takes, expires and deletes add up to {sum:.3}; choose at most 1");
             return Err(OptionError::new(reason));
         }
         Ok(())
@@ -79,6 +85,8 @@ impl Workload for Conditional {
             PlannedOperation::Change(key, ConditionalWrite::Take)
         } else if drawn < self.takes + self.expires {
             PlannedOperation::Change(key, ConditionalWrite::Expire(self.expire_after.0))
+        } else if drawn < self.takes + self.expires + self.deletes {
+            PlannedOperation::Delete(key)
         } else {
             PlannedOperation::Change(key, ConditionalWrite::CompareAndSet)
         })
@@ -89,7 +97,7 @@ impl Workload for Conditional {
     }
 
     fn object(&self) -> ObjectKind {
-        match self.reads < 1.0 && self.takes + self.expires == 0.0 {
+        match self.reads < 1.0 && self.takes + self.expires + self.deletes == 0.0 {
             true => ObjectKind::CasRegister,
             false => ObjectKind::Register,
         }

@@ -42,15 +42,6 @@ pub struct OperationShares {
 }
 
 impl OperationMix {
-    pub(crate) fn reads_and_updates(
-        records: u64,
-        popularity: Box<dyn Popularity>,
-        reads: f64,
-        value_bytes: LengthDistribution,
-    ) -> Self {
-        Self::reads_updates_and_deletes(records, popularity, (reads, 0.0), value_bytes)
-    }
-
     /// A mix with the shares of reads and of deletes; all other operations are updates. The number of records is fixed.
     pub(crate) fn reads_updates_and_deletes(
         records: u64,

@@ -7,6 +7,7 @@ pub mod mix;
 mod references;
 mod script;
 mod set;
+pub mod trace;
 mod uniform;
 mod visibility_probe;
 mod ycsb;
@@ -49,6 +50,11 @@ pub trait Workload: Send {
 
     /// The script that replaces arrivals.
     fn script(&self) -> Option<&Script> {
+        None
+    }
+
+    /// The recorded operations that replace arrivals.
+    fn trace(&self) -> Option<&trace::Trace> {
         None
     }
 
@@ -176,6 +182,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
     references::ENTRY,
     script::ENTRY,
     set::ENTRY,
+    trace::ENTRY,
 ];
 
 /// Whether a workload ever deletes a key.
@@ -187,6 +194,7 @@ pub fn deletes(workload: &StrategyChoice) -> bool {
         steps.any(|step| matches!(step.act, StepOperation::Delete | StepOperation::Take))
     };
     has_share("deletes")
+        || trace_of(workload).is_some_and(|it| it.summary().deletes > 0)
         || has_share("takes")
         || of(workload).is_ok_and(|it| it.script().is_some_and(has_step))
 }
@@ -196,6 +204,12 @@ pub fn of(workload: &StrategyChoice) -> Result<Box<dyn Workload>, OptionError> {
     let entry = find("workload", ENTRIES, &workload.kind)
         .map_err(|error| OptionError::of("kind", error.to_string()))?;
     (entry.build)(&workload.options)
+}
+
+/// The trace of a resolved workload, if it is one.
+#[must_use]
+pub fn trace_of(workload: &StrategyChoice) -> Option<trace::Trace> {
+    (workload.kind == trace::ENTRY.name).then(|| of(workload).ok()?.trace().cloned())?
 }
 
 /// The settings in a workload's file that are ignored, one sentence each.
@@ -226,6 +240,24 @@ fn check_records(name: &str, records: u64) -> Result<(), OptionError> {
     }
     let reason = format!("{name} is {records}, but must be from 1 to {MOST_RECORDS}");
     Err(OptionError::of(name, reason))
+}
+
+fn check_deletes(reads: f64, deletes: f64) -> Result<(), OptionError> {
+    check_share("reads", reads)?;
+    check_share("deletes", deletes)?;
+    if reads + deletes <= 1.0 {
+        return Ok(());
+    }
+    let reason = format!(
+        "deletes is {deletes}, but reads is {reads}, and together they are above 1; choose at most {}",
+        1.0 - reads
+    );
+    Err(OptionError::of("deletes", reason))
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
+fn is_none(share: &f64) -> bool {
+    *share == 0.0
 }
 
 fn check_share(name: &str, share: f64) -> Result<(), OptionError> {

@@ -2,7 +2,7 @@
 //!
 //! Reference: Lloyd, Freedman, Kaminsky, Andersen, Don't settle for eventual, SOSP 2011, §1 (the photo and its album).
 
-use super::{Build, PlannedOperation, Workload, check_records, check_share};
+use super::{Build, PlannedOperation, Workload, check_deletes, check_records};
 use crate::request::{LengthDistribution, below, unit};
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -20,7 +20,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: |options| {
         let references: References = parse(options)?;
         check_records("keys", references.keys)?;
-        check_share("reads", references.reads)?;
+        check_deletes(references.reads, references.deletes)?;
         Ok(Box::new(references))
     },
 };
@@ -32,6 +32,10 @@ struct References {
     keys: u64,
     /// The share of arrivals that read, 0 to 1; the others write. Each arrival is two operations.
     reads: f64,
+    /// The share of arrivals that delete a reference and then its post, 0 to 1.
+    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    deletes: f64,
     /// Length of a value in bytes.
     value_bytes: LengthDistribution,
 }
@@ -48,9 +52,10 @@ impl Workload for References {
 
     fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
         let number = below(self.keys, chance);
-        Some(match unit(chance) < self.reads {
-            true => PlannedOperation::Read(key(REFERENCE, number)),
-            false => PlannedOperation::Update(key(POST, number)),
+        Some(match unit(chance) - self.reads {
+            ..0.0 => PlannedOperation::Read(key(REFERENCE, number)),
+            drawn if drawn < self.deletes => PlannedOperation::Delete(key(REFERENCE, number)),
+            _ => PlannedOperation::Update(key(POST, number)),
         })
     }
 
@@ -62,7 +67,7 @@ impl Workload for References {
         match kind {
             OperationKind::Get => other(REFERENCE, POST).map(PlannedOperation::Read),
             OperationKind::Put => other(POST, REFERENCE).map(PlannedOperation::Update),
-            OperationKind::Delete => None,
+            OperationKind::Delete => other(REFERENCE, POST).map(PlannedOperation::Delete),
         }
     }
 

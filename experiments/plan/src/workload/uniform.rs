@@ -1,11 +1,11 @@
 //! All keys are equally popular.
 
 use super::mix::OperationMix;
-use super::{Build, check_records, check_share};
+use super::{Build, check_deletes, check_records, is_none};
 use crate::request::{LengthDistribution, Uniform};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tidemark_core::registry::{Entry, OptionError, Options, parse, resolve, schema};
+use tidemark_core::registry::{Entry, Options, parse, resolve, schema};
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "uniform",
@@ -21,16 +21,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
             value_bytes,
         } = parse(options)?;
         check_records("keys", keys)?;
-        check_share("reads", reads)?;
-        check_share("deletes", deletes)?;
-        if reads + deletes > 1.0 {
-            let reason = format!(
-                "deletes is {deletes}, but reads is {reads}, and together they are above 1; \
-                 choose at most {}",
-                1.0 - reads
-            );
-            return Err(OptionError::of("deletes", reason));
-        }
+        check_deletes(reads, deletes)?;
         let shares = (reads, deletes);
         let mix =
             OperationMix::reads_updates_and_deletes(keys, Box::new(Uniform), shares, value_bytes);
@@ -50,9 +41,4 @@ struct UniformOptions {
     deletes: f64,
     /// Length of a value in bytes.
     value_bytes: LengthDistribution,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
-fn is_none(share: &f64) -> bool {
-    *share == 0.0
 }

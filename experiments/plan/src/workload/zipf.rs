@@ -1,7 +1,7 @@
 //! Zipf's law: the i-th most popular key is requested in proportion to 1 / i^s.
 
 use super::mix::OperationMix;
-use super::{Build, check_records, check_share};
+use super::{Build, check_deletes, check_records};
 use crate::request::{LengthDistribution, Zipf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,16 +18,22 @@ pub(super) const ENTRY: Entry<Build> = Entry {
             keys,
             exponent,
             reads,
+            deletes,
             value_bytes,
         } = parse(options)?;
         check_records("keys", keys)?;
-        check_share("reads", reads)?;
+        check_deletes(reads, deletes)?;
         if !(exponent.is_finite() && exponent >= 0.0) {
             let reason = format!("exponent is {exponent}; choose 0 or more");
             return Err(OptionError::of("exponent", reason));
         }
         let popularity = Box::new(Zipf::new(keys, exponent));
-        let mix = OperationMix::reads_and_updates(keys, popularity, reads, value_bytes);
+        let mix = OperationMix::reads_updates_and_deletes(
+            keys,
+            popularity,
+            (reads, deletes),
+            value_bytes,
+        );
         Ok(Box::new(mix))
     },
 };
@@ -40,8 +46,12 @@ struct ZipfOptions {
     /// The exponent s in 1 / i^s. 0 is uniform, 0.99 is YCSB's constant, and larger values concentrate the load on fewer keys.
     #[serde(default = "ycsb")]
     exponent: f64,
-    /// The share of operations that read, 0 to 1; the others write.
+    /// The share of operations that read, 0 to 1; the others write or delete.
     reads: f64,
+    /// The share of operations that delete, 0 to 1.
+    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    deletes: f64,
     /// Length of a value in bytes.
     value_bytes: LengthDistribution,
 }

@@ -54,7 +54,7 @@ impl RunFolder {
             self.write_json("prediction.json", prediction)?;
         }
         self.verify(record, &mut analysis)?;
-        self.write_plots(&self.plots(&analysis.figures))?;
+        self.write_plots(&self.all_plots(record, &analysis.figures)?)?;
         self.write_page(record, &analysis)?;
         Ok(analysis)
     }
@@ -150,6 +150,12 @@ impl RunFolder {
             sides: sides(&record.plan)?,
             sites: record.plan.cluster.sites.clone(),
             oracles: record.oracles.clone(),
+            nodes: record.plan.cluster.nodes,
+            windows: record.plan.windows(),
+            time_step: record
+                .plan
+                .time_step
+                .map(|it| it.scaled(record.plan.time_scale).0),
         })
     }
 }

@@ -5,7 +5,7 @@ use crate::ring::uneven_ring;
 use tidemark_core::event::DetailLevel;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figure::FigureDefinition;
-use tidemark_plan::{Plan, conditions};
+use tidemark_plan::{Plan, advice, conditions};
 use tidemark_report::claims::events_setting;
 use tidemark_stats::words::number;
 use tidemark_store::system::OWN;
@@ -17,6 +17,7 @@ impl RunFolder {
     pub fn all_notes(&self, record: &RunManifest) -> anyhow::Result<Vec<String>> {
         let mut notes = self.notes()?;
         notes.extend(conditions::sentences(std::slice::from_ref(&record.plan)));
+        notes.extend(advice::notes(&record.plan));
         notes.extend(uneven_ring([&record.plan], &[record.plan.seed]));
         Ok(notes)
     }
@@ -25,6 +26,9 @@ impl RunFolder {
 /// The notes of a sweep with these cells. A sweep of choices also says what its ranking rests on.
 pub(super) fn of_sweep(plans: &[Plan], figures: &SweepFigures) -> Vec<String> {
     let mut notes = Vec::from_iter(uneven_ring(plans, &figures.facts.seeds));
+    notes.extend(std::collections::BTreeSet::from_iter(
+        plans.iter().flat_map(advice::notes),
+    ));
     if ChoiceTable::of(figures).is_some() {
         let own = || plans.iter().filter(|plan| plan.system.kind == OWN);
         notes.extend(own().any(trusts_clocks).then(|| CLOCKS.to_owned()));

@@ -1,10 +1,12 @@
-//! The plots of a sweep: all those of its report, or one that the user describes.
+//! The plots of a sweep or a run: all those of its report, or one that the user describes.
 
-use super::{SweepFolder, SweepManifest};
+use super::{RunFolder, SweepFolder, SweepManifest};
+use tidemark_harness::run_dir::RunManifest;
+use tidemark_metrics::figures::Figures;
 use tidemark_plan::plot::{resolve, stored};
-use tidemark_report::plot::{Plot, default_options, render_chosen, render_report};
-use tidemark_sweep::plot::{PlotError, PlotOptions};
-use tidemark_sweep::{RunsByCell, SweepFigures};
+use tidemark_report::plot::{Plot, default_options, render_chosen, render_planned, render_report};
+use tidemark_sweep::plot::{PlotError, PlotOptions, TIME};
+use tidemark_sweep::{Cell, RunSummary, RunsByCell, SweepFacts, SweepFigures};
 
 /// Draws all plots of a sweep in the order of its report: those of its plan, the default ones, the distributions, and the
 /// remaining predictions. The first one opens the report.
@@ -23,7 +25,11 @@ impl SweepFolder {
     ) -> anyhow::Result<Result<Plot, PlotError>> {
         let mut facts = record.sweep.clone();
         let planned = stored(&record.manifest.plan_toml, &facts.axes);
-        let mut known = planned.iter().cloned().chain(default_options(&facts));
+        let samples = self.stored(record)?;
+        let mut known = planned
+            .iter()
+            .cloned()
+            .chain(default_options(&facts, &samples));
         let base = match &asked.name {
             Some(name) => match known.find(|plot| plot.name == asked.name) {
                 None => return self.fixed(record, name, &asked),
@@ -44,7 +50,6 @@ impl SweepFolder {
         } else {
             facts.report = names;
         }
-        let samples = self.stored(record)?;
         let figures = SweepFigures::new(facts, &samples);
         Ok(render_chosen(&figures, &samples, &options))
     }
@@ -73,4 +78,84 @@ impl SweepFolder {
         let reason = format!("is {name:?}, but {why}");
         Ok(Err(PlotError::new("name", reason)))
     }
+}
+
+impl RunFolder {
+    /// The plots of the run's plan, and then those that every run has.
+    pub fn all_plots(&self, record: &RunManifest, figures: &Figures) -> anyhow::Result<Vec<Plot>> {
+        let (planned, mut usual) = (stored(&record.manifest.plan_toml, &[]), self.plots(figures));
+        if !planned.is_empty() {
+            let (figures, samples) = as_sweep(record, self.sample_of(record, figures)?);
+            usual.retain(|plot| {
+                planned
+                    .iter()
+                    .all(|it| it.name.as_ref() != Some(&plot.name))
+            });
+            usual.splice(..0, render_planned(&figures, &samples, &planned));
+        }
+        Ok(usual)
+    }
+
+    /// Draws figures over time, or a distribution. The outer error is about files.
+    pub fn plot(
+        &self,
+        record: &RunManifest,
+        mut asked: PlotOptions,
+    ) -> anyhow::Result<Result<Plot, PlotError>> {
+        let is_open = asked.name.is_none() && asked.y.is_empty() && asked.distribution.is_none();
+        let mut planned = stored(&record.manifest.plan_toml, &[]).into_iter();
+        match planned.find(|it| is_open || it.name == asked.name || asked.y == it.name.as_slice()) {
+            Some(base) => {
+                asked.y.retain(|it| Some(it) != base.name.as_ref());
+                asked = asked.or(base);
+            }
+            None if let Some(name) = &asked.name => {
+                return Ok(Err(PlotError::new(
+                    "name",
+                    format!("is {name:?}, but the run's plan has no such plot"),
+                )));
+            }
+            None => {}
+        }
+        // The names of the report's plots.
+        match &Vec::from_iter(asked.y.iter().map(String::as_str))[..] {
+            ["staleness"] => asked.y = vec!["stale".to_owned()],
+            ["latency"] => {
+                asked.y = ["latency_get_ok_p99_ms", "latency_put_ok_p99_ms"]
+                    .map(str::to_owned)
+                    .into()
+            }
+            _ => {}
+        }
+        if asked.distribution.is_none() && asked.x.get_or_insert_with(|| TIME.to_owned()) != TIME {
+            return Ok(Err(PlotError::new(
+                "x",
+                format!("must be {TIME}, because this is a single run"),
+            )));
+        }
+        let (figures, samples) = as_sweep(record, self.sample(record)?);
+        Ok(resolve(&mut asked, &[]).and_then(|_| render_chosen(&figures, &samples, &asked)))
+    }
+}
+
+/// A run as the only cell of a sweep.
+fn as_sweep(record: &RunManifest, sample: RunSummary) -> (SweepFigures, RunsByCell) {
+    let facts = SweepFacts {
+        plan: record.name.clone(),
+        question: String::new(),
+        backend: record.backend.clone(),
+        axes: Vec::new(),
+        seeds: vec![record.plan.seed],
+        cells: vec![Cell {
+            label: record.name.clone(),
+            slug: record.name.clone(),
+            cases: Vec::new(),
+        }],
+        oracles: Vec::new(),
+        report: Vec::new(),
+        independent: false,
+        by_backend: false,
+    };
+    let samples = vec![[(record.plan.seed, sample)].into()];
+    (SweepFigures::new(facts, &samples), samples)
 }

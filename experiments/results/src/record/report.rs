@@ -28,7 +28,11 @@ impl RunFolder {
         let page = page(
             figures,
             &record.plan.question,
-            (&analysis.scenes, &analysis.timeline, &self.plots(figures)),
+            (
+                &analysis.scenes,
+                &analysis.timeline,
+                &self.all_plots(record, figures)?,
+            ),
             (
                 (&analysis.verdict, &analysis.counterexample),
                 self.servers()?.as_ref(),

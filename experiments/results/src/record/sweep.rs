@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figures::Figures;
-use tidemark_metrics::hlog;
+use tidemark_metrics::{hlog, timeline};
 use tidemark_plan::mended;
 use tidemark_plan::setting::varies_settings;
 use tidemark_plan::sources::ProtocolSources;
@@ -415,12 +415,31 @@ impl RunFolder {
         } else {
             RunSummary::of_run(&self.figures()?, &histograms, record.plan.time_scale)
         };
-        sample.with_context(path)
+        self.with_timeline(sample.with_context(path)?)
+    }
+
+    /// The runs of earlier releases have no such file.
+    fn with_timeline(&self, sample: RunSummary) -> anyhow::Result<RunSummary> {
+        if !self.path().join(timeline::FILE).exists() {
+            return Ok(sample);
+        }
+        let bins: timeline::Timeline = self.read_json(timeline::FILE)?;
+        anyhow::ensure!(
+            bins.format <= timeline::FORMAT,
+            "{} has a {} of a newer version",
+            self.path().display(),
+            timeline::FILE
+        );
+        Ok(sample.with_timeline(bins))
     }
 
     /// Like [`Self::sample`], with the figures that were just computed.
-    fn sample_of(&self, record: &RunManifest, figures: &Figures) -> anyhow::Result<RunSummary> {
-        Ok(RunSummary::of_run(
+    pub(super) fn sample_of(
+        &self,
+        record: &RunManifest,
+        figures: &Figures,
+    ) -> anyhow::Result<RunSummary> {
+        self.with_timeline(RunSummary::of_run(
             figures,
             &self.histograms()?,
             record.plan.time_scale,

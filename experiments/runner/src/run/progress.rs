@@ -118,7 +118,7 @@ impl ProgressDisplay {
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
-        // Without a terminal, such as in CI, a line takes the bar's place. A simulated run is over at once.
+        // Without a terminal, such as in CI, a line takes the bar's place. Most simulated runs are over at once.
         if bar.is_hidden() && !name.ends_with(PLANNED_FOR) {
             eprintln!("{name}: takes {:.0} s", total.as_secs_f64());
         }
@@ -126,11 +126,16 @@ impl ProgressDisplay {
         let over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&over);
         let thread = std::thread::spawn(move || {
+            let mut next_line = LINE_EVERY;
             while !ended.load(Ordering::Relaxed) {
                 let (elapsed, operations) = progress.read();
                 bar.set_position(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
                 let (now, end) = (elapsed.as_secs_f64(), total.as_secs_f64());
                 bar.set_message(format!("{now:.1} of {end:.0} s · {operations} operations"));
+                if bar.is_hidden() && bar.elapsed() >= next_line {
+                    next_line += LINE_EVERY;
+                    eprintln!("{}: {}", bar.prefix(), bar.message());
+                }
                 std::thread::park_timeout(SHOWN_EVERY);
             }
             bar.finish_and_clear();
@@ -146,6 +151,7 @@ impl ProgressDisplay {
     }
 }
 
+const LINE_EVERY: Duration = Duration::from_secs(30);
 const SHOWN_EVERY: Duration = Duration::from_millis(100);
 /// Signals within this time count as one.
 const ONE_REQUEST: Duration = Duration::from_secs(1);

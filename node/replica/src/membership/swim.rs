@@ -217,7 +217,7 @@ impl SwimState {
         self.members.retain(|node, _| is_member(context, *node));
         for node in newcomers(context, |node| self.members.contains_key(&node)) {
             let member = Member {
-                incarnation: 0,
+                incarnation: OperationId::first_in(1), // so that a member's first message is no news
                 belief: PeerStatus::Up,
                 since: context.now.elapsed,
                 transmissions: u32::MAX,

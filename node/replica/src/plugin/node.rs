@@ -17,7 +17,9 @@ use std::marker::PhantomData;
 use std::time::Duration;
 use tidemark_core::custom_message::{CustomMessage, MessageType};
 use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::maintenance::{MaintenanceKind, is_figure_name};
 use tidemark_core::message::Message;
+use tidemark_core::time::nanoseconds;
 
 /// The node that a strategy runs on, while it handles one input. `M` is the type of its messages.
 ///
@@ -105,6 +107,44 @@ impl<'a, M: Data> Node<'a, M> {
         trace::note(|| text.to_string());
     }
 
+    /// Adds to the figures `counter.NAME` and `counter.NAME.per_second`. Add 0 at the start, so that they have a value in every run.
+    ///
+    /// # Panics
+    /// Unless the name has 1 to 40 letters, digits and underscores, and is one of at most 32.
+    #[track_caller]
+    pub fn add_count(&mut self, name: &str, amount: u64) {
+        self.add_figure(MaintenanceKind::Counted, name, amount);
+    }
+
+    /// Adds a time to the figures `timing.NAME_mean_ms`, `timing.NAME_p99_ms` and so on. Names are as for [`Node::add_count`].
+    #[track_caller]
+    pub fn add_timing(&mut self, name: &str, time: Duration) {
+        self.add_figure(MaintenanceKind::Timed, name, nanoseconds(time));
+    }
+
+    #[track_caller]
+    fn add_figure(&mut self, kind: MaintenanceKind, name: &str, count: u64) {
+        let names = &mut self.runtime.figures;
+        let index = names
+            .iter()
+            .position(|it| it == name)
+            .unwrap_or(names.len());
+        if index == names.len() {
+            assert!(
+                is_figure_name(name),
+                "a counter or timing cannot be called {name:?}; use 1 to 40 letters, digits and underscores"
+            );
+            assert!(
+                index < MOST_FIGURES,
+                "{name:?} is one name too many: a strategy can have {MOST_FIGURES} counters and timings"
+            );
+            names.push(name.to_owned().into());
+        }
+        self.context.note_maintenance(kind, self.context.id, |it| {
+            (it.peer, it.key, it.count) = (None, names[index].clone(), count)
+        });
+    }
+
     /// Has `on_timer` called once with `timer`, after this time but at least 0.1 ms. Timers cannot be cancelled, and do not survive a
     /// crash.
     #[track_caller]
@@ -169,6 +209,8 @@ pub(super) struct PluginRuntime {
     carried: HashSet<(NodeId, OperationId), FixedState>,
     /// When the current window of the flood limit ends, and how many messages were sent in it.
     window: (Duration, u32),
+    /// The names of its counters and timings.
+    figures: Vec<Bytes>,
 }
 
 /// What the current input is about.
@@ -192,6 +234,7 @@ impl PluginRuntime {
             is_decodable: [false; 256],
             carried: HashSet::default(),
             window: (Duration::ZERO, 0),
+            figures: Vec::new(),
         }
     }
 
@@ -303,6 +346,7 @@ impl PluginRuntime {
 const SHORTEST_TIMER: Duration = Duration::from_micros(100);
 /// Longer than any run, but short enough for arithmetic.
 const LONGEST_TIMER: Duration = Duration::from_secs(1 << 32);
+const MOST_FIGURES: usize = 32;
 const MOST_CARRIED: usize = 1 << 16;
 const MOST_TIMERS: usize = 1 << 22;
 const FLOOD_WINDOW: Duration = Duration::from_millis(100);

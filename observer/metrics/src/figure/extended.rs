@@ -241,7 +241,11 @@ const REPAIRS: [(&str, &str); 4] = [
 ];
 
 #[rustfmt::skip]
-const SINGLES: [(&str, &str, Unit); 42] = [
+const SINGLES: [(&str, &str, Unit); 46] = [
+    ("messages_per_second", "messages per second", Unit::PerSecond),
+    ("bytes_per_second", "bytes per second", Unit::PerSecond),
+    ("keys_diverged", "diverged keys", COUNT),
+    ("hints_waiting", "waiting hints", COUNT),
     ("stale_single_value", "stale reads (single-value check)", SHARE),
     ("concurrent_reads", "reads that overlapped a write", COUNT),
     ("fresh_by_reads_at_0ms", "fresh at 0, by reads", SHARE),

@@ -7,13 +7,23 @@ use super::{
 use std::time::Duration;
 use tidemark_core::span::Span;
 
+const fn per_second(name: &'static str, label: &'static str) -> FigureDefinition<'static> {
+    FigureDefinition {
+        compared: ComparisonStyle::Level,
+        ..asked(name, label, Unit::PerSecond)
+    }
+}
+
 pub(crate) const OTHERS: &[FigureDefinition<'static>] = &[
     FigureDefinition {
         unit: Unit::PerSecond,
         compared: ComparisonStyle::Level,
         ..share("goodput", "goodput")
     }
-    .means("operations that succeeded before their client gave up"),
+    .means("reads and writes that succeeded before their client gave up; the read before a write counts too"),
+    per_second("offered_load", "offered load").means("operations that the workload asked for; a write and the read before it count as one, but a scan once for each key"),
+    per_second("served_load", "served load").means("the part of the offered load that succeeded"),
+    per_second("attempts_per_second", "attempts per second").means("requests that clients sent, with retries, at the time when their operation began"),
     available("availability", "availability").means("the share of operations that succeeded"),
     share("stale", "stale reads").means(
         "share of reads that missed an already completed write; reads of unwritten keys are excluded",

@@ -123,6 +123,10 @@ impl Metric for Convergence {
 }
 
 impl Convergence {
+    pub(crate) fn diverged_keys(&self) -> u64 {
+        self.diverged.len() as u64
+    }
+
     /// What the last reads found; `None` if the nodes report what they hold.
     pub(crate) fn last_reads(&self, run: &RunContext<'_>) -> Option<NamedValue> {
         run.holdings.inventory()?;

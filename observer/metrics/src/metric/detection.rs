@@ -178,6 +178,8 @@ impl Detection {
                 | MaintenanceKind::HintDropped
                 | MaintenanceKind::HintPassedOn
                 | MaintenanceKind::HintsRestored
+                | MaintenanceKind::Counted
+                | MaintenanceKind::Timed
                 | MaintenanceKind::Swept
                 | MaintenanceKind::SweepSent
                 | MaintenanceKind::HandedOver

@@ -6,6 +6,7 @@
 pub mod arrivals;
 pub(crate) mod atomicity;
 pub(crate) mod availability;
+mod balance;
 pub(crate) mod causes;
 mod clock_bytes;
 pub mod clock_distance;
@@ -34,6 +35,7 @@ pub(crate) mod lost_writes;
 pub(crate) mod members;
 mod never_won;
 mod outage;
+pub(crate) mod over_time;
 pub(crate) mod per_node;
 pub mod per_site;
 mod phi;
@@ -187,6 +189,8 @@ pub const DEFINITIONS: &[Definition] = &[
     width::DEFINITION,
     cost::DEFINITION,
     read_requests::DEFINITION,
+    balance::OF_LOAD,
+    balance::OF_KEYS,
     idle_reads::DEFINITION,
     lateness::DEFINITION,
 ];
@@ -302,6 +306,8 @@ impl<'a> ObservedEvent<'a> {
 
 pub(crate) struct RunContext<'a> {
     pub(crate) seed: u64,
+    /// How many nodes held keys at the start; 0 if that is not known.
+    pub(crate) nodes: u16,
     pub(crate) detail: DetailLevel,
     pub(crate) phases: &'a [Phase],
     pub(crate) course: &'a Phases,

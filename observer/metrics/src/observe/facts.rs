@@ -3,6 +3,8 @@
 use crate::judge::ConflictModel;
 use crate::metric::sides::Side;
 use crate::oracle::Oracle;
+use crate::phases::Window;
+use std::time::Duration;
 use tidemark_core::event::DetailLevel;
 use tidemark_history::Correction;
 
@@ -29,4 +31,9 @@ pub struct RunFacts {
     pub sites: Vec<String>,
     /// What theory expects of the run, and the user's goals.
     pub oracles: Vec<Oracle>,
+    /// The plan's `cluster.nodes`.
+    pub nodes: u16,
+    /// The plan's `[[phase]]` tables and its `time_step`, in the run's time.
+    pub windows: Vec<Window>,
+    pub time_step: Option<Duration>,
 }

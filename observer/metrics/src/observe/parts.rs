@@ -2,7 +2,8 @@
 
 use super::RunObserver;
 use crate::figures::{
-    Divergence, ExcludedCount, Freshness, MaybeMeasured, PhaseFigures, TVisibility, TimeBin,
+    Divergence, ExcludedCount, Freshness, MaybeMeasured, PhaseFigures, RunFigures, TVisibility,
+    TimeBin,
 };
 use crate::metric::availability::{AvailabilityByPhase, AvailabilityResult};
 use crate::metric::exposure::PhaseExposure;
@@ -13,10 +14,29 @@ use crate::phases::Phase;
 use crate::tally::{BLOCK, BlockCounts, deflated};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;
+use tidemark_history::clocks;
 use tidemark_stats::rate::Rate;
 use tidemark_stats::spread::MS;
 
 impl RunObserver {
+    pub(super) fn run_figures(&self, whole: &Phase) -> RunFigures {
+        RunFigures {
+            plan: self.facts.plan.clone(),
+            backend: self.facts.backend.clone(),
+            seed: self.facts.seed,
+            detail: self.facts.detail,
+            ended: self.phases.milestone(),
+            from_s: whole.from.as_secs_f64(),
+            until_s: whole.until.as_secs_f64(),
+            ended_s: self.end.as_secs_f64(),
+            clock_error_ms: clocks::error_ms(&self.clocks),
+            operations: self.operations,
+            unfinished: self.judge.unfinished(),
+            events: self.events,
+            by_hand: self.judge.is_by_hand(),
+        }
+    }
+
     pub(super) fn freshness_figures(&self, run: &RunContext<'_>) -> Freshness {
         let curve = self.freshness.report(run);
         let (arrivals, from_arrivals) = self.arrivals.report(run);

@@ -42,6 +42,7 @@ fn combined(parts: &[(&SummaryRow, f64)]) -> SummaryRow {
     let value = match figure.percentile() {
         Some(1.0) => values().reduce(f64::max),
         Some(_) => None,
+        None if crate::timeline::OF_CLUSTER.contains(&figure.name) => mean(|(_, length)| *length),
         None if figure.is_total() => values().reduce(|sum, value| sum + value),
         None if figure.unit == Unit::PerSecond => mean(|(_, length)| *length),
         None => mean(|(row, _)| row.count as f64),

@@ -73,6 +73,10 @@ pub fn page(
             html! { (verdict.markup()) (counterexample.markup()) },
         ),
         ("Theory", oracles::oracles(&figures.oracles)),
+        (
+            "Plots",
+            html! { @for plot in plots.iter().filter(|it| it.csv().is_some()) { (figure(plots, &plot.name, plot.caption())) } },
+        ),
         ("Explore", explore::section(figures, timeline)),
         ("Stale reads", section::staleness(figures, plots)),
         (
@@ -99,7 +103,10 @@ pub fn page(
         ("Membership changes", members::section(figures)),
         ("Failure detection", timed(section::detection(figures))),
         ("Repair", timed(section::repairs(figures))),
-        ("Cost", plain::table(figures, ReportSection::Cost)),
+        (
+            "Cost",
+            html! { (plain::table(figures, ReportSection::Cost)) (plain::rates(figures)) },
+        ),
         ("Faults", section::faults(figures)),
         ("Message delays", timed(section::legs(figures))),
         ("Limitations", section::limits(figures)),

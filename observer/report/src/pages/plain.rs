@@ -3,8 +3,8 @@
 use crate::table::wordy;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
-use tidemark_metrics::figures::{Figures, Value};
+use tidemark_metrics::figure::{FigureDefinition, Unit, own};
+use tidemark_metrics::figures::{Figures, Value, WHOLE};
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_metrics::metric::{DEFINITIONS, ReportSection};
 use tidemark_stats::words::{count, milliseconds, number, rate};
@@ -39,6 +39,51 @@ pub(super) fn table(figures: &Figures, section: ReportSection) -> Markup {
                 @for (figure, _) in meanings { i { (figure.about()) } ": " (figure.meaning) ". " }
             }
         }
+    }
+}
+
+/// The load and the traffic of each phase, and a strategy's own figures.
+pub(super) fn rates(figures: &Figures) -> Markup {
+    let of_whole = figures
+        .rates
+        .iter()
+        .filter(|it| it.phase == WHOLE)
+        .filter_map(|it| FigureDefinition::named(&it.metric));
+    let shown = Vec::from_iter(
+        of_whole.filter(|it| it.has_phases() && (it.unit == Unit::Count || !own::is_own(it.name))),
+    );
+    let value = |phase: &str, figure: &FigureDefinition<'_>| {
+        said(
+            figure,
+            figures
+                .rates
+                .iter()
+                .find(|it| it.phase == phase && it.metric == figure.name)
+                .and_then(|it| it.value),
+        )
+    };
+    let heads = [String::new()]
+        .into_iter()
+        .chain(shown.iter().map(FigureDefinition::about));
+    let rows = figures.spans().map(|phase| {
+        [phase.name.clone()]
+            .into_iter()
+            .chain(shown.iter().map(|it| value(&phase.name, it)))
+    });
+    let timings = figures.values.iter().filter(|it| own::is_own(&it.name));
+    let timings = Vec::from_iter(timings.filter_map(|it| {
+        Some(
+            row(&FigureDefinition::named(&it.name)?, it.value.known()?)
+                .into_iter()
+                .take(EXAMPLES),
+        )
+    }));
+    html! {
+        @if !shown.is_empty() {
+            (crate::table::table(heads, rows))
+            p.note { "Loads are operations per second. A write and the read before it are one operation, but two attempts." }
+        }
+        @if !timings.is_empty() { (wordy(HEADS.into_iter().take(EXAMPLES), timings)) }
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn staleness(figures: &Figures, plots: &[Plot]) -> Markup {
     html! {
         (marked(
             ["phase", "stale", "reads", "staleness p50 / p99", "missed writes p50 / max", "siblings", "stale (single-value check)", "concurrent", "effective reads"],
-            figures.phases.iter().chain([&figures.whole]).map(row),
+            figures.spans().map(row),
         ))
         (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         p.note {
@@ -82,7 +82,7 @@ pub(super) fn service(figures: &Figures, plots: &[Plot]) -> Markup {
     html! {
         (marked(
             ["phase", "available", "operations", "failed", "unknown", "when", "operations hit", "messages hit"],
-            figures.phases.iter().chain([&figures.whole]).map(row),
+            figures.spans().map(row),
         ))
         p.note {
             "Available: the share of operations that succeeded. Unknown: the client got no answer, so the operation may have taken \

@@ -22,7 +22,7 @@ mod sweep;
 
 pub use font::missing_letters;
 pub use requests::Requests;
-pub use sweep::{default_options, render_chosen, render_report};
+pub use sweep::{default_options, render_chosen, render_planned, render_report};
 
 use overlay::family::Group;
 use sheet::{Drawing, NARROW, SIZE};

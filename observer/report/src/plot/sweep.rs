@@ -9,6 +9,7 @@ mod curves;
 mod data;
 mod dots;
 mod facets;
+mod over_time;
 mod page;
 mod scale;
 mod style;
@@ -19,7 +20,9 @@ mod words;
 use super::sheet::{Drawing, NARROW, SIZE};
 use super::{Plot, ReportSection, render_fixed, render_predicted};
 use page::Page;
-use tidemark_sweep::plot::{AxisMapping, Distribution, Geometry, PlotError, PlotOptions};
+use tidemark_sweep::plot::{
+    AxisMapping, Distribution, Geometry, PlotError, PlotOptions, TIME, axis_named,
+};
 use tidemark_sweep::{RunsByCell, SweepFacts, SweepFigures};
 use view::PlotView;
 
@@ -42,7 +45,7 @@ pub fn render_report(
     let has_prediction = first.is_some();
     let mut defaults: Vec<_> = first.into_iter().chain(render_fixed(figures)).collect();
     let has_choices = defaults.iter().any(|plot| plot.name == CHOICES);
-    let options = default_options(&figures.facts);
+    let options = default_options(&figures.facts, samples);
     let views = options.iter().filter_map(view).filter(|view| {
         let is_in_fixed = match view.options.distribution {
             None => has_choices,
@@ -98,7 +101,7 @@ fn of_choices(view: &PlotView<'_>) -> Option<Plot> {
 
 /// The options of the plots that the report of a sweep has by default, each with its name.
 #[must_use]
-pub fn default_options(facts: &SweepFacts) -> Vec<PlotOptions> {
+pub fn default_options(facts: &SweepFacts, samples: &RunsByCell) -> Vec<PlotOptions> {
     let named = |name: &str| {
         let mut options = PlotOptions::default();
         options.name = Some(name.to_owned());
@@ -111,7 +114,9 @@ pub fn default_options(facts: &SweepFacts) -> Vec<PlotOptions> {
     });
     let overview = overview(facts, named(OVERVIEW));
     let all = overview.into_iter().chain([named(CELLS)]);
-    all.chain(distributions).collect()
+    all.chain(recovery(facts, samples, named("recovery")))
+        .chain(distributions)
+        .collect()
 }
 
 /// A dot plot of three axes or more is too tall for a first screen, so an overview keeps only the first case of the later axes.
@@ -124,6 +129,54 @@ fn overview(facts: &SweepFacts, mut options: PlotOptions) -> Option<PlotOptions>
         .collect();
     let is_needed = matches!(mapping.geometry, Geometry::Dots(_)) && !options.only.is_empty();
     is_needed.then_some(options)
+}
+
+/// If the repair varies: how its cases get over the first fault that any cell has.
+fn recovery(
+    facts: &SweepFacts,
+    samples: &RunsByCell,
+    mut options: PlotOptions,
+) -> Option<PlotOptions> {
+    let repair = axis_named(&facts.axes, "repair").ok()?;
+    let has_fault = |runs| {
+        tidemark_sweep::over_time::spans(runs)
+            .0
+            .iter()
+            .any(|it| it.is_fault)
+    };
+    let cell = &facts.cells[samples.iter().position(has_fault)?];
+    let others = facts
+        .axes
+        .iter()
+        .zip(&cell.cases)
+        .enumerate()
+        .filter(|it| it.0 != repair);
+    options.only = others
+        .map(|(_, (axis, case))| format!("{}={}", axis.name, axis.cases[*case]))
+        .collect();
+    options.y = [
+        "stale",
+        "keys_diverged",
+        "hints_waiting",
+        "bytes_per_second",
+    ]
+    .map(str::to_owned)
+    .into();
+    options.x = Some(TIME.to_owned());
+    Some(options)
+}
+
+/// Draws the plots of a plan.
+#[must_use]
+pub fn render_planned(
+    figures: &SweepFigures,
+    samples: &RunsByCell,
+    planned: &[PlotOptions],
+) -> Vec<Plot> {
+    planned
+        .iter()
+        .filter_map(|it| Some(of_plan(&PlotView::new(figures, samples, it).ok()?)))
+        .collect()
 }
 
 /// Whether a plot that nobody asked for is small enough to be read.
@@ -175,6 +228,7 @@ fn draw(view: &PlotView<'_>, sheet: Drawing, title: String) -> (Drawing, String)
     match &view.mapping.geometry {
         Geometry::Curves(axis, numbers) => curves::over_numbers(&mut page, *axis, numbers),
         Geometry::Points(axis) => curves::over_categories(&mut page, *axis),
+        Geometry::Time => over_time::draw(&mut page),
         Geometry::Dots(_) => dots::draw(&mut page),
         Geometry::TradeOff { along, .. } => trade_off::draw(&mut page, *along),
         Geometry::Cdf(distribution) => cdf::draw(&mut page, *distribution),

@@ -5,6 +5,7 @@ use super::{Distribution, PlotError, PlotOptions};
 use crate::Axis;
 use std::cmp::Reverse;
 use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::timeline;
 
 /// The roles of the axes, each of which is given by its index.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +32,8 @@ pub enum Geometry {
     TradeOff { x: String, along: Option<usize> },
     /// A cumulative distribution for each cell.
     Cdf(Distribution),
+    /// Lines and bands over the time of the runs.
+    Time,
 }
 
 impl AxisMapping {
@@ -45,7 +48,10 @@ impl AxisMapping {
         let is_figure =
             |x: &&String| axis_named(axes, x).is_err() && FigureDefinition::named(x).is_some();
         let figure = options.x.as_ref().filter(is_figure);
-        let x = options.x.iter().filter(|_| figure.is_none());
+        let x = options
+            .x
+            .iter()
+            .filter(|_| figure.is_none() && !options.is_over_time(axes));
         let x = roles.take("x", x)?.pop();
         let mut series = roles.take("series", &options.series)?;
         let mut panels = roles.take("panels", &options.panels)?;
@@ -58,6 +64,7 @@ impl AxisMapping {
         }
         let geometry = match (options.distribution, figure, x) {
             (Some(distribution), ..) => Geometry::Cdf(distribution),
+            _ if options.is_over_time(axes) => Geometry::Time,
             (None, Some(x), _) => Geometry::TradeOff {
                 x: x.clone(),
                 along: roles.take_numbers(2).or_else(|| roles.take_largest()),
@@ -213,6 +220,22 @@ fn check(options: &PlotOptions, geometry: &Geometry) -> Result<(), PlotError> {
         Geometry::Cdf(_) if !options.y.is_empty() => refuse("y", fixed),
         Geometry::Cdf(_) if options.y_scale == Some(super::AxisScale::Log) => {
             refuse("y_scale", "is \"log\", but a cumulative share is linear")
+        }
+        Geometry::Time
+            if let Some(name) = options
+                .y
+                .iter()
+                .find(|it| !FigureDefinition::named(it).is_some_and(|it| timeline::has(&it))) =>
+        {
+            let names = [&timeline::OF_LOAD[..], &timeline::OF_CLUSTER]
+                .concat()
+                .join(", ");
+            refuse(
+                "y",
+                &format!(
+                    "is {name:?}, which is not measured over time; choose a figure of latency or t-staleness, a strategy's own, or one of: {names}"
+                ),
+            )
         }
         Geometry::Points(_) | Geometry::Dots(_) if options.x_scale.is_some() => refuse(
             "x_scale",

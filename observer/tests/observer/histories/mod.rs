@@ -71,6 +71,7 @@ fn check(history: &str) -> Vec<String> {
         plan: "scripted".to_owned(),
         backend: "sim".to_owned(),
         seed: 7,
+        nodes: 3,
         detail: DetailLevel::All,
         sides: lines("side ").map(side).collect(),
         sites: lines("sites ")

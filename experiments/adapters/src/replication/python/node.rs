@@ -141,6 +141,11 @@ impl PythonProtocol {
             "store" => node.store(&value::bytes(&next())?, &PythonValue::versions(next())?),
             "save" => node.save(next().as_str()?, &PythonValue::from_json(next())?),
             "note" => node.note(next().as_str()?),
+            "count" => node.add_count(next().as_str()?, next().as_u64()?),
+            "timing" => node.add_timing(
+                next().as_str()?,
+                Duration::try_from_secs_f64(next().as_f64()?).ok()?,
+            ),
             "forget" => node.forget(next().as_str()?),
             "error" => {
                 self.interpreter.set_busy(false);

@@ -7,7 +7,7 @@ mod listed;
 mod nodetool;
 mod ping;
 mod prometheus;
-mod sheet;
+pub(super) mod sheet;
 
 use super::TableError;
 use super::counts::Counts;

@@ -10,18 +10,18 @@ use super::super::unit::{Unit, words};
 use csv::StringRecord;
 use std::collections::BTreeSet;
 
-pub(super) struct Sheet<'a> {
-    pub(super) names: Vec<String>,
-    pub(super) separator: u8,
+pub(crate) struct Sheet<'a> {
+    pub(crate) names: Vec<String>,
+    pub(crate) separator: u8,
     /// The unit that the title names.
     pub(super) unit: Option<Unit>,
     /// The rows, and how many lines come before them.
-    rows: (&'a str, u64),
+    pub(crate) rows: (&'a str, u64),
 }
 
 impl<'a> Sheet<'a> {
     /// `None` if the text has no rows.
-    pub(super) fn of(text: &'a str) -> Result<Option<Self>, TableError> {
+    pub(crate) fn of(text: &'a str) -> Result<Option<Self>, TableError> {
         let named = |line: &str| {
             let rest = line.trim_matches('"').strip_prefix("sep=")?;
             Some(rest.bytes().next().unwrap_or(b'\t'))
@@ -103,7 +103,7 @@ impl<'a> Sheet<'a> {
     }
 
     /// The column of a name, whatever its letter case and the signs between its words.
-    pub(super) fn place(&self, name: &str) -> Option<usize> {
+    pub(crate) fn place(&self, name: &str) -> Option<usize> {
         self.names
             .iter()
             .position(|other| words(other).concat() == words(name).concat())
@@ -257,7 +257,7 @@ fn separator<'a>(first: &str, lines: impl Iterator<Item = &'a str>) -> u8 {
     }
 }
 
-fn fields(line: &str, separator: u8) -> Vec<String> {
+pub(crate) fn fields(line: &str, separator: u8) -> Vec<String> {
     let row = reader(line, separator)
         .into_records()
         .next()

@@ -68,6 +68,10 @@ struct YcsbOptions {
     /// The share of operations that read a record, then write it.
     #[serde(default)]
     read_modify_write: f64,
+    /// The share of operations that delete a record, which YCSB does not have. The five shares above divide the rest.
+    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    deletes: f64,
     /// How popular each record is.
     #[serde(default)]
     request_distribution: RequestDistribution,
@@ -167,6 +171,7 @@ fn laid_over(options: &Options) -> Result<Options, OptionError> {
 impl YcsbOptions {
     fn check(&self) -> Result<(), OptionError> {
         check_records("records", self.records)?;
+        check_share("deletes", self.deletes)?;
         let shares = [
             ("read", self.read),
             ("update", self.update),
@@ -215,17 +220,18 @@ impl YcsbOptions {
     }
 
     fn mix(self) -> Result<OperationMix, OptionError> {
+        let rest = 1.0 - self.deletes;
         Ok(OperationMix {
             popularity: self.popularity()?,
             records: self.records,
             names: RecordNames::Ycsb(self.insert_order, self.zero_padding),
             shares: OperationShares {
-                read: self.read,
-                update: self.update,
-                insert: self.insert,
-                scan: self.scan,
-                read_modify_write: self.read_modify_write,
-                delete: 0.0,
+                read: rest * self.read,
+                update: rest * self.update,
+                insert: rest * self.insert,
+                scan: rest * self.scan,
+                read_modify_write: rest * self.read_modify_write,
+                delete: self.deletes,
             },
             scan_length: self.scan_length,
             ordered: (self.scan_by == ScanBy::Range).then(BTreeSet::new),

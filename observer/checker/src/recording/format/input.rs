@@ -4,7 +4,7 @@ use flate2::bufread::MultiGzDecoder;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 /// The beginning of a file's text, and all of the text.
-pub(super) fn open<'a>(input: impl BufRead + 'a) -> io::Result<(String, Input<'a>)> {
+pub fn open<'a>(input: impl BufRead + 'a) -> io::Result<(String, Input<'a>)> {
     let (mut head, mut rest) = behead(Box::new(input))?;
     if head.starts_with(GZIP) {
         let packed = MultiGzDecoder::new(Cursor::new(head).chain(rest));
@@ -41,7 +41,7 @@ pub(super) fn open<'a>(input: impl BufRead + 'a) -> io::Result<(String, Input<'a
     Ok((text, Box::new(Cursor::new(head).chain(rest))))
 }
 
-pub(super) type Input<'a> = Box<dyn BufRead + 'a>;
+pub type Input<'a> = Box<dyn BufRead + 'a>;
 
 fn behead(mut input: Input<'_>) -> io::Result<(Vec<u8>, Input<'_>)> {
     let mut head = Vec::new();

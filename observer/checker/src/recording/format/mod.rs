@@ -5,7 +5,7 @@ mod edn;
 mod entry;
 mod fields;
 mod form;
-mod input;
+pub mod input;
 mod jepsen_json;
 mod jepsen_log;
 mod jepsen_txt;

@@ -34,9 +34,13 @@ pub(super) fn over_numbers(page: &mut Page<'_>, axis: usize, numbers: &NumericAx
                 let placed = cells.iter().find(|it| it.place == *index)?;
                 Some((values[*index], view.datum(placed, &view.y[panel.figure])?))
             };
-            order.iter().map(point).collect()
+            order
+                .iter()
+                .filter(|index| !view.is_grouped || cells.iter().any(|it| it.place == **index))
+                .map(point)
+                .collect()
         });
-        curves(page, panel, &lines.collect::<Vec<_>>());
+        curves(page, panel, &lines.collect::<Vec<_>>(), usize::MAX);
     });
 }
 
@@ -70,7 +74,12 @@ pub(super) fn over_categories(page: &mut Page<'_>, axis: usize) {
 }
 
 /// Draws each series from its points in the order of x. A point without a value interrupts its line.
-fn curves(page: &mut Page<'_>, panel: &Panel<'_>, lines: &[Vec<Option<(f64, Datum)>>]) {
+pub(super) fn curves(
+    page: &mut Page<'_>,
+    panel: &Panel<'_>,
+    lines: &[Vec<Option<(f64, Datum)>>],
+    most_markers: usize,
+) {
     for (series, line) in lines.iter().enumerate() {
         let style = page.style(series);
         let lacks_interval =
@@ -83,7 +92,10 @@ fn curves(page: &mut Page<'_>, panel: &Panel<'_>, lines: &[Vec<Option<(f64, Datu
             } else if !stretch.is_empty() {
                 page.has_bands = true;
                 page.sheet.area(&band(panel, &stretch), style.colour, BAND);
-                for (x, datum) in stretch {
+                for (x, datum) in stretch
+                    .into_iter()
+                    .step_by(line.len().div_ceil(most_markers))
+                {
                     page.arrows(style, panel.y, datum, upright(x));
                 }
             }
@@ -102,7 +114,17 @@ fn curves(page: &mut Page<'_>, panel: &Panel<'_>, lines: &[Vec<Option<(f64, Datu
     order.sort_by_key(|(series, _)| !page.style(*series).is_hollow);
     for (series, line) in order {
         let style = page.style(series);
-        for at in line.iter().flatten().map(point) {
+        let every = line.len().div_ceil(most_markers).max(1);
+        let is_alone = |index: usize| {
+            [index.wrapping_sub(1), index + 1]
+                .iter()
+                .all(|it| line.get(*it).is_none_or(Option::is_none))
+        };
+        let marked = line
+            .iter()
+            .enumerate()
+            .filter(|it| it.0 % every == series * every / lines.len() || is_alone(it.0));
+        for at in marked.flat_map(|it| it.1).map(point) {
             style.marker(&mut page.sheet, at);
         }
     }

@@ -1,8 +1,10 @@
 //! The data of a plot as CSV, with a row for each point, in the units of `summary.csv`.
 
 use super::view::{CellPosition, PlotView};
+use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_stats::literal;
+use tidemark_sweep::over_time::TimePoint;
 use tidemark_sweep::plot::Geometry;
 
 pub(super) fn csv(view: &PlotView<'_>) -> String {
@@ -10,6 +12,7 @@ pub(super) fn csv(view: &PlotView<'_>) -> String {
         Geometry::Curves(..) => [&["x"], ESTIMATE].concat(),
         Geometry::Points(_) | Geometry::Dots(_) => ESTIMATE.to_vec(),
         Geometry::TradeOff { .. } => [&["x_metric", "x", "x_low", "x_high"], ESTIMATE].concat(),
+        Geometry::Time => [&["time_s", "from_s", "until_s"], ESTIMATE].concat(),
         Geometry::Cdf(_) => vec!["time_ms", "share", "count"],
     };
     let axes = view.axes().iter().map(|axis| match &*axis.name {
@@ -46,6 +49,14 @@ fn rows(view: &PlotView<'_>, placed: &CellPosition) -> Vec<Vec<String>> {
             };
             return placed.steps.iter().map(row).collect();
         }
+        (Geometry::Time, _) => {
+            let row = |it: &TimePoint| {
+                let times = [f64::midpoint(it.from_s, it.until_s), it.from_s, it.until_s]
+                    .map(|at| ((at * 1e9).round() / 1e9).to_string());
+                [&times[..], &fields(&it.estimate.metric, Some(&it.estimate))].concat()
+            };
+            return placed.over_time.iter().flatten().map(row).collect();
+        }
         (Geometry::Curves(axis, numbers), _) => {
             vec![numbers.values[view.mapping.kept[*axis][placed.place]].to_string()]
         }
@@ -62,14 +73,17 @@ fn estimate(
     placed: &CellPosition,
     figure: &FigureDefinition<'_>,
 ) -> [String; 6] {
-    let found = view.figures.figure(placed.cell, figure.name);
+    fields(figure.name, view.figures.figure(placed.cell, figure.name))
+}
+
+fn fields(name: &str, found: Option<&Estimate>) -> [String; 6] {
     let numbers = found
         .map(|it| [it.value, it.low, it.high])
         .unwrap_or_default();
     let [value, low, high] = numbers.map(|it| it.map(|it| it.to_string()).unwrap_or_default());
     let counts = found.map(|it| [it.seeds, it.count]).unwrap_or_default();
     let [seeds, count] = counts.map(|it| it.to_string());
-    [figure.name.to_owned(), value, low, high, seeds, count]
+    [name.to_owned(), value, low, high, seeds, count]
 }
 
 const CELL: &str = "cell";

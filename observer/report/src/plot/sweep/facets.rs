@@ -5,6 +5,7 @@ use super::scale::{Scale, Tick};
 use crate::plot::sheet::{GRID, MUTED, Point, TextAnchor};
 use crate::plot::sweep::view::PlotView;
 use crate::plot::sweep::words;
+use tidemark_sweep::plot::AxisScale;
 
 /// An axis of the plot.
 pub(super) struct PlotAxis {
@@ -126,7 +127,12 @@ impl<'a> Facets<'a> {
             let titles: Vec<_> = titles.collect();
             let strip = titles.iter().map(|it| height(it)).fold(0.0, f64::max);
             let above = page.top + if row > 0 { 8.0 } else { 2.0 };
-            let top = above + strip + if strip > 0.0 { 6.0 } else { 0.0 };
+            let names = if view.cells.iter().all(|it| it.spans.is_empty()) {
+                0.0
+            } else {
+                LINE
+            };
+            let top = above + strip + names + if strip > 0.0 { 6.0 } else { 0.0 };
             for (column, title) in titles.iter().enumerate() {
                 let left = left + self.gutter + column as f64 * (wide + GAP);
                 if strip > 0.0 {
@@ -236,8 +242,13 @@ const TALLEST: f64 = 900.0;
 
 /// The axis of each figure of a plot.
 pub(crate) fn figures(view: &PlotView<'_>) -> Vec<PlotAxis> {
+    // Over time, a figure often rests near 0, where a logarithm would enlarge its noise.
+    let spacing = view
+        .options
+        .y_scale
+        .or(view.is_over_time().then_some(AxisScale::Linear));
     let each = view.y.iter().enumerate().map(|(index, figure)| {
-        let scale = Scale::of_figure(&view.data(figure), figure.unit, view.options.y_scale);
+        let scale = Scale::of_figure(&view.data(figure), figure.unit, spacing);
         let label = view.options.y_label.get(index).cloned();
         PlotAxis {
             label: label.unwrap_or_else(|| words::figure_label(figure, &scale)),

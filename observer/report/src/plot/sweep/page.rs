@@ -203,7 +203,7 @@ impl<'a> Page<'a> {
     fn legend(&mut self, beside: Option<f64>) {
         let view = self.view;
         let has_lines = match view.mapping.geometry {
-            Geometry::Curves(..) | Geometry::Cdf(_) => true,
+            Geometry::Curves(..) | Geometry::Cdf(_) | Geometry::Time => true,
             Geometry::TradeOff { along, .. } => super::trade_off::numbers(view, along).is_some(),
             Geometry::Points(_) | Geometry::Dots(_) => false,
         };

@@ -63,6 +63,7 @@ impl Scale {
     pub(super) fn of_cases(values: &[f64], spacing: Option<AxisScale>) -> Self {
         let mut cases = values.to_vec();
         cases.sort_by(f64::total_cmp);
+        cases.dedup();
         let (least, most) = range(values.iter().copied()).unwrap_or_default();
         let linear = Self::linear(least, most);
         let widest_gap = |scale: &Self| {

@@ -1,6 +1,11 @@
 //! The cells that a plot shows, each with its series, its panel and its place along the plot.
 
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use std::collections::BTreeSet;
+use tidemark_core::event::DetailLevel;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::{FigureDefinition, Unit, own};
+use tidemark_metrics::timeline;
+use tidemark_sweep::over_time::{self, NamedSpan, TimePoint};
 use tidemark_sweep::plot::{
     AxisMapping, Geometry, MOST_SERIES, NumericAxis, PlotError, PlotOptions, case_title,
 };
@@ -33,6 +38,10 @@ pub(super) struct CellPosition {
     pub(super) place: usize,
     /// Its [`cumulative`] distribution, if the plot shows one.
     pub(super) steps: Vec<(f64, u64)>,
+    /// In a plot over time: the points of each figure, what is shaded, and whether that differs between seeds.
+    pub(super) over_time: Vec<Vec<TimePoint>>,
+    pub(super) spans: Vec<NamedSpan>,
+    pub(super) has_random_spans: bool,
 }
 
 /// A value in the unit of the plot.
@@ -42,6 +51,19 @@ pub(super) struct Datum {
     /// An open side is infinite.
     pub(super) interval: Option<(f64, f64)>,
     pub(super) seeds: u64,
+}
+
+impl Datum {
+    pub(super) fn of(estimate: &Estimate, figure: &FigureDefinition<'_>) -> Option<Self> {
+        let factor = factor(figure.unit);
+        let interval = estimate.low.zip(estimate.high);
+        let interval = interval.filter(|(low, high)| low <= high);
+        Some(Self {
+            value: estimate.value.filter(|value| value.is_finite())? * factor,
+            interval: interval.map(|(low, high)| (low * factor, high * factor)),
+            seeds: estimate.seeds,
+        })
+    }
 }
 
 impl<'a> PlotView<'a> {
@@ -59,7 +81,7 @@ impl<'a> PlotView<'a> {
                 along.iter().copied().collect(),
                 options.x.as_deref().and_then(FigureDefinition::named),
             ),
-            Geometry::Cdf(_) => (Vec::new(), None),
+            Geometry::Cdf(_) | Geometry::Time => (Vec::new(), None),
         };
         let mut y: Vec<_> = options
             .y
@@ -68,6 +90,10 @@ impl<'a> PlotView<'a> {
             .collect();
         if y.is_empty() && options.distribution.is_none() {
             y = usual(figures, x);
+            if mapping.geometry == Geometry::Time {
+                y.retain(timeline::has);
+                y.extend(FigureDefinition::named("stale").filter(|_| y.is_empty()));
+            }
         }
         if options.distribution.is_none() && ![0, y.len()].contains(&options.y_label.len()) {
             let count = y.len();
@@ -86,7 +112,17 @@ impl<'a> PlotView<'a> {
             });
             let runs = options.distribution.zip(samples.get(cell));
             let steps = runs.map(|(times, runs)| cumulative(runs, times.histogram()));
+            let runs = samples
+                .get(cell)
+                .filter(|_| mapping.geometry == Geometry::Time);
+            let (spans, has_random_spans) = runs.map(over_time::spans).unwrap_or_default();
             Some(CellPosition {
+                over_time: y
+                    .iter()
+                    .filter_map(|it| Some(over_time::points(it, runs?)))
+                    .collect(),
+                spans,
+                has_random_spans,
                 cell,
                 series,
                 panel,
@@ -111,12 +147,13 @@ impl<'a> PlotView<'a> {
         Ok(view.grouped())
     }
 
-    /// In a trade-off over categories, makes one series of the cases whose names agree up to a comma, such as "mine, 20ms" and
+    /// Over categories, makes one series of the cases whose names agree up to a comma, such as "mine, 20ms" and
     /// "mine, 1s". Stores that have different options can be curves of one plot that way.
     fn grouped(mut self) -> Self {
-        let Geometry::TradeOff {
+        let (Geometry::TradeOff {
             along: Some(along), ..
-        } = self.mapping.geometry
+        }
+        | Geometry::Points(along)) = self.mapping.geometry
         else {
             return self;
         };
@@ -136,6 +173,22 @@ impl<'a> PlotView<'a> {
             !self.mapping.series.is_empty() || NumericAxis::of(&self.axes()[along]).is_some();
         if has_roles || groups.len() == places.len() || groups.len() > MOST_SERIES {
             return self;
+        }
+        if self.mapping.geometry == Geometry::Points(along) {
+            let cases = Vec::from_iter(BTreeSet::from_iter(places.clone()));
+            let axis = Axis {
+                name: self.axes()[along].name.clone(),
+                cases,
+            };
+            let Some(mut numbers) = NumericAxis::of(&axis) else {
+                return self;
+            };
+            let mut values = vec![0.0; self.axes()[along].cases.len()];
+            for (case, place) in self.mapping.kept[along].iter().zip(&places) {
+                values[*case] = numbers.values[axis.cases.partition_point(|it| it < place)];
+            }
+            numbers.values = values;
+            self.mapping.geometry = Geometry::Curves(along, numbers);
         }
         self.cells
             .iter_mut()
@@ -159,21 +212,37 @@ impl<'a> PlotView<'a> {
         placed: &CellPosition,
         figure: &FigureDefinition<'_>,
     ) -> Option<Datum> {
-        let estimate = self.figures.figure(placed.cell, figure.name)?;
-        let factor = factor(figure.unit);
-        let interval = estimate.low.zip(estimate.high);
-        let interval = interval.filter(|(low, high)| low <= high);
-        Some(Datum {
-            value: estimate.value.filter(|value| value.is_finite())? * factor,
-            interval: interval.map(|(low, high)| (low * factor, high * factor)),
-            seeds: estimate.seeds,
-        })
+        Datum::of(self.figures.figure(placed.cell, figure.name)?, figure)
+    }
+
+    pub(super) fn is_over_time(&self) -> bool {
+        self.mapping.geometry == Geometry::Time
+    }
+
+    /// All points of a figure in a cell.
+    pub(super) fn points(
+        &self,
+        placed: &CellPosition,
+        figure: &FigureDefinition<'_>,
+    ) -> Vec<Datum> {
+        match self
+            .y
+            .iter()
+            .zip(&placed.over_time)
+            .find(|it| it.0 == figure)
+        {
+            Some((_, points)) => points
+                .iter()
+                .filter_map(|it| Datum::of(&it.estimate, figure))
+                .collect(),
+            None => self.datum(placed, figure).into_iter().collect(),
+        }
     }
 
     /// The values of a figure in all cells of the plot.
     pub(super) fn data(&self, figure: &FigureDefinition<'_>) -> Vec<Datum> {
         let cells = self.cells.iter();
-        cells.filter_map(|it| self.datum(it, figure)).collect()
+        cells.flat_map(|it| self.points(it, figure)).collect()
     }
 
     /// The cells of one series in one panel.
@@ -196,7 +265,22 @@ impl<'a> PlotView<'a> {
                 true => "no cell",
                 false => "none of the chosen cells",
             };
-            let reason = format!("is {name:?}, but {cells} has a value for it");
+            let mut reason = format!("is {name:?}, but {cells} has a value for it");
+            if let Some(figure) = FigureDefinition::named(name).filter(|_| self.is_over_time()) {
+                let events = crate::claims::events_setting(figure.detail());
+                reason += &match figure.detail() {
+                    _ if own::is_own(name) => {
+                        "; summary.csv has the names of the strategy's figures".to_owned()
+                    }
+                    DetailLevel::None => {
+                        format!(" over time, or the runs have no {}", timeline::FILE)
+                    }
+                    _ => format!(
+                        " over time; it needs {events}, and runs that have a {}",
+                        timeline::FILE
+                    ),
+                };
+            }
             Err(PlotError::new(key, reason))
         };
         let asked = self.y.iter().filter(|_| !self.options.y.is_empty());

@@ -46,6 +46,7 @@ pub(super) fn subject(view: &PlotView<'_>) -> String {
     let mut others = [&view.mapping.series[..], &view.mapping.panels].concat();
     let shown = match &view.mapping.geometry {
         Geometry::Curves(axis, _) => format!("{figures} against {}", title(view, *axis)),
+        Geometry::Time => format!("{figures} over time"),
         Geometry::Points(axis) => {
             others.insert(0, *axis);
             figures
@@ -99,12 +100,50 @@ pub(super) fn remarks(page: &Page<'_>) -> String {
             Some(distribution) => observations(view, distribution),
             None => intervals(page),
         },
+        bins(view),
         page.has_arrows
             .then(|| "Arrows: the interval is open, or ends beyond the axis.".to_owned()),
         missing(view),
     ];
     let sentences: Vec<_> = sentences.into_iter().flatten().collect();
     sentences.join(" ")
+}
+
+/// Says what a point over time covers, and what is shaded.
+fn bins(view: &PlotView<'_>) -> Option<String> {
+    let points = view
+        .cells
+        .iter()
+        .flat_map(|it| it.over_time.iter().flatten());
+    let step = points.map(|it| it.until_s - it.from_s).reduce(f64::max)?;
+    let spans = || view.cells.iter().flat_map(|it| &it.spans);
+    let kinds = [(true, "faults"), (false, "named phases")]
+        .into_iter()
+        .filter(|kind| spans().any(|it| it.is_fault == kind.0));
+    let names = |cell: &CellPosition| {
+        Vec::from_iter(
+            cell.spans
+                .iter()
+                .map(|it| ((it.until_s / step).round(), (it.from_s / step).round())),
+        )
+    };
+    let differ = view.cells.iter().any(|one| {
+        view.cells
+            .iter()
+            .any(|other| one.panel == other.panel && names(one) != names(other))
+    });
+    let whose = if differ { " of any series" } else { "" };
+    let shaded = match listed(kinds.map(|it| it.1.to_owned()).collect()) {
+        kinds if kinds.is_empty() => kinds,
+        kinds if view.cells.iter().any(|it| it.has_random_spans) => {
+            format!(" Shaded: {kinds}{whose}, with the first seed.")
+        }
+        kinds => format!(" Shaded: {kinds}{whose}."),
+    };
+    Some(format!(
+        "A point covers {}\u{a0}s.{shaded}",
+        (step * 1e6).round() / 1e6
+    ))
 }
 
 fn only(view: &PlotView<'_>) -> Option<String> {
@@ -167,7 +206,7 @@ fn missing(view: &PlotView<'_>) -> Option<String> {
         return Some(format!("No {observations} were recorded in {cells}."));
     }
     let each = view.x.iter().chain(&view.y).filter_map(|figure| {
-        let cells = told(&|placed| view.datum(placed, figure).is_none())?;
+        let cells = told(&|placed| view.points(placed, figure).is_empty())?;
         Some(format!("No value for {} in {cells}.", figure.about()))
     });
     each.reduce(|before, sentence| format!("{before} {sentence}"))

@@ -1,0 +1,83 @@
+//! Checks that the load of a plan fits its run: its rate and stages, its trace, and how its initial keys are stored.
+
+use crate::Plan;
+use crate::errors::at;
+use crate::workload::Workload;
+use std::time::Duration;
+use tidemark_core::span::Span;
+use tidemark_store::system::OWN;
+use tidemark_support::diagnostic::error::PlanError;
+
+pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
+    let refuse =
+        |path: &str, reason: String| Some(PlanError::new(at(path), format!("{path} {reason}")));
+    let (kind, stages, load) = (
+        &plan.workload.kind,
+        &plan.client.stages,
+        Span(plan.duration.0.saturating_sub(plan.warmup.0)),
+    );
+    let has_times = workload.script().is_some() || workload.trace().is_some();
+    let staged = Span(stages.iter().map(|it| it.duration.0).sum());
+    if has_times && !stages.is_empty() {
+        return refuse(
+            "client.stages",
+            format!("is set, but a {kind} has its own times; write stages = []"),
+        );
+    }
+    if staged > load {
+        return refuse(
+            "client.stages",
+            format!(
+                "take {staged}, but the load lasts {load}; raise duration to {}",
+                Span(plan.warmup.0 + staged.0)
+            ),
+        );
+    }
+    if !has_times && plan.client.rates().peak() == 0.0 {
+        let reason = format!(
+            "client.rate is missing; only a script or a trace can omit it, and this is {kind:?}"
+        );
+        return Some(PlanError::new(at("client"), reason).label("rate is missing here"));
+    }
+    if plan.sim.bulk_load && !plan.can_bulk_load() {
+        let store = if plan.system.kind == OWN {
+            &plan.replication.kind
+        } else {
+            &plan.system.kind
+        };
+        return refuse(
+            "sim.bulk_load",
+            format!("is true, but {store} must see every write; leave it out"),
+        );
+    }
+    let trace = workload.trace()?;
+    let (end, found) = (trace.end(plan.warmup.0, plan.time_scale), trace.summary());
+    if end >= plan.duration.0 {
+        let enough = Span(Duration::from_secs(end.as_secs() + 1));
+        return refuse(
+            "duration",
+            format!(
+                "is {}, but the trace needs {enough}; raise it or workload.speed, or take only the first workload.rows",
+                plan.duration
+            ),
+        );
+    }
+    let limits = [
+        ("limits.key_bytes", plan.limits.key_bytes, found.longest_key),
+        (
+            "limits.value_bytes",
+            plan.limits.value_bytes,
+            found.longest_value,
+        ),
+    ];
+    let (path, limit, needed) = limits.into_iter().find(|it| u64::from(it.1) < it.2)?;
+    refuse(path, format!("is {limit}, but the trace needs {needed}"))
+}
+
+impl Plan {
+    /// Whether a node holds nothing of a key but its versions.
+    pub(crate) fn can_bulk_load(&self) -> bool {
+        self.system.kind == OWN
+            && (self.quorums().is_some() || self.replication.kind == "fire-and-forget")
+    }
+}

@@ -1,0 +1,46 @@
+//! Puts initial keys straight into a node's storage, before its first input.
+
+use super::Replica;
+use crate::storage::DiskFull;
+use crate::versioning::{NewWrite, Versions, WriteActor};
+use bytes::Bytes;
+use tidemark_core::id::{Actor, OperationId};
+use tidemark_core::time::Now;
+
+impl Replica {
+    /// The versions of a new key if this node coordinates its first write.
+    pub fn first_versions(&mut self, now: Now, operation: OperationId, value: Bytes) -> Versions {
+        let stamp = WriteActor::Replica(Actor::new(self.id, self.life, 1));
+        let write = NewWrite {
+            context: &[],
+            value: Some(value),
+            operation,
+            may_repeat: false,
+            stamp,
+            now,
+        };
+        self.local_store
+            .versioning
+            .update(&Versions::new(), write)
+            .held
+    }
+
+    /// Stores keys durably, and adds them to the hash trees.
+    ///
+    /// # Errors
+    /// They do not fit on the disk.
+    pub fn bulk_load(
+        &mut self,
+        keys: &mut dyn Iterator<Item = (&Bytes, Versions)>,
+    ) -> Result<(), DiskFull> {
+        // The trees of an empty storage are complete at once, and follow every write from then on.
+        self.local_store.scan(&self.view, 1);
+        let changed = self.local_store.changed.take();
+        for (key, versions) in keys {
+            self.local_store.store(&self.view, key, versions)?;
+            self.local_store.storage.sync().map_err(|_| DiskFull)?;
+        }
+        self.local_store.changed = changed;
+        Ok(())
+    }
+}
