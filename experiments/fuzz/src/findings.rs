@@ -8,7 +8,7 @@ use super::network::round_trip;
 use super::quiescence::Quiescence;
 use super::tombstones::grace_cycle;
 use super::trial_run::{TrialRun, caught};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::Event;
 use tidemark_core::maintenance::MaintenanceKind;
@@ -26,6 +26,15 @@ pub(super) struct Findings {
     pub(super) fault_kinds: BTreeSet<String>,
     /// What nodes did for the cluster, such as suspecting a peer or dropping a hint.
     pub(super) maintenance_kinds: BTreeSet<MaintenanceKind>,
+}
+
+impl Findings {
+    /// The broken promises, each with an example.
+    pub(super) fn broken(&self) -> BTreeMap<&'static str, String> {
+        let all = self.promises.iter();
+        all.filter_map(|(promise, record)| Some((*promise, record.broken.clone()?)))
+            .collect()
+    }
 }
 
 /// Which plans run a second time, to show that the simulator is deterministic.

@@ -4,7 +4,7 @@ use super::candidate::CandidatePlan;
 use super::draw::{BasePlan, draw};
 use super::plan_schema::{FAULT, forms};
 use super::random::RandomChoices;
-use super::{assumptions, fault_chain, plugins, storm, triggers};
+use super::{assumptions, plugins, rounds, storm, triggers};
 use anyhow::{anyhow, bail};
 use serde_json::Value;
 use tidemark_plan::{Plan, UnresolvedPlan, with_settings};
@@ -143,7 +143,7 @@ impl SearchScope {
             let startup = triggers::startup(&plan);
             storm::prepare(dice, &mut candidate.0, &plan, startup, is_given);
             (candidate, plan) = scope.complete(dice, candidate, &assumed)?;
-            // A chain has a load and faults of its own.
+            // Rounds have a load and faults of their own.
             let is_free = !is_given
                 && self.faults.is_empty()
                 && self.sets.iter().all(|it| {
@@ -151,9 +151,9 @@ impl SearchScope {
                         .iter()
                         .any(|table| it.starts_with(table))
                 });
-            let one_in = if triggers::is_slow(startup) { 2 } else { 5 };
+            let one_in = if triggers::is_slow(startup) { 2 } else { 3 };
             if is_free && seed / 8 % one_in == 1 {
-                fault_chain::draw(dice, &mut candidate.0, &plan, startup, &assumed);
+                rounds::draw(dice, &mut candidate.0, &plan, startup, &assumed);
             } else {
                 candidate.0[FAULT] = storm::faults(dice, &plan, &self.faults).into();
             }

@@ -57,9 +57,9 @@ pub struct FuzzOptions {
 pub struct FailingSeed {
     /// The seed.
     pub seed: u64,
-    /// The promises that the drawn plan breaks, each with an example.
+    /// The promises that the plan in `path` breaks, each with an example.
     pub broken: BTreeMap<&'static str, String>,
-    /// The smallest plan that breaks one of them, whose example it gives.
+    /// The smallest plan that was found to fail as the drawn one does.
     pub path: PathBuf,
 }
 
@@ -211,6 +211,7 @@ pub fn search(
         tried: Vec::new(),
         found: Vec::new(),
         failing: 0,
+        news: Vec::new(),
         is_over: false,
         failed: None,
     };
@@ -255,6 +256,8 @@ struct SearchState {
     found: Vec<FailingSeed>,
     /// How many plans broke a promise, with those that are still being shrunk.
     failing: u64,
+    /// Lines that the user has not seen yet.
+    news: Vec<String>,
     /// Whether no further seed begins.
     is_over: bool,
     /// The first error, which ends the search.
@@ -293,6 +296,10 @@ impl Search<'_> {
                     // However short the time is, one seed is tried.
                     let mut state = self.state();
                     state.is_over |= state.begun > 0;
+                }
+                let news = std::mem::take(&mut self.state().news);
+                for line in news {
+                    shown.suspend(|| eprintln!("fuzz: {line}"));
                 }
                 let progress = self.show(&shown);
                 if elapsed >= next_line {
@@ -359,60 +366,71 @@ impl Search<'_> {
             return Ok(None);
         };
         let findings = find(&plan, self.request.plant, DeterminismCheck::Sample);
-        let broken = findings.promises.iter();
-        let broken =
-            broken.filter_map(|(promise, record)| Some((*promise, record.broken.clone()?)));
-        let mut broken: BTreeMap<_, _> = broken.collect();
+        let mut broken = findings.broken();
         let Some(first) = clearest(broken.keys().copied()) else {
             return Ok(Some((candidate, findings, None)));
         };
-        let keep = |plan: &CandidatePlan, example: &str| {
-            let head = format!("Breaks a promise: {first}\n{example}");
+        let keep = |plan: &CandidatePlan, broken: &BTreeMap<&str, String>| {
+            let promise = clearest(broken.keys().copied()).unwrap_or(first);
+            let head = format!("Breaks a promise: {promise}\n{}", broken[promise]);
             let head = escaped(&head).replace('\n', "\n# ");
             let text = format!("# {head}\n\n{}", plan.text());
             self.folder.write_found(seed, &text).class(ErrorClass::File)
         };
         // Shrinking can take minutes, and the search may be killed in that time.
-        keep(&candidate, &broken[first])?;
-        self.state().failing += 1;
-        self.state().is_over |= self.request.stops_at_first;
-        let (smallest, example) = self.smallest(&candidate, first);
-        let path = keep(&smallest, example.as_ref().unwrap_or(&broken[first]))?;
-        broken.extend(example.map(|it| (first, it)));
+        let path = keep(&candidate, &broken)?;
+        let mut state = self.state();
+        state.failing += 1;
+        state.is_over |= self.request.stops_at_first;
+        let alike = state
+            .found
+            .iter()
+            .filter(|it| it.broken.contains_key(first));
+        let is_new = alike.count() < MOST_ALIKE;
+        if is_new {
+            let path = path.display();
+            state
+                .news
+                .push(format!("seed {seed} breaks a promise; shrinking {path}"));
+        }
+        drop(state);
+        if is_new {
+            let smallest = self.smallest(&candidate, first);
+            broken = self.explained(&smallest, first).unwrap_or(broken);
+            keep(&smallest, &broken)?;
+        }
         let found = FailingSeed { seed, broken, path };
         Ok(Some((candidate, findings, Some(found))))
     }
 
-    /// Makes a plan smaller that breaks a promise, unless enough others break the same. Also returns an example from the smaller one.
-    fn smallest(
-        &self,
-        candidate: &CandidatePlan,
-        promise: &str,
-    ) -> (CandidatePlan, Option<String>) {
-        let state = self.state();
-        let alike = state
-            .found
-            .iter()
-            .filter(|found| found.broken.contains_key(promise));
-        let is_known = alike.count() >= MOST_ALIKE;
-        drop(state);
-        let breaks = |candidate: &CandidatePlan| {
+    fn smallest(&self, candidate: &CandidatePlan, promise: &str) -> CandidatePlan {
+        shrink(candidate, |candidate| {
             let plan = candidate
                 .plan()
                 .ok()
-                .filter(|_| !self.progress.is_stopped())?;
-            violation(&plan, self.request.plant, promise)
-        };
-        if is_known {
-            return (candidate.clone(), None);
-        }
-        let smallest = shrink(candidate, |candidate| breaks(candidate).is_some());
-        let plan = smallest.plan().ok().filter(|_| !self.progress.is_stopped());
-        let found = plan.map(|plan| explain(&plan, self.request.plant, promise));
-        (
-            smallest,
-            found.map(|it| format!("{}\n{}", it.violation, it.summary().trim_end())),
-        )
+                .filter(|_| !self.progress.is_stopped());
+            plan.is_some_and(|plan| violation(&plan, self.request.plant, promise).is_some())
+        })
+    }
+
+    /// All promises that a plan breaks, which include `promise`. The one that `run` explains has that explanation.
+    fn explained(
+        &self,
+        candidate: &CandidatePlan,
+        promise: &str,
+    ) -> Option<BTreeMap<&'static str, String>> {
+        let plan = candidate
+            .plan()
+            .ok()
+            .filter(|_| !self.progress.is_stopped())?;
+        let mut broken = find(&plan, self.request.plant, DeterminismCheck::Sample).broken();
+        let first = clearest(broken.keys().copied()).filter(|_| broken.contains_key(promise))?;
+        let found = explain(&plan, self.request.plant, first);
+        broken.insert(
+            first,
+            format!("{}\n{}", found.violation, found.summary().trim_end()),
+        );
+        Some(broken)
     }
 
     fn bar(&self) -> ProgressBar {

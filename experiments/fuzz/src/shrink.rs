@@ -73,7 +73,9 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
     }
 
     fn write_script(&mut self) {
-        if self.smallest.0["workload"]["kind"] == "script" {
+        // Steps that repeat are written out, so that each operation can be removed.
+        let steps = self.smallest.0.pointer(STEPS).and_then(Value::as_array);
+        if steps.is_some_and(|steps| steps.iter().all(|it| it.get("times").is_none())) {
             return;
         }
         for script in scripts(&self.smallest) {

@@ -31,7 +31,7 @@ use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{
     SPACE, count, counted, kind, level, milliseconds, none, rate, share, spread, spread_ms,
 };
-use tidemark_verdict::Verdict;
+use tidemark_verdict::{ClaimSource, Outcome as VerdictOutcome, Verdict};
 
 /// Returns the summary, with a line break after each line.
 #[must_use]
@@ -45,6 +45,7 @@ pub fn text(
     let title = format!("{} · {}", figures.run.plan, facts(figures, manifest));
     let mut lines = head(&title, question, style);
     lines.extend(incidents(verdict, style));
+    lines.extend(broken_promises(verdict, style));
     lines.extend(findings(&report::verdict::findings(figures)));
     lines.push(String::new());
 
@@ -82,6 +83,22 @@ pub fn incidents(verdict: &Verdict, style: ColourMode) -> Vec<String> {
     }
     let lines = sentences.iter().flat_map(|sentence| wrapped(sentence, 2));
     lines.map(|line| style.paint(YELLOW, &line)).collect()
+}
+
+/// A few operations can break a promise while all figures look well.
+fn broken_promises(verdict: &Verdict, style: ColourMode) -> Vec<String> {
+    let broken = verdict
+        .claims()
+        .iter()
+        .filter(|it| it.topic == ClaimSource::Promise && it.outcome() == VerdictOutcome::Broken);
+    let text = match broken.count() as u64 {
+        0 => return Vec::new(),
+        broken => format!(
+            "The run broke {}; the list is below.",
+            counted(broken, "promises")
+        ),
+    };
+    vec![style.paint(YELLOW, &text)]
 }
 
 /// What is known about how a run was carried out, after an empty line. Empty without notes.
