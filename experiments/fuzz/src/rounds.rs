@@ -14,15 +14,14 @@ use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 use tidemark_replica::declaration::Assumption;
 
-/// Replaces the load and the faults in `table`. `startup` is how long the store takes to serve its first write.
+/// Replaces the load and the faults in `table`. The times are the store's [`triggers::startup`] and [`triggers::failover`].
 pub(super) fn draw(
     dice: &mut RandomChoices,
     table: &mut Value,
     plan: &Plan,
-    startup: Duration,
+    (startup, failover): (Duration, Duration),
     assumed: &[Assumption],
 ) {
-    let failover = triggers::failover(plan, startup);
     let is_slow = triggers::is_slow(failover);
     let mut rounds = Rounds {
         pace: match is_slow {

@@ -151,9 +151,17 @@ impl SearchScope {
                         .iter()
                         .any(|table| it.starts_with(table))
                 });
-            let one_in = if triggers::is_slow(startup) { 2 } else { 3 };
-            if is_free && seed / 8 % one_in == 1 {
-                rounds::draw(dice, &mut candidate.0, &plan, startup, &assumed);
+            // Half of the storms have rounds if a failover takes time, and otherwise a fifth.
+            let [if_slow, if_quick] = [2, 5].map(|one_in| is_free && seed / 8 % one_in == 1);
+            let failover = (if_slow || if_quick).then(|| triggers::failover(&plan, startup));
+            if let Some(failover) = failover.filter(|it| {
+                if triggers::is_slow(*it) {
+                    if_slow
+                } else {
+                    if_quick
+                }
+            }) {
+                rounds::draw(dice, &mut candidate.0, &plan, (startup, failover), &assumed);
             } else {
                 candidate.0[FAULT] = storm::faults(dice, &plan, &self.faults).into();
             }

@@ -69,7 +69,8 @@ pub(super) fn failover(plan: &Plan, startup: Duration) -> Duration {
     };
     let busiest = nodes.iter().max_by_key(sent).expect("a cluster has a node");
     let others = Vec::from_iter(nodes.iter().filter(|it| *it != busiest));
-    let delays = [10, 100, 200, 350, 550, 800, 1_200, 2_000].map(Duration::from_millis);
+    // One early write may need just that node, even if the store has no leader.
+    let delays = [5, 10, 15, 100, 200, 350, 550, 800, 1_200, 2_000].map(Duration::from_millis);
     let steps = Vec::from_iter(
         delays
             .iter()

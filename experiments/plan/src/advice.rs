@@ -10,7 +10,7 @@ use tidemark_store::system::OWN;
 pub fn notes(plan: &Plan) -> Vec<String> {
     let trace = workload::trace_of(&plan.workload)
         .map(|it| format!("{} Its times replace client.rate.", it.summary()));
-    let bulk = plan.sim.bulk_load.then(|| "With sim.bulk_load, figures of keys and lost writes cover only the keys that the load touches.".to_owned());
+    let bulk = plan.sim.bulk_load.then(|| "In the simulator, sim.bulk_load limits figures of keys and lost writes to the keys that the load touches, and key_balance has no value.".to_owned());
     [trace, bulk, hasty_detector(plan)]
         .into_iter()
         .flatten()

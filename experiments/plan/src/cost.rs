@@ -3,11 +3,15 @@
 use super::Plan;
 use super::backends::is_real;
 use super::members::steps;
+use crate::client::ContextPolicy;
 use crate::errors::at;
+use crate::workload::PlannedOperation;
 use crate::workload::{self, Workload};
 use tidemark_core::event::DetailLevel;
+use tidemark_core::id::NodeId;
 use tidemark_core::span::{Period, Span};
-use tidemark_metrics::judge::HORIZON;
+use tidemark_metrics::judge::{ConflictModel, HORIZON};
+use tidemark_replica::random;
 use tidemark_support::diagnostic::error::PlanError;
 
 /// Why no machine can run the plan with this back-end, or not in reasonable time.
@@ -71,10 +75,30 @@ pub fn memory(plan: &Plan) -> u64 {
             keys * (plan.replicas() as f64 * COPY_MEMORY + KEY_MEMORY)
                 + 1.5 * bytes.map_or(keys * value, |it| it as f64)
         }
-        None => copies(plan) * COPY_MEMORY + keys(plan) * (KEY_MEMORY + 1.5 * value),
+        None => {
+            let [inserts, siblings] = growth(plan);
+            (copies(plan) + inserts * plan.replicas() as f64) * COPY_MEMORY
+                + (keys(plan) + inserts) * (KEY_MEMORY + 1.5 * value)
+                + siblings * value
+        }
     };
     let of_operation = OPERATION_MEMORY * if plan.check_promises { 10.0 } else { 1.0 };
     (LEAST_MEMORY + nodes * nodes * LINK_MEMORY + of_keys + operations * of_operation) as u64
+}
+
+/// How many keys the load inserts, and how many of its writes stay as siblings. A sample of the workload gives their shares.
+fn growth(plan: &Plan) -> [f64; 2] {
+    let Ok(mut workload) = workload::of(&plan.workload) else {
+        return [0.0; 2];
+    };
+    let keeps_all =
+        plan.client.update == ContextPolicy::Blind && plan.view() == ConflictModel::Siblings;
+    let (mut chance, mut counts) = (random::stream(1, "cost", NodeId::client(1)), [0.0; 2]);
+    for operation in std::iter::from_fn(|| workload.next(&mut chance)).take(SAMPLE) {
+        counts[0] += f64::from(matches!(operation, PlannedOperation::Insert(_)));
+        counts[1] += f64::from(matches!(operation, PlannedOperation::Update(_)) && keeps_all);
+    }
+    counts.map(|it| it / SAMPLE as f64 * operations(plan))
 }
 
 /// The copies of initial keys on all nodes.
@@ -282,6 +306,7 @@ const CHECKED: f64 = 10e-6;
 /// The seconds that each key, each run, and the plots of a report take.
 const A_KEY: f64 = 20e-6;
 const A_COPY: f64 = 1e-6;
+const SAMPLE: usize = 200;
 const A_RUN: f64 = 0.01;
 const A_RUNS_REPORT: f64 = 0.15;
 const A_SWEEPS_REPORT: f64 = 0.05;

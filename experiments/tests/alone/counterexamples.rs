@@ -12,6 +12,12 @@ fn a_counterexample_has_the_operations_that_contradict_each_other() {
     let _turn = crate::alone();
     let folder = with_plan("", "");
     let said = says(&folder, &["run", "plan.toml"], 9);
+    assert!(
+        said.lines()
+            .take(5)
+            .any(|it| it.starts_with("The run broke")),
+        "{said}"
+    );
     let listed = said
         .split("contradict each other\n")
         .nth(1)
@@ -97,7 +103,15 @@ fn a_finding_is_a_short_script() {
         (2..=5).contains(&plan.matches("[[workload.step]]").count()),
         "{plan}"
     );
-    says(&folder, &["run", path], 9);
+    let replayed = says(&folder, &["run", path], 9);
+    let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    for line in said.lines().filter_map(|it| it.strip_prefix("broken: ")) {
+        let example = line.rsplit(": ").next().unwrap();
+        assert!(
+            words(&replayed).contains(example),
+            "{example} is of another plan:\n{replayed}"
+        );
+    }
 }
 
 fn with_plan(assumed: &str, fault: &str) -> TempDir {

@@ -36,6 +36,7 @@ fn nodes_hold_all_keys_and_the_history_those_that_are_touched() {
         "{:?} {written:?}",
         figures()
     );
+    assert_eq!(bench.row("whole", "key_balance")["value"], "");
     let keys = |table, column: &str, word: &str| {
         BTreeSet::from_iter(
             bench
@@ -83,4 +84,15 @@ fn a_large_plan_gets_advice_and_fewer_jobs() {
         [1, 8, 100].map(|gigabytes| fitting_jobs(4, [&plan], gigabytes << 30)),
         [1, 2, 4]
     );
+    for growing in [
+        "workload={kind='ycsb',records=10,read=0,update=0,insert=1,value_bytes=100000}",
+        "workload={kind='uniform',keys=10,reads=0,value_bytes=100000}",
+    ] {
+        let sets = [growing, "client.update=blind", "client.rate=1000"].map(str::to_owned);
+        let (_, plan) = tidemark_plan::load("quickstart", "sim", &sets).expect("it is a plan");
+        assert!(
+            tidemark_plan::cost::memory(&plan) > 1 << 30,
+            "{growing} writes over 1 GB"
+        );
+    }
 }

@@ -249,7 +249,8 @@ fn counters_and_timings_of_a_strategy_are_figures() {
         workload.keys = 2
         client = { rate = 10, arrivals = 'fixed', update = 'blind' }
         replication = { kind = 'python', file = 'idea.py' }
-        report = ['counter.lucky', 'timing.wait_p50_ms']
+        phase = [{ name = 'early', at = '1s', for = '1s' }]
+        report = ['counter.lucky', 'timing.wait_p50_ms', 'timing.wait_p50_ms during early']
         vary.seed.count = 6
         plot = [{ name = 'own', x = 'time', y = ['counter.asked.per_second', 'timing.wait_max_ms'] }]",
     );
@@ -257,6 +258,10 @@ fn counters_and_timings_of_a_strategy_are_figures() {
     bench.says("run plan.toml", 0);
     assert_eq!(bench.figure("", "counter.asked"), 38.0);
     assert_eq!(bench.figure("", "timing.wait_p50_ms").round(), 20.0);
+    assert_eq!(
+        bench.figure("", "timing.wait_p50_ms during early").round(),
+        15.0
+    );
     let runs = bench
         .table("cells.csv")
         .into_iter()
@@ -266,6 +271,15 @@ fn counters_and_timings_of_a_strategy_are_figures() {
     assert!((bench.figure("", "counter.lucky") - lucky / 6.0).abs() < 1e-9);
     assert_eq!(number(&bench.table("plots/own.csv")[0], "value"), 16.0);
     bench.says("observe results/latest --goal counter.misspelt<=1", 10);
+    bench.says("run plan.toml --seeds 1 --vary duration=3s,20s", 0);
+    let plot = "plot results/latest --x time --out own.svg --y counter.asked";
+    assert!(bench.says(plot, 2).contains("different steps of time"));
+    bench.says(&format!("{plot}.per_second"), 0);
+    let drawn = std::fs::read_to_string(bench.0.path().join("own.svg")).expect("it was drawn");
+    assert!(
+        drawn.contains("covers 0.25 to 0.5"),
+        "the note has one step"
+    );
 }
 
 /// If this fails, SWIM's members still tell each other of their start when the first news comes.

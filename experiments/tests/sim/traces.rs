@@ -35,12 +35,13 @@ fn replayed(bench: &Workbench, line: &str) -> Vec<String> {
 #[test]
 fn every_form_of_a_trace_gives_the_same_operations() {
     let sheet = "\u{feff}My trace\r\n\r\nKey;Op;Client;Time (ms);Size\r\nb;GET;x;1000,0;30\r\n\"a\";Read;x;0;50\r\nb;SET;y;500;30\r\n;;;;\r\na;DEL;y;1500;";
-    let forms: [&[u8]; 4] = [
+    let forms: [&[u8]; 5] = [
         TABLE.as_bytes(),
         &Vec::from_iter(sheet.encode_utf16().flat_map(u16::to_le_bytes)),
         b"7,a,1,50,4,gets,0\n7,b,1,30,9,add,60\n8,b,1,30,4,get,0\n8,a,1,0,9,delete,0\n",
         // The same in two frames, from the program zstd.
         include_bytes!("trace.zst"),
+        b"time,op,key,size,client\n0e0,get,a,50,x\n5E-01,put,b,30,y\n1e0,get,b,30,x\n15e-1,delete,a,,y\n",
     ];
     for form in forms {
         assert_eq!(
@@ -70,6 +71,8 @@ fn what_is_not_replayed_is_refused_or_counted() {
         ("12,touch,a,1,x", "t.csv:6: the operation “touch”"),
         ("soon,get,a,1,x", "t.csv:6: the time"),
         ("\"1,500\",get,a,1,x", "t.csv:6: the time"),
+        ("12,put,a,0.125,x", "t.csv:6: the size"),
+        ("12,put,a,12.500,x", "t.csv:6: the size"),
         ("12,get", "t.csv:6: there are 2 fields"),
         ("12,get,\"a,1,x", "t.csv:6: a quote"),
     ] {
@@ -100,6 +103,30 @@ fn what_is_not_replayed_is_refused_or_counted() {
     bench.write("t.csv", TABLE.replace("put", "get"));
     assert!(bench.says("run results/latest", 3).contains("has changed"));
     bench.says("observe results/latest", 0);
+}
+
+/// If this fails, a sweep replays a file of the current folder in place of the one beside its plan, or an option is ignored.
+#[test]
+fn the_options_of_a_trace_apply_or_are_refused() {
+    let bench = with_trace("time,op,key\n0,get,other\n");
+    std::fs::create_dir(bench.0.path().join("study")).expect("the folder is new");
+    bench.write("study/t.csv", TABLE);
+    for vary in [
+        "'workload.file' = ['t.csv']",
+        "case.one = { workload.file = 't.csv' }",
+    ] {
+        bench.write(
+            "study/sweep.toml",
+            format!("extends = '../plan.toml'\nvary.{vary}"),
+        );
+        let said = bench.says("plan check study/sweep.toml", 0);
+        assert!(said.contains("gives 2 gets"), "{said}");
+    }
+    let said = with_trace(TABLE).says("plan check plan.toml --set workload.spread=true", 3);
+    assert!(said.contains("no whole seconds"), "{said}");
+    let said = with_trace("7,a,1,50,4,get,0\n")
+        .says("plan check plan.toml --set workload.columns.key=id", 3);
+    assert!(said.contains("Twitter's traces, whose"), "{said}");
 }
 
 /// If this fails, a run's own operations are not repeated, or a sample splits a key.

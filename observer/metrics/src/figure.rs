@@ -132,9 +132,9 @@ impl<'a> FigureDefinition<'a> {
                     ..*figure
                 });
             }
-if own::is_own(name) {
-return own::named(name);
-}
+            if own::is_own(name) {
+                return own::named(name);
+            }
             if let Some(number) = number_in(name) {
                 let pattern = name.replacen(&format!("_{number}_"), "_N_", 1);
                 return BY_NAME.get(pattern.as_str()).map(|it| FigureDefinition { name, ..*it });
@@ -310,7 +310,13 @@ const PHASED: [&str; 14] = [
     "messages_touched",
     "operations_touched",
 ];
-const PHASED_FAMILIES: [&str; 4] = [own::COUNTER, "t_staleness_", "k_staleness_", "latency_"];
+const PHASED_FAMILIES: [&str; 5] = [
+    own::COUNTER,
+    own::TIMING,
+    "t_staleness_",
+    "k_staleness_",
+    "latency_",
+];
 /// Between the name of a figure and the site to whose clients it is limited.
 pub const IN: &str = " in ";
 /// The figures that are also computed for each site.

@@ -308,6 +308,7 @@ impl RunObserver {
         let run = RunContext {
             seed: self.facts.seed,
             nodes: self.facts.nodes,
+            has_hidden_keys: self.facts.has_hidden_keys,
             detail: self.facts.detail,
             phases: &phases,
             course: &self.phases,
@@ -421,7 +422,7 @@ impl RunObserver {
         figures.values.extend(self.per_node.report(&run));
         figures.values.extend(self.convergence.last_reads(&run));
         figures.excluded.extend(excluded(&self.plain.excluded()));
-        figures.values.extend(self.over_time.timing_values());
+        figures.values.extend(self.over_time.timing_values(&run));
         let of_windows = self.windows.report(&run, &mut figures);
         figures.oracles = oracles::check_run(&self.facts.oracles, &figures);
         let mut files = self.latency.hgrm();
@@ -430,7 +431,11 @@ impl RunObserver {
         distributions.push(("t_star".to_owned(), self.arrivals.t_star()));
         distributions.extend(self.detection.distributions());
         distributions.extend(self.remote_visible.distribution());
-        distributions.extend(of_windows.into_iter().chain(self.over_time.timings()));
+        distributions.extend(
+            of_windows
+                .into_iter()
+                .chain(self.over_time.distributions(&run)),
+        );
         let bins = serde_json::to_string(&self.over_time.timeline(&run));
         files.push((timeline::FILE.to_owned(), bins.expect("its keys are text")));
         let log = hlog::write(whole.from, whole.until - whole.from, &distributions);

@@ -223,14 +223,29 @@ pub fn unhonoured(workload: &StrategyChoice) -> Vec<&str> {
         .collect()
 }
 
-/// Resolves the path of a workload's file relative to the plan's folder.
+/// Resolves the paths of workloads' files relative to the plan's folder, also in the cases of a sweep.
 pub fn place_file(plan: &Path, table: &mut toml::Table) {
-    let workload = table
-        .get_mut("workload")
-        .and_then(toml::Value::as_table_mut);
-    if let Some(toml::Value::String(file)) = workload.and_then(|workload| workload.get_mut("file"))
-    {
-        *file = plan.with_file_name(&*file).to_string_lossy().into_owned();
+    for (key, value) in table {
+        place(plan, key, value);
+    }
+}
+
+fn place(plan: &Path, path: &str, value: &mut toml::Value) {
+    match value {
+        toml::Value::String(file) => {
+            let beside = plan.with_file_name(&*file);
+            // A case of a sweep may also name a file in the current folder.
+            if path == "workload.file" || path.ends_with(".workload.file") && beside.exists() {
+                *file = beside.to_string_lossy().into_owned();
+            }
+        }
+        toml::Value::Table(table) => {
+            for (key, value) in table {
+                place(plan, &format!("{path}.{key}"), value);
+            }
+        }
+        toml::Value::Array(items) => items.iter_mut().for_each(|it| place(plan, path, it)),
+        _ => {}
     }
 }
 

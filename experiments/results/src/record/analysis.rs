@@ -151,6 +151,7 @@ impl RunFolder {
             sites: record.plan.cluster.sites.clone(),
             oracles: record.oracles.clone(),
             nodes: record.plan.cluster.nodes,
+            has_hidden_keys: record.plan.sim.bulk_load && record.backend == "sim",
             windows: record.plan.windows(),
             time_step: record
                 .plan

@@ -125,6 +125,12 @@ impl RunFolder {
                     .map(str::to_owned)
                     .into()
             }
+            [fixed @ ("freshness" | "clock-distance")] => {
+                let reason = format!(
+                    "is {fixed:?}, but that plot has a fixed layout, and takes no other options"
+                );
+                return Ok(Err(PlotError::new("y", reason)));
+            }
             _ => {}
         }
         if asked.distribution.is_none() && asked.x.get_or_insert_with(|| TIME.to_owned()) != TIME {

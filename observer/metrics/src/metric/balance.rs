@@ -114,6 +114,7 @@ impl Metric for KeyBalance {
         run.holdings
             .keys()
             .iter()
+            .filter(|_| !run.has_hidden_keys)
             .flat_map(|key| key.holders())
             .for_each(|node| counts.add(node));
         counts.report(run)

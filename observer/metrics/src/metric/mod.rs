@@ -308,6 +308,7 @@ pub(crate) struct RunContext<'a> {
     pub(crate) seed: u64,
     /// How many nodes held keys at the start; 0 if that is not known.
     pub(crate) nodes: u16,
+    pub(crate) has_hidden_keys: bool,
     pub(crate) detail: DetailLevel,
     pub(crate) phases: &'a [Phase],
     pub(crate) course: &'a Phases,

@@ -2,8 +2,9 @@
 
 use super::availability::is_valid;
 use super::{ObservedEvent, RunContext};
-use crate::figure::{FigureDefinition, own};
+use crate::figure::{DURING, FigureDefinition, own};
 use crate::figures::{MaybeMeasured, NamedValue, RateFigure, Value, WHOLE};
+use crate::hlog;
 use crate::judge::Verdict;
 use crate::phases::Window;
 use crate::timeline::{self, FORMAT, MOST_BINS, OF_CLUSTER, OF_LOAD, TIMES, Timeline, quotient};
@@ -37,6 +38,8 @@ struct Counts {
     sums: Vec<[u64; 2]>,
     /// By series and bucket. Only bins have them.
     times: FastMap<(usize, u16), u32>,
+    /// A strategy's timings, by series. Only phases and windows have them.
+    timings: BTreeMap<usize, Distribution>,
 }
 
 impl Counts {
@@ -210,6 +213,9 @@ impl OverTime {
             self.add(seen, event.at, series, &[Some(event.count)]);
         } else if seen.phases.place(event.at).is_some() {
             times.add(event.count);
+            for counts in self.spans_at(seen, event.at) {
+                counts.timings.entry(series).or_default().add(event.count);
+            }
             self.add_time(seen, event.at, series, event.count);
         }
     }
@@ -221,19 +227,32 @@ impl OverTime {
         first: usize,
         values: &[Option<u64>],
     ) {
-        let Some(place) = seen.phases.place(at) else {
+        if seen.phases.place(at).is_none() {
             return;
-        };
-        match seen.phases.healed().is_some_and(|healed| at >= healed) {
-            true => self.settling.add(first, values),
-            false => grown(&mut self.phases, place.phase).add(first, values),
         }
-        for (_, counts) in self.windows.iter_mut().filter(|it| it.0.span.contains(&at)) {
-            counts.add(first, values);
-        }
+        self.spans_at(seen, at)
+            .for_each(|counts| counts.add(first, values));
         if let Some(bin) = self.bin(seen, at) {
             bin.add(first, values);
         }
+    }
+
+    /// The counts of the phase and of the windows that a time lies in.
+    fn spans_at(
+        &mut self,
+        seen: &ObservedEvent<'_>,
+        at: Duration,
+    ) -> impl Iterator<Item = &mut Counts> {
+        let is_settling = seen.phases.healed().is_some_and(|healed| at >= healed);
+        let phase = match seen.phases.place(at).filter(|_| !is_settling) {
+            Some(place) => grown(&mut self.phases, place.phase),
+            None => &mut self.settling,
+        };
+        let windows = self
+            .windows
+            .iter_mut()
+            .filter(move |it| it.0.span.contains(&at));
+        windows.map(|it| &mut it.1).chain([phase])
     }
 
     fn add_time(&mut self, seen: &ObservedEvent<'_>, at: Duration, series: usize, ns: u64) {
@@ -366,20 +385,51 @@ impl OverTime {
         all
     }
 
-    /// A strategy's timings, by their tags.
-    pub(crate) fn timings(&self) -> impl Iterator<Item = (String, Distribution)> {
-        let timings = self
+    /// A strategy's timings in the whole run, its phases and its windows: the name of the mean, the tag, and the times.
+    fn timings(&self, run: &RunContext<'_>) -> Vec<(String, String, &Distribution)> {
+        let mut all = Vec::new();
+        for ((kind, name), (series, whole)) in self
             .own
             .iter()
-            .filter(|it| it.0.0 == MaintenanceKind::Timed);
-        timings.map(|((kind, name), (_, times))| (own_name(*kind, name), times.clone()))
+            .filter(|it| it.0.0 == MaintenanceKind::Timed)
+        {
+            let tag = own_name(*kind, name);
+            let phases = run.phases.iter().zip(&self.phases).enumerate();
+            let phases = phases.map(|(index, (phase, counts))| {
+                (&phase.name, hlog::phase_tag(&tag, index), counts)
+            });
+            let windows = self.windows.iter().enumerate();
+            let windows = windows.map(|(index, (window, counts))| {
+                (&window.name, hlog::window_tag(&tag, index), counts)
+            });
+            all.push((format!("{tag}_mean_ms"), tag.clone(), whole));
+            all.extend(phases.chain(windows).filter_map(|(span, own, counts)| {
+                Some((
+                    format!("{tag}_mean_ms{DURING}{span}"),
+                    own,
+                    counts.timings.get(series)?,
+                ))
+            }));
+        }
+        all
     }
 
-    pub(crate) fn timing_values(&self) -> impl Iterator<Item = NamedValue> {
-        self.timings().map(|(tag, times)| NamedValue {
-            name: tag + "_mean_ms",
-            value: MaybeMeasured::Known(Value::Spread(times.spread(MS))),
-        })
+    pub(crate) fn distributions(
+        &self,
+        run: &RunContext<'_>,
+    ) -> impl Iterator<Item = (String, Distribution)> {
+        self.timings(run)
+            .into_iter()
+            .map(|(_, tag, times)| (tag, times.clone()))
+    }
+
+    pub(crate) fn timing_values(&self, run: &RunContext<'_>) -> impl Iterator<Item = NamedValue> {
+        self.timings(run)
+            .into_iter()
+            .map(|(name, _, times)| NamedValue {
+                name,
+                value: MaybeMeasured::Known(Value::Spread(times.spread(MS))),
+            })
     }
 }
 

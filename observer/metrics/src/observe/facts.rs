@@ -33,6 +33,8 @@ pub struct RunFacts {
     pub oracles: Vec<Oracle>,
     /// The plan's `cluster.nodes`.
     pub nodes: u16,
+    /// Whether nodes hold keys that no event is about.
+    pub has_hidden_keys: bool,
     /// The plan's `[[phase]]` tables and its `time_step`, in the run's time.
     pub windows: Vec<Window>,
     pub time_step: Option<Duration>,

@@ -70,7 +70,10 @@ pub(super) fn rates(figures: &Figures) -> Markup {
             .into_iter()
             .chain(shown.iter().map(|it| value(&phase.name, it)))
     });
-    let timings = figures.values.iter().filter(|it| own::is_own(&it.name));
+    let timings = figures
+        .values
+        .iter()
+        .filter(|it| own::is_own(&it.name) && !it.name.contains(tidemark_metrics::figure::DURING));
     let timings = Vec::from_iter(timings.filter_map(|it| {
         Some(
             row(&FigureDefinition::named(&it.name)?, it.value.known()?)

@@ -87,7 +87,10 @@ impl TraceLayout {
                 .all(|it| cells[*it].parse::<u64>().is_ok())
         };
         if twitter.cells(first).is_ok_and(is_twitter) {
-            return Ok(twitter);
+            return match options.columns.is_empty() {
+                true => Ok(twitter),
+                false => Err("it is one of Twitter's traces, whose columns have no names; leave out workload.columns".to_owned()),
+            };
         }
         let sheet = Sheet::of(&head)
             .map_err(|error| format!("line {error}"))?
@@ -171,9 +174,12 @@ impl TraceLayout {
             ));
         };
         let bytes = |size: &str| {
-            // A size is whole, so a mark before three digits separates thousands.
+            // A size is whole, so a mark before three digits separates thousands, unless it must be a decimal mark.
             let groups = Vec::from_iter(size.split([',', '.', ' ', '\u{a0}', '\u{202f}']));
-            let is_grouped = groups[1..].iter().all(|it| it.len() == 3) && !size.ends_with(".000");
+            let is_fraction = size.starts_with('0')
+                || size.ends_with(".000")
+                || self.separator == b',' && size.contains('.');
+            let is_grouped = groups[1..].iter().all(|it| it.len() == 3) && !is_fraction;
             let digits = if is_grouped {
                 groups.concat()
             } else {
@@ -275,7 +281,11 @@ impl TraceLayout {
         };
         let ns = match unit.zip(number(
             digits.trim(),
-            if digits.contains('.') { '.' } else { ',' },
+            if digits.contains(',') && !digits.contains('.') {
+                ','
+            } else {
+                '.'
+            },
         )) {
             // A float has too few digits for nanoseconds since 1970.
             Some((unit, _)) if let Ok(whole) = digits.parse::<i64>() => {

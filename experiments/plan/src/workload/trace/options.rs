@@ -104,7 +104,10 @@ impl Display for TraceSummary {
             write!(f, " {what}: {}.", count(number))?;
         }
         if self.bytes.is_none() {
-            write!(f, " It has no column “size”, so value_bytes applies.")?;
+            write!(
+                f,
+                " It has no column “size”, so value_bytes applies; workload.columns.size names another."
+            )?;
         }
         match self.bad_rows {
             0 => Ok(()),

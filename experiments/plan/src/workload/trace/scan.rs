@@ -122,6 +122,11 @@ fn read(options: &TraceOptions) -> Result<TraceScan, String> {
             found.bad_rows, found.not_sampled
         ));
     }
+    if options.spread == Some(true) && !found.is_spread {
+        return Err(format!(
+            "{file} has times that are no whole seconds; leave out workload.spread"
+        ));
+    }
     (found.keys, found.initial_keys) = (
         keys.len() as u64,
         keys.values().filter(|it| it.is_initial).count() as u64,

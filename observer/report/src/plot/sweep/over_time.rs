@@ -48,15 +48,25 @@ pub(super) fn draw(page: &mut Page<'_>) {
             );
         },
     );
+    if view.options.grey {
+        page.sheet.remove_colours();
+    }
 }
 
-/// Shades each moment once, however many cells have a fault then. Names stand above the panel, as far as they fit.
+/// Shades each moment once, however many cells have a fault then. Named phases may overlap, so they also have edges.
 fn shade(page: &mut Page<'_>, panel: &Panel<'_>) {
     let cells = page.view.cells.iter().filter(|it| it.panel == panel.number);
     let mut spans = Vec::from_iter(cells.flat_map(|it| &it.spans));
-    spans.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
+    spans.sort_by(|one, other| {
+        other
+            .is_fault
+            .cmp(&one.is_fault)
+            .then(one.from_s.total_cmp(&other.from_s))
+    });
+    spans.dedup();
     let ((left, top), (right, bottom)) = (panel.corner, panel.at((1.0, 0.0)));
-    let (mut shaded, mut named, mut names) = ([left; 2], left, Vec::new());
+    let (mut shaded, mut names, mut rows) =
+        ([left; 2], Vec::new(), <[Vec<(f64, f64)>; 3]>::default());
     for span in spans {
         let [from, until] = [span.from_s, span.until_s].map(|at| panel.point(at, 0.0).0);
         let (until, shaded) = (
@@ -64,26 +74,43 @@ fn shade(page: &mut Page<'_>, panel: &Panel<'_>) {
             &mut shaded[usize::from(span.is_fault)],
         );
         if until > *shaded {
-            page.sheet.bar(
-                (from.max(*shaded), top),
-                (until, bottom),
-                if span.is_fault { FAULT } else { MUTED },
-                0.14,
-            );
+            let (colour, opacity) = if span.is_fault {
+                (FAULT, 0.18)
+            } else {
+                (MUTED, 0.07)
+            };
+            page.sheet
+                .bar((from.max(*shaded), top), (until, bottom), colour, opacity);
             *shaded = until;
         }
+        for edge in [from, until].into_iter().filter(|_| !span.is_fault) {
+            page.sheet.line(&[(edge, top), (edge, bottom)], MUTED, 0.5);
+        }
         let room = page.sheet.room(&span.name, FAINT);
-        let start = (f64::midpoint(from, until) - room / 2.0)
-            .max(left)
-            .min(right - room);
-        if start >= named && !names.contains(&&span.name) {
+        let start = if span.is_fault {
+            f64::midpoint(from, until) - room / 2.0
+        } else {
+            from + 2.0
+        };
+        let start = start.max(left).min(right - room);
+        // Names stand above the panel, as far as they fit. That of a phase may move into it.
+        let usable = &mut rows[..if span.is_fault { 1 } else { 3 }];
+        let is_free = |row: &Vec<(f64, f64)>| {
+            row.iter()
+                .all(|it| it.1 <= start || start + room + 6.0 <= it.0)
+        };
+        if let Some(row) = usable
+            .iter()
+            .position(is_free)
+            .filter(|_| !names.contains(&&span.name))
+        {
             page.sheet.text(
-                (start, top - LINE / 2.0),
+                (start, top + LINE * (row as f64 - 0.5)),
                 &span.name,
                 TextAnchor::Start,
                 FAINT,
             );
-            named = start + room + 6.0;
+            usable[row].push((start, start + room + 6.0));
             names.push(&span.name);
         }
     }

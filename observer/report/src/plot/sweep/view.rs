@@ -144,7 +144,30 @@ impl<'a> PlotView<'a> {
             cells,
             is_grouped: false,
         };
+        let is_count = |it: &&FigureDefinition<'_>| own::is_own(it.name) && it.is_total();
+        if let Some(count) = view.y.iter().find(is_count)
+            && view.time_steps().is_some_and(|(least, most)| least < most)
+        {
+            let name = count.name;
+            let reason = format!(
+                "has {name}, but the cells count it in different steps of time; choose {name}.per_second, or set time_step in the plan"
+            );
+            return Err(PlotError::new("y", reason));
+        }
         Ok(view.grouped())
+    }
+
+    /// The shortest and the longest step of the cells over time, in seconds.
+    pub(super) fn time_steps(&self) -> Option<(f64, f64)> {
+        let steps = self.cells.iter().filter_map(|cell| {
+            let lengths = cell
+                .over_time
+                .iter()
+                .flatten()
+                .map(|it| it.until_s - it.from_s);
+            Some((lengths.reduce(f64::max)? * 1e6).round() / 1e6)
+        });
+        steps.clone().reduce(f64::min).zip(steps.reduce(f64::max))
     }
 
     /// Over categories, makes one series of the cases whose names agree up to a comma, such as "mine, 20ms" and

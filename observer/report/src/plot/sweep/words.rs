@@ -111,11 +111,7 @@ pub(super) fn remarks(page: &Page<'_>) -> String {
 
 /// Says what a point over time covers, and what is shaded.
 fn bins(view: &PlotView<'_>) -> Option<String> {
-    let points = view
-        .cells
-        .iter()
-        .flat_map(|it| it.over_time.iter().flatten());
-    let step = points.map(|it| it.until_s - it.from_s).reduce(f64::max)?;
+    let (least, step) = view.time_steps()?;
     let spans = || view.cells.iter().flat_map(|it| &it.spans);
     let kinds = [(true, "faults"), (false, "named phases")]
         .into_iter()
@@ -140,10 +136,12 @@ fn bins(view: &PlotView<'_>) -> Option<String> {
         }
         kinds => format!(" Shaded: {kinds}{whose}."),
     };
-    Some(format!(
-        "A point covers {}\u{a0}s.{shaded}",
-        (step * 1e6).round() / 1e6
-    ))
+    Some(match least == step {
+        true => format!("A point covers {step}\u{a0}s.{shaded}"),
+        false => format!(
+            "A point covers {least} to {step}\u{a0}s, depending on the run's length.{shaded}"
+        ),
+    })
 }
 
 fn only(view: &PlotView<'_>) -> Option<String> {
