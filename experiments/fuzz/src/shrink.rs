@@ -4,6 +4,7 @@
 //! tried first, then smaller parts. Departs from it: parts are only removed, never tried alone.
 
 mod faults;
+mod prelude;
 mod script;
 
 use super::candidate::CandidatePlan;
@@ -28,6 +29,8 @@ pub(super) fn shrink(
         fails,
         tried: BTreeSet::new(),
     };
+    shrinking.write_script();
+    shrinking.skip_prelude();
     // Removing a key can change all random draws, so that comes last.
     for is_last in [false, true] {
         let mut before = None;

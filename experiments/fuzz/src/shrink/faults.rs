@@ -13,7 +13,7 @@ use tidemark_core::span::Span;
 use tidemark_plan::machine::injections;
 
 impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
-    fn faults(&self) -> Vec<Value> {
+    pub(super) fn faults(&self) -> Vec<Value> {
         self.smallest.0[FAULT]
             .as_array()
             .cloned()
@@ -204,12 +204,12 @@ pub(super) fn time(value: &Value) -> Option<Duration> {
     value.as_str()?.parse().ok().map(|Span(time)| time)
 }
 
-fn period(fault: &Value) -> Option<(Duration, Duration)> {
+pub(super) fn period(fault: &Value) -> Option<(Duration, Duration)> {
     let at = time(&fault["at"])?;
     Some((at, at + LENGTHS.iter().find_map(|key| time(&fault[key]))?))
 }
 
-fn set_period(fault: &mut Value, from: Duration, until: Duration) {
+pub(super) fn set_period(fault: &mut Value, from: Duration, until: Duration) {
     fault["at"] = json!(Span(from));
     if let Some(key) = LENGTHS.iter().find(|key| fault.get(key).is_some()) {
         fault[key] = json!(Span(until.saturating_sub(from)));
