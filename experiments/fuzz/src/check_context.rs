@@ -127,6 +127,8 @@ impl CheckContext<'_> {
                 .into_iter()
                 .chain([corrupt_calls(trial), forgotten()])
         };
+        // Built-in clocks survive the loss of a node's storage. A protocol need not.
+        let amnesia = || lost_writes(trial).filter(|_| plan.replication.is_protocol());
         match promise {
             Promise::PlacesEveryKey
             | Promise::EveryNodeOwns
@@ -140,7 +142,12 @@ impl CheckContext<'_> {
                 .unwrap_or_default(),
             Promise::NoSiblings => of_replicas(trial),
             Promise::KeepsConcurrent => {
-                let exclusions = [rollbacks(trial), bit_rot(trial), corrupt_calls(trial)];
+                let exclusions = [
+                    rollbacks(trial),
+                    bit_rot(trial),
+                    corrupt_calls(trial),
+                    amnesia(),
+                ];
                 judge_outside(trial, exclusions, of_replicas)
             }
             Promise::SupersedesWhatWasRead | Promise::DeletesForGood => {
@@ -149,6 +156,7 @@ impl CheckContext<'_> {
                     bit_rot(trial),
                     corrupt_calls(trial),
                     forgotten(),
+                    amnesia(),
                 ];
                 judge_outside(trial, exclusions, of_replicas)
             }

@@ -114,6 +114,53 @@ fn a_finding_is_a_short_script() {
     }
 }
 
+/// If this fails, a protocol is blamed for a sibling that a wiped node made the others drop, or any restart excuses a lost sibling.
+#[test]
+fn only_lost_storage_excuses_a_lost_sibling() {
+    let _turn = crate::alone();
+    let folder = TempDir::new().unwrap();
+    fs::write(
+        folder.path().join("idea.py"),
+        include_str!("../../papers/benches/mutants/delta.py"),
+    )
+    .unwrap();
+    for (bug, fault, [relay, writer], mark) in [
+        ("none", "wipe", ["n1", "n2"], '?'),
+        ("none", "crash", ["n1", "n2"], '✓'),
+        ("no-relay", "crash", ["n2", "n3"], '✗'),
+    ] {
+        let plan = format!(
+            "question = 'Is a sibling lost?'
+            backend = 'sim'
+            check_promises = true
+            seed = 1
+            warmup = '0s'
+            duration = '1s'
+            settle = '1s'
+            cluster.nodes = 3
+            client.count = 2
+            storage.kind = 'lsm'
+            replication = {{ kind = 'python', file = 'idea.py', options.bug = '{bug}' }}
+            fault = [{{ at = '300ms', {fault} = '{writer}', restart_after = '10ms' }}, {{ at = '0s', for = '900ms', links = ['n1 -> n3'], loss = 1 }}]
+            [workload]
+            kind = 'script'
+            keys = 1
+            value_bytes = 1
+            step = [
+                {{ at = '10ms', client = 'c1', do = 'put', node = 'n1' }},
+                {{ at = '500ms', client = 'c1', do = 'put', key = 'other', node = '{relay}' }},
+                {{ at = '700ms', client = 'c2', do = 'put', node = '{writer}' }},
+            ]"
+        );
+        fs::write(folder.path().join("plan.toml"), plan).unwrap();
+        let (_, said) = tidemark_testing::output::tidemark(folder.path(), &["run", "plan.toml"]);
+        assert!(
+            said.contains(&format!("{mark} no concurrent write is ever lost")),
+            "{bug}, {fault}:\n{said}"
+        );
+    }
+}
+
 fn with_plan(assumed: &str, fault: &str) -> TempDir {
     let plan = format!(
         "question = 'Why?'
