@@ -5,12 +5,13 @@
 //!
 //! Reference: RFC 6298 §5, for the timer; RFC 8985, for the loss that a later segment reveals; RFC 6928, for the window.
 
+use super::MessageFilter;
 use super::event::SimEvent;
 use super::world::World;
 use prost::Message as _;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use tidemark_core::event::Direction;
+use tidemark_core::event::{Direction, Event};
 use tidemark_core::message::Message;
 use tidemark_network::rule::Tcp;
 use tidemark_network::{Fate, LaneId};
@@ -173,11 +174,21 @@ impl World {
                 ) = (Some(0), 0, 0);
                 let wait = connection.tcp.redial[0].0;
                 self.set_timer(ends, &mut connection, wait);
+                self.note_reset(connection.lane);
             }
             self.keep_connection(ends, connection);
             if closes {
                 self.notify_node(ends, false);
             }
+        }
+    }
+
+    /// A node that is told may send nothing more, and then this is the only trace of the cut.
+    fn note_reset(&mut self, lane: LaneId) {
+        if matches!(self.messages, MessageFilter::All)
+            && let Some(reset) = self.network.reset(self.now, lane)
+        {
+            self.note(Event::Fate(Box::new(reset)));
         }
     }
 

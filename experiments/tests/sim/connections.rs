@@ -128,6 +128,52 @@ fn the_model_of_couchdb_goes_on_alone_only_if_its_connections_are_closed() {
     }
 }
 
+/// If this fails, a cut seems to have done nothing, because the nodes knew of it and sent nothing across.
+#[test]
+fn a_closed_connection_is_the_cause_of_what_was_not_sent() {
+    // The model of Garage also sends before it has dialled again.
+    let garage = [
+        "system.mode=dangerous",
+        "fault=[{ name = 'n3 is cut off', at = '7s', for = '5s', partition = { isolate = 'n3', connections = 'close' } }]",
+    ];
+    for (plan, sets) in [("couchdb", &[][..]), ("garage", &garage)] {
+        let found = figures(plan, sets);
+        assert_eq!(found["faults"][0]["vacuous"]["known"], false, "{plan}");
+        let causes = &found["causes"]["known"];
+        let rows = causes["rows"].as_array().unwrap();
+        let is_cut = |row: &&Value| row["cause"] == "cut" && row["fault"] == "n3 is cut off";
+        let cut = rows.iter().find(is_cut).unwrap()["reads"].as_f64().unwrap();
+        assert!(
+            cut > 0.9 * causes["reads"].as_f64().unwrap()
+                && rows.iter().all(|row| row["cause"] != "unmatched")
+                && causes["is_likely"] != true,
+            "{plan}: {causes}"
+        );
+    }
+}
+
+/// If this fails, a cut is blamed for what a later fault did.
+#[test]
+fn a_connection_that_works_again_is_no_cause() {
+    let faults = "{ name = 'cut', at = '2s', for = '1s', partition = { isolate = 'n3', connections = 'close' } }, \
+                  { name = 'slow', at = '14s', for = '4s', links = 'peers', latency = { constant = '300ms' } }";
+    let found = unrepaired(Some("{ redial = ['100ms'] }"), faults, "duration=18s");
+    let stale_until = |end: f64| -> u64 {
+        let phases = found["phases"].as_array().unwrap().iter();
+        let early = phases.filter(|it| it["until_s"].as_f64().unwrap() <= end);
+        early.map(|it| it["stale"]["count"].as_u64().unwrap()).sum()
+    };
+    let rows = found["causes"]["known"]["rows"].as_array().unwrap();
+    let of = |fault: &str| -> u64 {
+        let own = rows.iter().filter(|row| row["fault"] == fault);
+        own.map(|row| row["reads"].as_u64().unwrap()).sum()
+    };
+    assert!(
+        (1..=stale_until(14.0)).contains(&of("cut")) && of("slow") > 100,
+        "{rows:?}"
+    );
+}
+
 /// Three replicas that nothing repairs, with R = W = 1.
 fn unrepaired(tcp: Option<&str>, fault: &str, duration: &str) -> Value {
     let tcp = tcp.map_or_else(String::new, |tcp| format!("{{ tcp = {tcp} }}"));

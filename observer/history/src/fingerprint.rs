@@ -12,7 +12,9 @@ impl Fingerprint {
     /// Adds those of the events that a run with this level of detail keeps.
     pub fn add(&mut self, events: &[Event], detail: DetailLevel) {
         for event in events {
-            if detail == DetailLevel::All || event.detail() <= detail {
+            // The hashes of stored runs lack these, which follow from the other events.
+            let is_closing = matches!(event, Event::Fate(it) if it.is_closing());
+            if !is_closing && (detail == DetailLevel::All || event.detail() <= detail) {
                 // A mixer of its own lets the processor work on several events at once.
                 let mut own = WordHasher::default();
                 event.hash(&mut own);

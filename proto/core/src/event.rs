@@ -221,6 +221,18 @@ pub struct MessageRecord {
     pub faulty: bool,
 }
 
+#[doc(hidden)]
+impl MessageRecord {
+    /// The method of the reset with which a cut closes a simulated connection.
+    pub const CLOSING: &str = "close-connection";
+
+    /// Whether it is such a reset.
+    #[must_use]
+    pub fn is_closing(&self) -> bool {
+        self.verdict == DeliveryOutcome::Reset && self.method == Self::CLOSING
+    }
+}
+
 /// Whether a message is a request or a response. Streamed messages are requests.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,

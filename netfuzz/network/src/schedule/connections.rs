@@ -5,6 +5,7 @@ use crate::fate::Fate;
 use crate::rule::{Tcp, partition};
 use crate::schedule::scheduled_rule::ScheduledRule;
 use std::time::Duration;
+use tidemark_core::event::MessageRecord;
 
 #[doc(hidden)]
 impl Network {
@@ -29,6 +30,23 @@ impl Network {
     #[must_use]
     pub fn is_closed(&self, at: Duration, lane: LaneId) -> bool {
         self.closed_from(at, lane) == Some(at)
+    }
+
+    /// The report of the reset with which a cut closes the connection of a lane; `None` if no such cut is in force.
+    #[must_use]
+    pub fn reset(&self, at: Duration, lane: LaneId) -> Option<MessageRecord> {
+        let rules = self.lanes[lane.0 as usize].rules.iter();
+        let cut = rules.map(|(index, _)| *index).find(|index| {
+            let placed = &self.rules[*index];
+            placed.rule.closes() && placed.period.contains(at)
+        })?;
+        let mut fate = Fate::delivered();
+        fate.reset = true;
+        fate.touched_by.insert(cut);
+        Some(MessageRecord {
+            method: MessageRecord::CLOSING.into(),
+            ..self.passage(at, lane, 0, 0, &fate, None)
+        })
     }
 
     /// When the cuts begin that close connections.

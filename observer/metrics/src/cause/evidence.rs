@@ -1,5 +1,6 @@
 //! What is remembered of writes, messages and machines to explain why a replica lacked a write.
 
+use super::connection::ClosedConnections;
 use super::custom::CustomMessages;
 use super::fate::MessageFate;
 use super::log::DisturbedAppends;
@@ -40,6 +41,7 @@ pub struct Evidence {
     collected: FastMap<(NodeId, Bytes), Duration>,
     pub(super) faults: Vec<FaultSpan>,
     streams: DisturbedStreams,
+    connections: ClosedConnections,
     /// Whether a node has reported a message. Other stores report none.
     has_node_messages: bool,
     pub(super) appends: DisturbedAppends,
@@ -67,6 +69,7 @@ impl Evidence {
             collected: FastMap::default(),
             faults: Vec::new(),
             streams: DisturbedStreams::default(),
+            connections: ClosedConnections::default(),
             has_node_messages: false,
             appends: DisturbedAppends::default(),
             relays: RelayPairs::default(),
@@ -86,6 +89,7 @@ impl Evidence {
             Event::Sent { from, .. } => from.role() != Role::Client,
             event => matches!(event, Event::Received { .. }),
         };
+        self.connections.observe(event, &self.faults);
         match event {
             Event::Invoked(invocation) => {
                 self.write(invocation.id).begun = invocation.invoked;
@@ -142,6 +146,7 @@ impl Evidence {
             } => self
                 .custom
                 .send(event, &self.writes, &mut self.asked, self.memory),
+            Event::Fate(record) if record.is_closing() => {}
             Event::Fate(record) if record.method == Method::Store.name() => self.pass(record),
             Event::Fate(record) if let Some(it) = MessageType::of_method(&record.method) => self
                 .custom
@@ -245,6 +250,11 @@ impl Evidence {
             return gone.unwrap_or_else(likely);
         };
         let leg = write.legs.iter().find(|leg| leg.to == node);
+        let closed = || {
+            let during = (write.begun, finish);
+            let way = self.connections.during(&write.asked, node, during)?;
+            self.under_way(node, way, None, asked)
+        };
         let blame = match leg {
             Some(WriteAtNode {
                 held: Some(held), ..
@@ -258,13 +268,16 @@ impl Evidence {
                 let first_hop = is_relayed.then(|| self.behind_a_relay(node, write, asked));
                 let last_hop =
                     || self.under_way(node, way, received.map(PackedDuration::time), asked);
-                first_hop.flatten().or_else(last_hop)
+                // The network has a fate for the message even if no connection took it.
+                let unsent = || closed().filter(|_| received.is_none() && !way.is_lost());
+                first_hop.flatten().or_else(unsent).or_else(last_hop)
             }
             Some(_) | None => {
                 let own = self.never_sent(node, &read.key, write, asked);
                 own.into_iter()
                     .chain(self.behind_a_relay(node, write, asked))
                     .min()
+                    .or_else(closed)
             }
         };
         blame.unwrap_or_else(likely)

@@ -98,6 +98,7 @@ impl FailureEvidence {
                 method,
                 ..
             } => self.on_sent(*at, *operation, (*from, *to), *method),
+            Event::Fate(record) if record.is_closing() => {}
             Event::Fate(record)
                 if record.faulty || record.verdict != DeliveryOutcome::Delivered =>
             {

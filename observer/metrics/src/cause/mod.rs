@@ -8,6 +8,7 @@
 //! A cause can be confirmed in the simulator: with the same seed but without this cause the read is fresh; without any other
 //! cause it is still stale.
 
+mod connection;
 mod custom;
 mod evidence;
 mod failure;
@@ -31,7 +32,7 @@ use tidemark_core::message::Method;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
-    /// A partition stopped the write's message.
+    /// A partition stopped the write's message, or had closed the connection for it.
     Cut,
     /// The replica's machine was down when the message arrived, or when the write began and no message was sent to it.
     Down,
