@@ -3,10 +3,11 @@
 use crate::cluster::{Cluster, N1, bounded, get, put, values};
 use bytes::{BufMut, Bytes, BytesMut};
 use http_body_util::{BodyExt as _, Full};
+use proptest::collection::vec;
+use proptest::prelude::{ProptestConfig, any, proptest};
 use prost::Message as _;
 use serde_json::json;
 use std::cell::RefCell;
-use std::panic::AssertUnwindSafe;
 use tidemark_core::message::Method;
 use tidemark_core::wire::{GetRequest, PutRequest};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -87,8 +88,7 @@ async fn whoever_speaks_wrongly_is_told_what_is_wrong() {
 #[test]
 fn whatever_bytes_come_in_a_call_are_answered() {
     let runtime = Runtime::new().unwrap();
-    let place = AssertUnwindSafe(RefCell::new(runtime.block_on(Place::new())));
-    let runtime = AssertUnwindSafe(runtime);
+    let place = RefCell::new(runtime.block_on(Place::new()));
     let mut paths: Vec<String> = ["Get", "Put", "Delete"]
         .map(|method| format!("/tidemark.v1.Kv/{method}"))
         .into();
@@ -97,29 +97,26 @@ fn whatever_bytes_come_in_a_call_are_answered() {
             .iter()
             .map(|method| format!("/tidemark.v1.Peer/{method}")),
     );
-    bolero::check!()
-        .with_iterations(600)
-        .with_type::<(u8, u8, Vec<u8>)>()
-        .for_each(|(path, shape, bytes)| {
-            let path = &paths[usize::from(*path) % paths.len()];
-            let body = match shape % 4 {
-                // No frame at all, one frame, several, and one that is cut short.
-                0 => Bytes::copy_from_slice(bytes),
-                1 => framed(0, bytes),
-                2 => bytes
-                    .chunks(7)
-                    .map(|part| framed(0, part))
-                    .collect::<Vec<_>>()
-                    .concat()
-                    .into(),
-                _ => {
-                    let whole = framed(shape / 4 % 3, bytes);
-                    whole.slice(..whole.len() - 1)
-                }
-            };
-            let said = runtime.block_on(place.borrow_mut().say(path, GRPC, body));
-            assert!(said.status.is_some(), "{path}: no status");
-        });
+    proptest!(ProptestConfig::with_cases(600), |(path: u8, shape: u8, bytes: Vec<u8>)| {
+        let path = &paths[usize::from(path) % paths.len()];
+        let body = match shape % 4 {
+            // No frame at all, one frame, several, and one that is cut short.
+            0 => Bytes::copy_from_slice(&bytes),
+            1 => framed(0, &bytes),
+            2 => bytes
+                .chunks(7)
+                .map(|part| framed(0, part))
+                .collect::<Vec<_>>()
+                .concat()
+                .into(),
+            _ => {
+                let whole = framed(shape / 4 % 3, &bytes);
+                whole.slice(..whole.len() - 1)
+            }
+        };
+        let said = runtime.block_on(place.borrow_mut().say(path, GRPC, body));
+        assert!(said.status.is_some(), "{path}: no status");
+    });
     runtime.block_on(place.borrow_mut().check());
 }
 
@@ -129,35 +126,32 @@ fn whatever_bytes_come_on_a_connection_the_node_goes_on() {
     let runtime = Runtime::new().unwrap();
     let mut place = runtime.block_on(Place::new());
     let address = place.cluster.address(N1).to_owned();
-    let runtime = AssertUnwindSafe(runtime);
-    bolero::check!()
-        .with_iterations(300)
-        .with_type::<(u8, Vec<(u8, u8, u32, Vec<u8>)>)>()
-        .for_each(|(shape, frames)| {
-            let mut bytes = BytesMut::new();
-            if shape % 8 > 0 {
-                bytes.put_slice(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-                bytes.put_slice(&frame(4, 0, 0, &[]));
-            }
-            if shape % 8 > 2 {
-                bytes.put_slice(&frame(1, 4, 1, &headers()));
-            }
-            for (kind, flags, stream, payload) in frames.iter().take(8) {
-                // Frames of every kind, mostly on streams that are open or may be.
-                bytes.put_slice(&frame(kind % 12, *flags, stream % 5, payload));
-            }
-            if shape % 16 == 15 {
-                let last = bytes.len() - 1;
-                bytes.truncate(last);
-            }
-            runtime.block_on(async {
-                let mut stream = bounded(TcpStream::connect(&address)).await.unwrap();
-                // The node may hang up before it has read everything.
-                let _ = bounded(stream.write_all(&bytes)).await;
-                let _ = stream.shutdown().await;
-                let _ = bounded(stream.read_to_end(&mut Vec::new())).await;
-            });
+    let frames = vec(any::<(u8, u8, u32, Vec<u8>)>(), 0..=16);
+    proptest!(ProptestConfig::with_cases(300), |(shape: u8, frames in frames)| {
+        let mut bytes = BytesMut::new();
+        if shape % 8 > 0 {
+            bytes.put_slice(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+            bytes.put_slice(&frame(4, 0, 0, &[]));
+        }
+        if shape % 8 > 2 {
+            bytes.put_slice(&frame(1, 4, 1, &headers()));
+        }
+        for (kind, flags, stream, payload) in &frames {
+            // Frames of every kind, mostly on streams that are open or may be.
+            bytes.put_slice(&frame(kind % 12, *flags, stream % 5, payload));
+        }
+        if shape % 16 == 15 {
+            let last = bytes.len() - 1;
+            bytes.truncate(last);
+        }
+        runtime.block_on(async {
+            let mut stream = bounded(TcpStream::connect(&address)).await.unwrap();
+            // The node may hang up before it has read everything.
+            let _ = bounded(stream.write_all(&bytes)).await;
+            let _ = stream.shutdown().await;
+            let _ = bounded(stream.read_to_end(&mut Vec::new())).await;
         });
+    });
     runtime.block_on(place.check());
 }
 

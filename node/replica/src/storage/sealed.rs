@@ -68,6 +68,7 @@ const HEADER: usize = 9;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::prelude::{ProptestConfig, proptest};
     use tidemark_core::wire::StoredVersion;
 
     /// If this fails, a read can return damaged data or another key's versions.
@@ -101,19 +102,18 @@ mod tests {
     /// If this fails, damaged bytes on disk can crash the node.
     #[test]
     fn arbitrary_bytes_are_versions_or_damage() {
-        bolero::check!()
-            .with_iterations(10_000)
-            .for_each(|bytes: &[u8]| {
-                let _ = open(b"k", &Bytes::copy_from_slice(bytes));
-                let mut sealed = BytesMut::new();
-                sealed.put_u8(FORMAT);
-                sealed.put_u64(checksum(b"k", bytes));
-                sealed.put_slice(bytes);
-                if let Ok(versions) = open(b"k", &sealed.freeze()) {
-                    let again = seal(b"k", versions.clone());
-                    let opened = again.map_or(Ok(Versions::new()), |again| open(b"k", &again));
-                    assert_eq!(opened, Ok(versions));
-                }
-            });
+        proptest!(ProptestConfig::with_cases(10_000), |(bytes: Vec<u8>)| {
+            let bytes = &bytes[..];
+            let _ = open(b"k", &Bytes::copy_from_slice(bytes));
+            let mut sealed = BytesMut::new();
+            sealed.put_u8(FORMAT);
+            sealed.put_u64(checksum(b"k", bytes));
+            sealed.put_slice(bytes);
+            if let Ok(versions) = open(b"k", &sealed.freeze()) {
+                let again = seal(b"k", versions.clone());
+                let opened = again.map_or(Ok(Versions::new()), |again| open(b"k", &again));
+                assert_eq!(opened, Ok(versions));
+            }
+        });
     }
 }

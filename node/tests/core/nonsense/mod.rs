@@ -4,6 +4,8 @@ mod spoken;
 
 use crate::harness::{Cluster, Shape, get, put, replies};
 use bytes::Bytes;
+use proptest::collection::vec;
+use proptest::prelude::{ProptestConfig, Strategy, any, proptest};
 use prost::Message as _;
 use spoken::{STORES, Store};
 use std::collections::BTreeSet;
@@ -22,56 +24,50 @@ use xxhash_rust::xxh3::xxh3_64;
 /// If this fails, a well-formed but nonsensical message can crash a node, make it unresponsive, or change unrelated keys.
 #[test]
 fn a_message_that_means_nothing_ends_no_node_and_touches_no_other_key() {
-    bolero::check!()
-        .with_iterations(1_500)
-        .with_type::<(u8, Vec<Said>)>()
-        .for_each(|(store, said)| {
-            let store = &STORES[usize::from(*store) % STORES.len()];
-            let mut place = Place::new(store);
-            let mut about_members = false;
-            for (which, to, pause, changes) in said.iter().take(MOST_SAID) {
-                let of_class = store
-                    .corpus
-                    .values()
-                    .nth(usize::from(*which) % store.corpus.len());
-                let original = pick(of_class.expect("it is below their number"), *which);
-                let Some(message) = changed(original, changes, pick(&store.bodies, *pause)) else {
-                    continue;
-                };
-                about_members |= IS_ABOUT_MEMBERS.contains(&message.method());
-                place.hear(*to, message, *pause);
-            }
-            place.check(!about_members);
-        });
+    proptest!(ProptestConfig::with_cases(1_500), |(store: u8, said in inputs())| {
+        let store = &STORES[usize::from(store) % STORES.len()];
+        let mut place = Place::new(store);
+        let mut about_members = false;
+        for (which, to, pause, changes) in &said {
+            let of_class = store
+                .corpus
+                .values()
+                .nth(usize::from(*which) % store.corpus.len());
+            let original = pick(of_class.expect("it is below their number"), *which);
+            let Some(message) = changed(original, changes, pick(&store.bodies, *pause)) else {
+                continue;
+            };
+            about_members |= IS_ABOUT_MEMBERS.contains(&message.method());
+            place.hear(*to, message, *pause);
+        }
+        place.check(!about_members);
+    });
 }
 
 /// If this fails, a request can crash a node or go unanswered.
 #[test]
 fn a_request_that_means_nothing_is_answered_and_touches_no_other_key() {
-    bolero::check!()
-        .with_iterations(1_500)
-        .with_type::<(u8, Vec<Said>)>()
-        .for_each(|(store, said)| {
-            let store = &STORES[usize::from(*store) % STORES.len()];
-            let mut place = Place::new(store);
-            for (which, to, pause, changes) in said.iter().take(MOST_SAID) {
-                let body = altered(
-                    pick(&store.requests, *which),
-                    changes,
-                    pick(&store.bodies, *pause),
-                );
-                let body = &body[..];
-                let request: Option<Request> = match which % 3 {
-                    0 => wire::GetRequest::decode(body).ok().map(Into::into),
-                    1 => wire::PutRequest::decode(body).ok().map(Into::into),
-                    _ => wire::DeleteRequest::decode(body).ok().map(Into::into),
-                };
-                if let Some(request) = request {
-                    place.ask(*to, request, *pause);
-                }
+    proptest!(ProptestConfig::with_cases(1_500), |(store: u8, said in inputs())| {
+        let store = &STORES[usize::from(store) % STORES.len()];
+        let mut place = Place::new(store);
+        for (which, to, pause, changes) in &said {
+            let body = altered(
+                pick(&store.requests, *which),
+                changes,
+                pick(&store.bodies, *pause),
+            );
+            let body = &body[..];
+            let request: Option<Request> = match which % 3 {
+                0 => wire::GetRequest::decode(body).ok().map(Into::into),
+                1 => wire::PutRequest::decode(body).ok().map(Into::into),
+                _ => wire::DeleteRequest::decode(body).ok().map(Into::into),
+            };
+            if let Some(request) = request {
+                place.ask(*to, request, *pause);
             }
-            place.check(true);
-        });
+        }
+        place.check(true);
+    });
 }
 
 /// If this fails, the first test leaves out a class of messages.
@@ -185,6 +181,11 @@ fn a_hint_for_a_stranger_is_refused() {
 type Said = (u16, u8, u8, Vec<Alteration>);
 /// One mutation of a message's bytes: kind, offset and value.
 type Alteration = (u8, u16, u64);
+
+fn inputs() -> impl Strategy<Value = Vec<Said>> {
+    let changes = vec(any::<Alteration>(), 3);
+    vec((any::<u16>(), any::<u8>(), any::<u8>(), changes), MOST_SAID)
+}
 
 /// A cluster that holds keys which no test input mentions.
 struct Place {
