@@ -3,9 +3,10 @@
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Lines};
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use tempfile::TempDir;
 
 /// A temporary folder in which commands run.
@@ -67,6 +68,8 @@ impl TestFolder {
 /// A node that runs on a fixture's data folder.
 pub struct Node<'a> {
     process: Child,
+    /// What it prints after its address.
+    output: Lines<BufReader<ChildStdout>>,
     address: String,
     place: &'a TestFolder,
 }
@@ -80,17 +83,37 @@ impl<'a> Node<'a> {
         )
     }
 
+    /// Starts n1 and n2 of a store, each on its own folder, with these further words.
+    pub fn pair(place: &'a TestFolder, store: &str, words: &str) -> [Self; 2] {
+        let [first, second] = free_addresses();
+        [
+            format!("--id n1 --data n1-data --listen {first} --peer n2={second}"),
+            format!("--id n2 --data n2-data --listen {second} --peer n1={first}"),
+        ]
+        .map(|own| Self::start(place, &format!("--plan {store}.toml {own} {words}")))
+    }
+
     pub fn start(place: &'a TestFolder, words: &str) -> Self {
         let mut command = place.command(&format!("node {words}"));
         let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
-        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        let line = lines.next().unwrap().unwrap();
+        let mut output = BufReader::new(process.stdout.take().unwrap()).lines();
+        let line = output.next().unwrap().unwrap();
         let (_, address) = line.split_once(" listens on ").unwrap();
         Self {
             process,
+            output,
             address: address.to_owned(),
             place,
         }
+    }
+
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// Waits for the next line that the node prints.
+    pub fn next_line(&mut self) -> String {
+        self.output.next().unwrap().unwrap()
     }
 
     fn call(&self, verb: &str, words: &str) -> Output {
@@ -162,6 +185,32 @@ pub fn check_journal(place: &TestFolder) {
     assert_eq!(node.values("mine"), ["changed"]);
 }
 
+/// Checks the protocol `hasty`, which breaks its promise, assumes that no node crashes, and adds a note, a counter and a timing.
+pub fn check_hasty(place: &TestFolder) {
+    let exit_code = |words| place.command(words).output().unwrap().status.code();
+    assert_eq!(exit_code("run hasty.toml"), Some(9));
+    let story = place.said("why results/latest");
+    assert!(story.contains("waits for nobody"), "{story}");
+
+    let summary = place.rows("results/latest/summary.csv");
+    let figure = |name: &str| -> f64 {
+        let row = summary.iter().find(|row| row["metric"] == name);
+        row.expect(name)["value"].parse().unwrap()
+    };
+    assert!(figure("counter.writes") > 5.0);
+    assert!((figure("timing.wait_mean_ms") - 3.0).abs() < 0.05);
+
+    // Outside the assumption, the promise is not judged.
+    let with_crash = "run hasty.toml --set fault=[{at='300ms',crash='n2'},{at='600ms',for='600ms',partition={isolate='n3'}}]";
+    assert_eq!(exit_code(with_crash), Some(10));
+}
+
+/// Two different addresses on loopback at which nothing listens.
+pub fn free_addresses() -> [SocketAddr; 2] {
+    let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    listeners.map(|listener| listener.local_addr().unwrap())
+}
+
 pub fn fixture(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/fixtures");
     folder.join(name)
@@ -192,4 +241,7 @@ pub fn hold_since(first: &str, list: &str, names: &Names) {
 }
 
 /// The releases that have lists and data folders, oldest first. Of 4c88252, there are only results and Rust paths.
-pub const RELEASES: [&str; 3] = ["56c0e26", "c332a785", "86f5875d"];
+pub const RELEASES: [&str; 4] = ["56c0e26", "c332a785", "86f5875d", "d5fcf137"];
+
+/// The releases that have the strategy API, oldest first.
+pub const WITH_STRATEGIES: [&str; 2] = ["86f5875d", "d5fcf137"];

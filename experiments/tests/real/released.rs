@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
-use tidemark_testing::released::{TestFolder, check_journal, hold_since};
+use tidemark_testing::released::{
+    TestFolder, WITH_STRATEGIES, check_hasty, check_journal, hold_since,
+};
 
 /// If this fails, a client program no longer runs: one that uses `tidemark.client`, or one that speaks the protocol itself.
 #[test]
@@ -62,12 +64,19 @@ fn the_example_node_still_serves_reads_and_writes() {
 /// If this fails, a protocol in Python no longer runs, or cannot read what it stored before an upgrade.
 #[test]
 fn a_protocol_still_runs_and_reads_what_it_stored() {
-    let folder = TestFolder::with("86f5875d/python");
-    check_journal(&folder);
-    folder.said("run idea.toml --backend sim");
-    let operations = folder.rows("results/latest/ops.csv");
-    let found = operations.iter().filter(|it| !it["versions"].is_empty());
-    assert!(found.count() > 20, "{operations:?}");
+    for release in WITH_STRATEGIES {
+        let folder = TestFolder::with(&format!("{release}/python"));
+        check_journal(&folder);
+        folder.said("run idea.toml --backend sim");
+        let operations = folder.rows("results/latest/ops.csv");
+        let found = operations.iter().filter(|it| !it["versions"].is_empty());
+        assert!(found.count() > 20, "{release}: {operations:?}");
+    }
+}
+
+#[test]
+fn a_protocol_keeps_its_assumptions_notes_and_figures() {
+    check_hasty(&TestFolder::with("d5fcf137/python"));
 }
 
 #[test]

@@ -24,6 +24,10 @@ mod of_86f5875d {
     include!("generated/86f5875d.rs");
 }
 
+mod of_d5fcf137 {
+    include!("generated/d5fcf137.rs");
+}
+
 mod signatures {
     include!("generated/signatures.rs");
 }

@@ -1,12 +1,15 @@
 //! What earlier releases wrote still opens, and what they offered is still there.
 //!
 //! The archives in `fixtures/` were written by the release that their folder is named after. Never change them.
+//! Those in `format-2/` are from between 86f5875d and d5fcf137; that `faults.csv` still lacks `nodes` and `failed`.
 //! Pictures in PNG are left out, and since 86f5875d all plots and reports. `papers/tests/released/` runs the strategies in Rust.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod api;
 mod behaviour;
+mod data_types;
+mod formats;
 mod nodes;
 mod results;
 mod signatures;

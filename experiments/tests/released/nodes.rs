@@ -1,8 +1,7 @@
 //! Data folders, contexts, session tokens and the example node of earlier releases.
 
 use crate::{RELEASES, TestFolder};
-use std::net::TcpListener;
-use tidemark_testing::released::Node;
+use tidemark_testing::released::{Node, free_addresses};
 
 /// If this fails, a node loses old data, or drops new writes because it repeats the life that wrote the folder.
 #[test]
@@ -25,27 +24,37 @@ fn a_data_folder_keeps_its_keys_and_takes_new_writes() {
     }
 }
 
-/// If this fails, a folder with ranges of keys loses keys or their order, or a folder is read with partitions of the other kind.
+/// If this fails, a folder with ranges of keys loses keys or their order.
 #[test]
-fn a_data_folder_keeps_its_ranges_or_its_hashes() {
-    let place = TestFolder::with("format-2/ranges");
-    let node = Node::alone(&place, "ranges");
-    node.ask("put", "shelf/45 new");
-    let page = node.ask("scan", "--from shelf/4 --limit 1");
-    assert_eq!(page["key"], "shelf/4");
-    assert_eq!(
-        node.ask("scan", "--from shelf/41 --until shelf/5")["key"],
-        "shelf/45"
-    );
-    for number in 1..=9 {
+fn a_data_folder_keeps_its_ranges() {
+    for fixture in ["format-2/ranges", "d5fcf137/ranges"] {
+        let place = TestFolder::with(fixture);
+        let node = Node::alone(&place, "ranges");
+        node.ask("put", "shelf/45 new");
+        let page = node.ask("scan", "--from shelf/4 --limit 1");
+        assert_eq!(page["key"], "shelf/4");
         assert_eq!(
-            node.values(&format!("shelf/{number} --session session.token")),
-            [number.to_string()]
+            node.ask("scan", "--from shelf/41 --until shelf/5")["key"],
+            "shelf/45"
         );
+        for number in 1..=9 {
+            assert_eq!(
+                node.values(&format!("shelf/{number} --session session.token")),
+                [number.to_string()]
+            );
+        }
     }
-    drop(node);
-    let of_hashes = TestFolder::with("86f5875d/raft");
-    for (place, store, other) in [(place, "ranges", "hash"), (of_hashes, "raft", "range")] {
+}
+
+/// If this fails, a folder is read with partitions of the other kind, and its keys seem to be gone.
+#[test]
+fn a_data_folder_refuses_partitions_of_the_other_kind() {
+    for (release, store, other) in [
+        ("d5fcf137", "ranges", "hash"),
+        ("d5fcf137", "raft", "range"),
+        ("86f5875d", "raft", "range"),
+    ] {
+        let place = TestFolder::with(&format!("{release}/{store}"));
         let words = format!(
             "node --id n1 --plan {store}.toml --data {store}-data --set replication.partition_by={other}"
         );
@@ -95,8 +104,7 @@ fn a_stream_sends_what_was_left_and_goes_on() {
         with_sessions([("causal", "--session session.token"), ("bounded", "")])
     {
         let place = TestFolder::with(&format!("{release}/{store}"));
-        let free = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [first, second] = free.map(|listener| listener.local_addr().unwrap());
+        let [first, second] = free_addresses();
         let start = |id: &str, words: String| {
             Node::start(
                 &place,

@@ -4,11 +4,14 @@ use crate::{RELEASES, TestFolder};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
+use tidemark_testing::released::WITH_STRATEGIES;
 
 /// If this fails, the history of an old run cannot be read, or gives other figures than it did.
 #[test]
 fn a_run_is_observed_again_with_the_same_figures() {
     for (fixture, plan, operations, stale) in [
+        ("d5fcf137/sim", "sim/small", 96, (2, 57)),
+        ("d5fcf137/real", "real/small", 96, (2, 57)),
         ("86f5875d/sim", "sim/small", 96, (2, 57)),
         ("86f5875d/real", "real/small", 96, (4, 37)),
         ("c332a785/sim", "sim/small", 218, (3, 134)),
@@ -57,36 +60,46 @@ fn a_run_is_observed_again_with_the_same_figures() {
 /// If this fails, the keys of an old history are read with an escape that their release did not write.
 #[test]
 fn a_cluster_by_hand_keeps_its_keys_and_its_stale_read() {
-    let place = TestFolder::with("86f5875d/by-hand");
-    let figures: Value = serde_json::from_str(&place.said("observe --json")).unwrap();
-    assert_eq!(figures["run"]["operations"], 13);
-    let stale = &figures["whole"]["stale"];
-    assert_eq!([&stale["count"], &stale["of"]], [1, 7]);
-    for (read, key, verdict) in [
-        ("n2.1", "=1+1", "fresh"),
-        ("n2.2", "'quoted", "fresh"),
-        ("n2.3", "'=1+1", "fresh"),
-        ("n3.1", "=1+1", "stale"),
-    ] {
-        let story = place.said(&format!("why results/latest {read}"));
-        assert!(story.contains(&format!("get of {key} at")), "{story}");
-        assert!(story.contains(&format!("It is {verdict}")), "{story}");
+    for release in ["86f5875d", "d5fcf137"] {
+        let place = TestFolder::with(&format!("{release}/by-hand"));
+        let figures: Value = serde_json::from_str(&place.said("observe --json")).unwrap();
+        assert_eq!(figures["run"]["operations"], 13, "{release}");
+        let stale = &figures["whole"]["stale"];
+        assert_eq!([&stale["count"], &stale["of"]], [1, 7], "{release}");
+        for (read, key, verdict) in [
+            ("n2.1", "=1+1", "fresh"),
+            ("n2.2", "'quoted", "fresh"),
+            ("n2.3", "'=1+1", "fresh"),
+            ("n3.1", "=1+1", "stale"),
+        ] {
+            let story = place.said(&format!("why results/latest {read}"));
+            assert!(story.contains(&format!("get of {key} at")), "{story}");
+            assert!(story.contains(&format!("It is {verdict}")), "{story}");
+        }
     }
 }
 
 /// If this fails, the results of a strategy from outside open only in the program that has it.
 #[test]
 fn a_run_of_an_outside_protocol_is_observed_without_it() {
-    let place = TestFolder::with("86f5875d/strategies");
-    let figures: Value = serde_json::from_str(&place.said("observe stored/latest --json")).unwrap();
-    assert_eq!(figures["run"]["operations"], 57);
-    assert_eq!(figures["whole"]["stale"]["of"], 37);
+    for release in WITH_STRATEGIES {
+        let place = TestFolder::with(&format!("{release}/strategies"));
+        let figures: Value =
+            serde_json::from_str(&place.said("observe stored/latest --json")).unwrap();
+        assert_eq!(figures["run"]["operations"], 57, "{release}");
+        assert_eq!(figures["whole"]["stale"]["of"], 37, "{release}");
+    }
 }
 
 /// If this fails, a script that reads `verdict.json` misses a field, or finds another word in it.
 #[test]
 fn a_verdict_keeps_its_fields_and_values() {
-    for (fixture, out) in [("86f5875d/verdict", "results"), ("86f5875d/sim", "sim")] {
+    for (fixture, out) in [
+        ("d5fcf137/verdict", "results"),
+        ("d5fcf137/sim", "sim"),
+        ("86f5875d/verdict", "results"),
+        ("86f5875d/sim", "sim"),
+    ] {
         let place = TestFolder::with(fixture);
         let read = |out: &str, name: &str| {
             let file = fs::read(place.path(out).join("latest").join(name)).unwrap();
@@ -108,6 +121,7 @@ fn a_verdict_keeps_its_fields_and_values() {
 #[test]
 fn a_sweep_is_observed_plotted_and_compared_with_the_figures_that_it_has() {
     for (fixture, plan) in [
+        ("d5fcf137/sweep", "sweep/varied"),
         ("86f5875d/sweep", "sweep/varied"),
         ("c332a785/sweep", "sweep/varied"),
         ("56c0e26/sweep", "sweep/small"),
@@ -234,6 +248,7 @@ fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
         ("56c0e26/fuzz", 6),
         ("c332a785/fuzz", 4),
         ("86f5875d/fuzz", 4),
+        ("d5fcf137/fuzz", 4),
     ] {
         let place = TestFolder::with(fixture);
         let file = fs::read(place.path("fuzz/fuzz/random/corpus.json")).unwrap();
@@ -255,7 +270,7 @@ fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
     assert!(merged.contains("tried 4 plans"), "{merged}");
 }
 
-/// Whether `new` has all that `old` has. Sentences may be reworded.
+/// Whether `new` has all that `old` has. Sentences may be reworded, and counts may differ, because a seed need not give the same run.
 fn is_kept(old: &Value, new: &Value) -> bool {
     match old {
         Value::Object(fields) => fields.iter().all(|(name, it)| is_kept(it, &new[name])),
@@ -264,6 +279,7 @@ fn is_kept(old: &Value, new: &Value) -> bool {
             .enumerate()
             .all(|(index, it)| is_kept(it, &new[index])),
         Value::String(text) if text.contains(char::is_whitespace) => new.is_string(),
+        Value::Number(_) => new.is_number(),
         _ => old == new,
     }
 }

@@ -1,0 +1,207 @@
+//! The files that have a format of their own are read whole: the history in format 2, `counterexample.json`, `timeline.json`,
+//! `life.toml` and `peers.json`.
+
+use crate::TestFolder;
+use serde_json::Value;
+use std::fs::{self, File};
+use tidemark_core::event::Event;
+use tidemark_history::{EventReader, FILES};
+use tidemark_metrics::timeline::Timeline;
+use tidemark_report::pages::counterexample::Counterexample;
+use tidemark_testing::released::{Node, free_addresses};
+
+/// If this fails, the escapes and marks in the column `values` are read differently.
+#[test]
+fn calls_by_hand_keep_their_values() {
+    let place = TestFolder::with("d5fcf137/calls");
+    let mut recorded = Vec::new();
+    for event in history(&place) {
+        let Event::Returned(operation) = event else {
+            continue;
+        };
+        let values = operation.manual.unwrap().values.into_iter().map(|value| {
+            let mark = if value.is_cut { " (cut)" } else { "" };
+            format!("{:?}{mark}", String::from_utf8_lossy(&value.bytes))
+        });
+        recorded.push(values.collect::<Vec<_>>().join(", "));
+    }
+    // Two blind puts, a read of both siblings, and a put of a value that is longer than the limit.
+    let expected = [
+        r#""=a|5%""#,
+        r#""""#,
+        r#""=a|5%", """#,
+        r#""01234567" (cut)"#,
+    ];
+    assert_eq!(recorded[..4], expected);
+
+    // A delete without a context, an increment and a take follow, and then a join and a crash.
+    let figures: Value = serde_json::from_str(&place.said("observe --json")).unwrap();
+    assert_eq!(figures["run"]["operations"], 7);
+}
+
+/// If this fails, a stored fault has lost its nodes, or a membership change that failed counts as complete.
+#[test]
+fn faults_keep_their_nodes_and_failures() {
+    let place = TestFolder::with("d5fcf137/changes");
+    let mut faults = Vec::new();
+    for event in history(&place) {
+        let Event::Fault(fault) = event else { continue };
+        let nodes: Vec<_> = fault
+            .targets
+            .nodes
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let mark = if fault.targets.has_failed {
+            " (failed)"
+        } else {
+            ""
+        };
+        faults.push(format!("{} {}{mark}", fault.kind, nodes.join(" ")));
+    }
+    // A membership change has one row for its start, and one for its end.
+    assert_eq!(
+        faults,
+        [
+            "join n4",
+            "join n4",
+            "crash n2 n3",
+            "join n5",
+            "join n5 (failed)"
+        ]
+    );
+}
+
+/// If this fails, `why` no longer explains a stored run whose protocol the program lacks, or leaves out a part of the explanation.
+#[test]
+fn a_counterexample_is_read_whole() {
+    let place = TestFolder::with("d5fcf137/counterexample");
+    let stored = json(&place, "stored/latest/counterexample.json");
+    let read: Counterexample = serde_json::from_value(stored.clone()).unwrap();
+    assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
+
+    let story = place.said("why stored/latest");
+    let steps = stored["steps"].as_array().unwrap();
+    assert!(steps.len() > 3, "{steps:?}");
+    let sentences = steps.iter().map(|step| &step["words"]);
+    for sentence in sentences.chain([&stored["promise"], &stored["violation"]]) {
+        assert!(
+            story.contains(sentence.as_str().unwrap()),
+            "{sentence}:\n{story}"
+        );
+    }
+}
+
+/// If this fails, the sums or histograms of a stored run are dropped, or give other points than its release plotted.
+#[test]
+fn a_timeline_is_read_whole_and_gives_the_same_points() {
+    let place = TestFolder::with("d5fcf137/sim");
+    let stored = json(&place, "sim/latest/timeline.json");
+    let read: Timeline = serde_json::from_value(stored.clone()).unwrap();
+    assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
+
+    // Without a history, the points can only come from the timeline.
+    for file in FILES {
+        fs::remove_file(place.path("sim/latest").join(file)).unwrap();
+    }
+    place.said(
+        "plot sim/latest --x time --y stale,availability,latency_get_ok_p50_ms,keys_diverged,messages_per_second --out plot.svg --data now.csv",
+    );
+    let columns = ["metric", "from_s", "until_s", "value", "count"];
+    let points = |file| -> Vec<_> {
+        let rows = place.rows(file).into_iter();
+        rows.map(|row| columns.map(|column| row[column].clone()))
+            .collect()
+    };
+    let released = points("over-time.csv");
+    assert!(released.len() > 10, "{released:?}");
+    let plotted = points("now.csv");
+    for point in &released {
+        assert!(plotted.contains(point), "{point:?} is not in {plotted:?}");
+    }
+}
+
+/// The life of n1 is far ahead of the clock, as if the clock had been set back since.
+///
+/// If this fails, a node ignores `life.toml`, and may repeat a life.
+#[test]
+fn a_node_begins_a_later_life_than_its_folder_records() {
+    let place = TestFolder::with("d5fcf137/life");
+    let recorded_life = || {
+        let text = fs::read_to_string(place.path("quorum-data/life.toml")).unwrap();
+        text.parse::<toml::Table>().unwrap()["life"]
+            .as_integer()
+            .unwrap()
+    };
+    assert_eq!(recorded_life(), 3_000_000_000);
+    let _node = Node::alone(&place, "quorum");
+    assert!(recorded_life() > 3_000_000_000);
+}
+
+/// n1 founded the cluster, and n7 joined it. The plan lists neither n7 nor any address.
+///
+/// If this fails, nodes that joined by hand no longer find each other after an upgrade, or refuse the plan that they had.
+#[test]
+fn nodes_that_joined_find_their_cluster_in_their_folders() {
+    let place = TestFolder::with("d5fcf137/joined");
+    // The ports in the fixture may belong to other programs by now.
+    let [first, second] = free_addresses();
+    let mut stored = json(&place, "n7-data/peers.json");
+    stored["addresses"]["n1"]["address"] = first.to_string().into();
+    stored["addresses"]["n7"]["address"] = second.to_string().into();
+    for file in ["n1-data/peers.json", "n7-data/peers.json"] {
+        fs::write(place.path(file), stored.to_string()).unwrap();
+    }
+
+    // n1 is still down, so n7 can know the cluster only from its file.
+    let words = format!("--plan joined.toml --join {first}");
+    let n7 = Node::start(
+        &place,
+        &format!("{words} --id n7 --data n7-data --listen {second}"),
+    );
+    let written = json(&place, "n7-data/peers.json");
+    assert_has_all(&written["settings"], &stored["settings"]);
+    assert_has_all(&written["addresses"]["n1"], &stored["addresses"]["n1"]);
+
+    let mut n1 = Node::start(
+        &place,
+        &format!("{words} --id n1 --data n1-data --listen {first}"),
+    );
+    let announcement = n1.next_line();
+    assert!(announcement.contains("n1, n7"), "{announcement}");
+    assert_eq!(n1.values("cart --r 2"), ["apples"]);
+    assert_eq!(n7.values("cart --local"), ["apples"]);
+}
+
+/// The events of the run in `results/latest`. Fails if a row cannot be read.
+fn history(place: &TestFolder) -> Vec<Event> {
+    let files = FILES.map(|file| File::open(place.path("results/latest").join(file)).unwrap());
+    let mut reader = EventReader::new(files).unwrap();
+    let events = reader.by_ref().map(Result::unwrap).collect();
+    let (unreadable_rows, first_error) = reader.unreadable();
+    assert_eq!(unreadable_rows, 0, "{first_error:?}");
+    events
+}
+
+fn json(place: &TestFolder, file: &str) -> Value {
+    serde_json::from_slice(&fs::read(place.path(file)).unwrap()).unwrap()
+}
+
+/// Fails unless `new` has every value of `old` in the same place. It may have further fields.
+fn assert_has_all(new: &Value, old: &Value) {
+    match old {
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                assert!(new.get(name).is_some(), "{name} is missing in {new}");
+                assert_has_all(&new[name], field);
+            }
+        }
+        Value::Array(items) => {
+            assert_eq!(new.as_array().map(Vec::len), Some(items.len()), "{new}");
+            for (index, item) in items.iter().enumerate() {
+                assert_has_all(&new[index], item);
+            }
+        }
+        _ => assert_eq!(new, old),
+    }
+}
