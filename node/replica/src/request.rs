@@ -37,7 +37,7 @@ pub struct Request {
     pub key: Bytes,
     /// How long to wait for the quorum; `None` for the cluster's timeout.
     pub timeout: Option<Duration>,
-    /// Whether the client may send this write again: the store then remembers that it was applied.
+    /// Whether this write may arrive again, as a retry or as a late copy: the store then remembers that it was applied.
     pub may_repeat: bool,
     /// The kind of request and its arguments.
     pub call: RequestKind,
@@ -229,6 +229,8 @@ pub struct Answer {
     pub versions: Vec<ReturnedVersion>,
     /// The writes whose versions are left out because they have expired or are empty collections.
     pub lapsed: Vec<OperationId>,
+    /// For a delete without a context: the writes that it superseded, and then the delete itself. Empty if the store does not say.
+    pub covered: Vec<OperationId>,
     /// A context that covers these versions and any tombstones.
     pub context: Bytes,
     /// The context in readable form.

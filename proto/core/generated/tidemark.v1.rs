@@ -174,6 +174,10 @@ pub struct PutReply {
     /// As for Get.
     #[prost(bytes = "bytes", tag = "6")]
     pub session: ::prost::bytes::Bytes,
+    /// For a delete without a context: the operations whose versions it superseded, and then the delete itself. Empty if the
+    /// store does not say, or if it recognized the request as a retry.
+    #[prost(fixed64, repeated, tag = "7")]
+    pub covered: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateRequest {
@@ -198,6 +202,10 @@ pub struct UpdateRequest {
     pub level: ::prost::alloc::string::String,
     #[prost(bytes = "bytes", tag = "10")]
     pub session: ::prost::bytes::Bytes,
+    /// Whether the key is to remember this operation for a while. A copy of the request then changes nothing, even if it reaches
+    /// the coordinator after a restart. That copy is answered with UNAVAILABLE. It needs `operation`.
+    #[prost(bool, tag = "11")]
+    pub may_repeat: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateReply {
@@ -4481,6 +4489,7 @@ pub struct SeenInvocation {
     pub intended_ns: u64,
     #[prost(uint64, tag = "6")]
     pub invoked_ns: u64,
+    /// 0: there was no context. All bits set: there was one, but no recorded operation returned it.
     #[prost(fixed64, tag = "7")]
     pub context_from: u64,
 }

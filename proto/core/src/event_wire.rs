@@ -160,7 +160,11 @@ impl From<&Invocation> for wire::SeenInvocation {
             key: invocation.key.clone(),
             intended_ns: nanoseconds(invocation.intended),
             invoked_ns: nanoseconds(invocation.invoked),
-            context_from: invocation.context_from.map_or(0, OperationId::bits),
+            context_from: match invocation.context_from {
+                None => 0,
+                Some(OperationId::NONE) => UNKNOWN_CONTEXT,
+                Some(source) => source.bits(),
+            },
         }
     }
 }
@@ -169,7 +173,6 @@ impl TryFrom<wire::SeenInvocation> for Invocation {
     type Error = InvalidEvent;
 
     fn try_from(seen: wire::SeenInvocation) -> Result<Self, InvalidEvent> {
-        let context_from = OperationId::from_bits(seen.context_from);
         Ok(Self {
             id: OperationId::from_bits(seen.operation),
             purpose: variant("purpose", &seen.purpose)?,
@@ -177,7 +180,11 @@ impl TryFrom<wire::SeenInvocation> for Invocation {
             key: seen.key,
             intended: Duration::from_nanos(seen.intended_ns),
             invoked: Duration::from_nanos(seen.invoked_ns),
-            context_from: (!context_from.is_none()).then_some(context_from),
+            context_from: match seen.context_from {
+                0 => None,
+                UNKNOWN_CONTEXT => Some(OperationId::NONE),
+                bits => Some(OperationId::from_bits(bits)),
+            },
         })
     }
 }
@@ -460,6 +467,9 @@ pub fn unreadable(field: &'static str, reason: impl Display) -> InvalidEvent {
         reason: reason.to_string(),
     }
 }
+
+/// Stands for a context of unknown origin, because 0 already means that there is none. No operation has these bits.
+const UNKNOWN_CONTEXT: u64 = u64::MAX;
 
 #[cfg(test)]
 mod tests {

@@ -93,7 +93,7 @@ impl TryFrom<wire::UpdateRequest> for Request {
             operation: OperationId::from_bits(update.operation),
             key: Bytes::from(update.key),
             timeout: update.timeout_ms.map(milliseconds),
-            may_repeat: false,
+            may_repeat: update.may_repeat,
             call: RequestKind::Update {
                 update: update.update.unwrap_or_default().try_into()?,
                 needs: WriteQuorumOptions {
@@ -223,6 +223,7 @@ impl TryFrom<Request> for wire::forward::Call {
                 primary_write: needs.primaries,
                 durable_write: needs.durable,
                 node_confirms: needs.nodes,
+                may_repeat,
                 ..wire::UpdateRequest::default()
             }),
             RequestKind::Changes {
@@ -268,6 +269,7 @@ impl From<Answer> for wire::PutReply {
         Self {
             clock: clock_to_wire(&answer.clock),
             siblings: versions_to_wire(answer.versions),
+            covered: answer.covered.into_iter().map(OperationId::bits).collect(),
             context: answer.context,
             answered: names(&answer.answered),
             coordinator: answer
@@ -284,6 +286,7 @@ impl From<wire::GetReply> for Answer {
         Self {
             versions: versions_from_wire(reply.versions),
             is_off_replica: reply.not_a_replica,
+            covered: Vec::new(),
             lapsed: reply
                 .lapsed
                 .into_iter()
@@ -303,6 +306,11 @@ impl From<wire::PutReply> for Answer {
         Self {
             versions: versions_from_wire(reply.siblings),
             lapsed: Vec::new(),
+            covered: reply
+                .covered
+                .into_iter()
+                .map(OperationId::from_bits)
+                .collect(),
             is_off_replica: false,
             context: reply.context,
             clock: clock_from_wire(&reply.clock),
@@ -508,6 +516,7 @@ mod tests {
         let answer = Answer {
             versions: vec![version],
             lapsed: Vec::new(),
+            covered: Vec::new(),
             is_off_replica: false,
             context: Bytes::from_static(b"context"),
             clock,
@@ -516,7 +525,11 @@ mod tests {
             session: Default::default(),
         };
         let refusals = StatusCode::ALL.map(|code| Reply::Refused(Refusal::new(code, code.name())));
-        for reply in [Reply::Got(answer.clone()), Reply::Written(answer)]
+        let deleted = Answer {
+            covered: vec![OperationId::new(NodeId::client(1), 3)],
+            ..answer.clone()
+        };
+        for reply in [Reply::Got(answer), Reply::Written(deleted)]
             .into_iter()
             .chain(refusals)
         {

@@ -35,9 +35,11 @@ pub struct Operation {
     pub coordinator: Option<NodeId>,
     /// The replicas that had answered, in the order of their answers.
     pub answered: Vec<NodeId>,
-    /// The writes whose values were returned; more than one means siblings. A read also lists the expired values that it found.
+    /// The writes whose values were returned; more than one means siblings. A read also lists the expired values that it found. An update
+    /// lists the writes that it read. So does a delete without a context if its store reports them; it may also list itself.
     pub versions: Vec<OperationId>,
     /// The operation that returned the context it carried; `None` for a read or a blind write. An update names itself.
+    /// [`OperationId::NONE`] stands for a context that no recorded operation returned.
     pub context_from: Option<OperationId>,
     /// The returned context in readable form.
     pub clock: Vec<(Actor, u64)>,
