@@ -2,10 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
+use tidemark_core::message::Method;
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
@@ -14,6 +15,16 @@ use tidemark_sim::{EventCount, simulate};
 
 /// Runs a smaller cell of the plan `increments` with these changes; returns its operations and figures.
 fn run(sets: &[&str]) -> (Vec<Operation>, Figures) {
+    let (events, facts) = events_of(sets);
+    let figures = observe(&facts, events.iter().cloned()).figures;
+    let returned = events.into_iter().filter_map(|event| match event {
+        Event::Returned(operation) => Some(*operation),
+        _ => None,
+    });
+    (returned.collect(), figures)
+}
+
+fn events_of(sets: &[&str]) -> (Vec<Event>, RunFacts) {
     let sets = ["vary={}", "oracle=[]", "client.rate=150", "workload.keys=5"]
         .iter()
         .chain(sets)
@@ -35,12 +46,7 @@ fn run(sets: &[&str]) -> (Vec<Operation>, Figures) {
         events.push(event)
     })
     .unwrap();
-    let figures = observe(&facts, events.iter().cloned()).figures;
-    let returned = events.into_iter().filter_map(|event| match event {
-        Event::Returned(operation) => Some(*operation),
-        _ => None,
-    });
-    (returned.collect(), figures)
+    (events, facts)
 }
 
 fn count(figures: &Figures, name: &str) -> u64 {
@@ -188,4 +194,61 @@ fn a_duplicated_increment_counts_once_whichever_replica_answers_first() {
     ]);
     assert_eq!(operations.iter().find(|it| it.outcome != Outcome::Ok), None);
     assert_eq!(count(&figures, "doubled_increments"), 0);
+}
+
+/// Without retries, keys remember nothing, so those runs show that late copies do arrive. If this fails, a coordinator that has restarted
+/// applies an update again.
+#[test]
+fn with_retries_a_late_copy_of_an_update_is_not_applied_after_a_restart() {
+    let late_copies = "network=[{ links = 'peers', methods = ['Forward'], duplicate = 1, latency = { exponential = '100ms' } }]";
+    let restarts = |kind: &str| {
+        let restart = |step: u32| {
+            format!(
+                "{{ at = '{}ms', {kind} = 'n{}', restart_after = '1ms' }}",
+                50 * step,
+                1 + step % 5
+            )
+        };
+        format!(
+            "fault=[{}]",
+            Vec::from_iter((1..60).map(restart)).join(", ")
+        )
+    };
+    for (versioning, fault) in [("dotted", "crash"), ("vector", "power_loss")] {
+        let applied_twice = |retries: u32| {
+            let (events, _) = events_of(&[
+                "workload.by=counter",
+                "duration=4s",
+                "events=arrivals",
+                "replication.r=1",
+                "replication.timeout=1s",
+                "storage.kind=lsm",
+                // A slow disk lets a node die after it has applied an update, and before that is durable.
+                "sim.sync_latency={ constant = '10ms' }",
+                &format!("versioning.kind={versioning}"),
+                &format!("client.retries={retries}"),
+                late_copies,
+                &restarts(fault),
+            ]);
+            updates_applied_twice(&events)
+        };
+        assert_ne!(applied_twice(0), [], "{versioning}");
+        assert_eq!(applied_twice(1), [], "{versioning}");
+    }
+}
+
+/// The updates that a coordinator applied when another replica had stored them already.
+fn updates_applied_twice(events: &[Event]) -> Vec<OperationId> {
+    let (mut replicated, mut twice) = (BTreeSet::new(), Vec::new());
+    for event in events {
+        let Event::Stored(stored) = event else {
+            continue;
+        };
+        if stored.method == Method::Store {
+            replicated.extend(stored.versions.iter().copied());
+        } else if stored.method == Method::Put && replicated.contains(&stored.operation) {
+            twice.push(stored.operation);
+        }
+    }
+    twice
 }

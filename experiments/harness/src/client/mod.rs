@@ -362,8 +362,14 @@ impl Clients {
         self.session(id.issuer()).latest = Some((invoked, id));
         self.set_options(&mut flight);
         if flight.operation.kind != OperationKind::Get {
-            flight.request.may_repeat =
-                self.options.retries + self.failovers > 0 && !flight.is_update();
+            // Clients never resend an update, so failover alone is no reason for its key to remember it. Plans set `retries` to have
+            // keys remember every write, which also protects against copies that the network makes.
+            let failovers = if flight.is_update() {
+                0
+            } else {
+                self.failovers
+            };
+            flight.request.may_repeat = self.options.retries + failovers > 0;
             actions.push(ClientAction::Note(Event::Invoked(Box::new(
                 flight.operation.invocation(),
             ))));

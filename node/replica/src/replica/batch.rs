@@ -10,9 +10,12 @@ impl Replica {
     /// Removes the outputs that must wait for the disk from `out`, and keeps them until [`Replica::end_batch`].
     pub fn hold_back(&mut self, out: &mut Vec<Output>) {
         if self.durability.sync != SyncPolicy::Off && self.local_store.storage.is_dirty() {
-            let all_wait = self.replication.waits_for_disk();
-            let waits =
-                |output: &mut Output| claims_durability(output) && (all_wait || !is_reply(output));
+            let replies_wait = self.replication.waits_for_disk();
+            let messages_wait = self.replication.messages_wait_for_disk();
+            let waits = |output: &mut Output| {
+                messages_wait && matches!(output, Output::Send(..))
+                    || claims_durability(output) && (replies_wait || !is_reply(output))
+            };
             self.held.extend(out.extract_if(.., waits));
         }
     }

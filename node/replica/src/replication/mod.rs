@@ -82,6 +82,11 @@ pub trait Replication: Send {
         true
     }
 
+    /// Whether all messages to peers must wait for this node's pending writes, even those that claim no durability.
+    fn messages_wait_for_disk(&self) -> bool {
+        false
+    }
+
     /// Called when all writes so far are as durable as the storage's options demand.
     fn synced(&mut self) {}
 

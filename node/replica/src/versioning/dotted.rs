@@ -17,8 +17,9 @@ use crate::versioning::{dated_set, object};
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tidemark_core::id::Actor;
+use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::registry::{Entry, Options, Promise, parse, resolve, schema};
+use tidemark_core::time::Timestamp;
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "dotted",
@@ -75,6 +76,14 @@ impl Versioning for DottedVersionVectors {
             sent: versions,
             context,
         }
+    }
+
+    fn has_applied(&self, versions: &Versions, operation: OperationId) -> bool {
+        object::has_applied(versions, operation)
+    }
+
+    fn remember_update(&self, context: Bytes, update: OperationId, wall: Timestamp) -> Bytes {
+        object::remember_update(&context, update, wall, self.options.retries)
     }
 
     fn sync(&self, a: &Versions, b: &Versions) -> Versions {

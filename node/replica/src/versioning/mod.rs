@@ -22,6 +22,7 @@ use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::registry::{Entry, OpenSeam, OptionError, Options};
 use tidemark_core::time::{Now, Timestamp};
+use versions::is_written_by;
 
 /// Decides which versions a write supersedes.
 pub trait Versioning: Send {
@@ -31,6 +32,17 @@ pub trait Versioning: Send {
     /// Like [`Versioning::update`], but keeps no version that the write's context covers, even if that context is outdated.
     fn supersede(&mut self, stored: &Versions, write: NewWrite<'_>) -> StampedWrite {
         self.update(stored, write)
+    }
+
+    /// Whether these versions show that an operation has been applied to their key. `false` if they no longer remember it.
+    fn has_applied(&self, versions: &Versions, operation: OperationId) -> bool {
+        is_written_by(versions, operation)
+    }
+
+    /// Extends the context of an update, so that its key [remembers](Versioning::has_applied) the update even after later writes.
+    fn remember_update(&self, context: Bytes, update: OperationId, wall: Timestamp) -> Bytes {
+        let _ = (update, wall);
+        context
     }
 
     /// Joins the versions of two replicas. Commutative, associative, idempotent.

@@ -9,6 +9,7 @@
 
 use crate::versioning::dated_set::{RetryMemory, dots};
 use crate::versioning::dot_set::Dot;
+use crate::versioning::versions::is_written_by;
 use crate::versioning::{NewWrite, StampedWrite, Versions, WriteActor, dated_set, dot_set};
 use bytes::Bytes;
 use std::cmp::{Reverse, min_by_key};
@@ -110,6 +111,32 @@ pub(crate) fn repeated(
         sent: stored.clone(),
         context: context.into(),
     })
+}
+
+/// Whether an object holds the version of an operation, or remembers that the operation was applied.
+pub(crate) fn has_applied(versions: &Versions, operation: OperationId) -> bool {
+    let clock = clock_of(versions);
+    is_written_by(versions, operation)
+        || dated_set::remembers(clock, operation)
+        || dated_set::remembers(clock, record_of_update(operation))
+}
+
+/// The context, with a record that this update was applied.
+pub(crate) fn remember_update(
+    context: &[u8],
+    update: OperationId,
+    wall: Timestamp,
+    memory: RetryMemory,
+) -> Bytes {
+    dated_set::remember(context, record_of_update(update), wall, memory).into()
+}
+
+/// The id under which a clock remembers an update. It differs from the update's own id, so that the record [covers] no version.
+///
+/// Every copy of a put writes the same value, so a replica may drop one if it remembers another. Two copies of an update may have read
+/// different versions. Dropping one result would also drop the updates that only it includes.
+fn record_of_update(update: OperationId) -> OperationId {
+    OperationId::new(update.issuer(), update.sequence() | UPDATE_RECORD_BIT)
 }
 
 /// The context to return for a write with this dot. It covers the write and the versions that its client had read.
@@ -239,6 +266,9 @@ fn object(mut versions: Vec<(Dot, &StoredVersion)>, clock: &[u8]) -> Versions {
     };
     versions.into_iter().map(restamp).collect()
 }
+
+/// The highest bit of an operation's number, which no client counts up to.
+const UPDATE_RECORD_BIT: u64 = 1 << 47;
 
 #[cfg(test)]
 mod tests {

@@ -22,7 +22,7 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use tidemark_core::id::Actor;
+use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::registry::{Entry, Options, Promise, parse, resolve, schema};
 use tidemark_core::span::Span;
@@ -112,6 +112,14 @@ impl Versioning for VectorClocks {
         }
         let seen = write.context;
         self.write_beside(stored, write, |version| !object::covers(seen, version))
+    }
+
+    fn has_applied(&self, versions: &Versions, operation: OperationId) -> bool {
+        object::has_applied(versions, operation)
+    }
+
+    fn remember_update(&self, context: Bytes, update: OperationId, wall: Timestamp) -> Bytes {
+        object::remember_update(&context, update, wall, self.options.retries)
     }
 
     fn sync(&self, a: &Versions, b: &Versions) -> Versions {

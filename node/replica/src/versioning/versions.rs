@@ -36,6 +36,12 @@ pub fn operations(versions: &Versions) -> Vec<OperationId> {
     bits.map(OperationId::from_bits).collect()
 }
 
+/// Whether the operation wrote one of these versions.
+pub(super) fn is_written_by(versions: &Versions, operation: OperationId) -> bool {
+    let mut writers = versions.iter().map(|version| version.operation);
+    !operation.is_none() && writers.any(|writer| writer == operation.bits())
+}
+
 /// A hash of versions, clocks included. Replicas count as equal if and only if their digests match.
 #[must_use]
 pub fn digest(versions: &Versions) -> u64 {

@@ -65,6 +65,8 @@ pub struct Coordinator {
     counters: VersionCounters,
     duplicates: DuplicateFilter,
     outcomes: UpdateResultCache,
+    /// Whether the record of an update is not on this node's disk yet.
+    has_unsynced_update: bool,
     latencies: LatencyWindow,
     /// The number of the last operation that this node named.
     named: u64,
@@ -110,6 +112,7 @@ impl Coordinator {
             counters: VersionCounters::default(),
             duplicates: DuplicateFilter::default(),
             outcomes: UpdateResultCache::default(),
+            has_unsynced_update: false,
             latencies: LatencyWindow::new(share),
             named: identity.first_number(),
         }
@@ -378,6 +381,16 @@ impl Replication for Coordinator {
             Some(due) => Some(own.map_or(due, |own| own.min(due))),
             None => own,
         }
+    }
+
+    /// If another replica got an update before this node's disk did, a crash could erase the only record that this node is sure to read.
+    /// A late copy would then be applied again.
+    fn messages_wait_for_disk(&self) -> bool {
+        self.has_unsynced_update
+    }
+
+    fn synced(&mut self) {
+        self.has_unsynced_update = false;
     }
 
     fn in_flight(&self) -> usize {

@@ -4,6 +4,9 @@
 //! therefore see each other. Updates at different coordinators may not: both succeed, and their results become siblings. Data types merge
 //! such siblings. Compare-and-set cannot, so two clients may both be told that they succeeded, even if R + W > N.
 //!
+//! The network can deliver an update twice. The coordinator keeps recent results in memory, and answers a copy with the same result. That
+//! memory is gone after a restart, so the key's clock also remembers each update that [may repeat](crate::request::Request::may_repeat).
+//!
 //! Reference: Brown, Cribbs, Meiklejohn, Elliott, Riak DT map, PaPEC 2014, where a replica also applies each operation.
 
 use super::Coordinator;
@@ -13,7 +16,7 @@ use super::write::{self, ReplyContent, UnstampedWrite};
 use crate::context::Context;
 use crate::datatype::{self, UpdateWrite};
 use crate::replication::answer::answer;
-use crate::request::{Refusal, Reply, Update, UpdateOutcome, UpdateResult};
+use crate::request::{Refusal, Reply, StatusCode, Update, UpdateOutcome, UpdateResult};
 use crate::versioning::{self, Versions, operations};
 
 impl Coordinator {
@@ -51,6 +54,10 @@ impl Coordinator {
             let replying = ReplyContent::Update(Box::new(updated));
             return self.spread(context, header, writing, again, replying);
         }
+        if context.local_store.versioning.has_applied(&read, operation) {
+            // This status leaves the outcome unknown, which is true: the first copy may not have reached its quorum.
+            return Err(Refusal::new(StatusCode::Unavailable, APPLIED_BEFORE));
+        }
         let applied = datatype::apply(update, &read, actor, context.now.wall)?
             .within(context.limits.value_bytes)?;
         let updated = result(applied.outcome, &read);
@@ -63,7 +70,14 @@ impl Coordinator {
                 return Ok(());
             }
         };
-        let seen = &seen;
+        // The flag is cleared because stamping would treat the update as a put that may be retried.
+        let seen = &if std::mem::take(&mut header.may_repeat) {
+            self.has_unsynced_update = true;
+            let versioning = &context.local_store.versioning;
+            versioning.remember_update(seen, operation, context.now.wall)
+        } else {
+            seen
+        };
         let written = UnstampedWrite { value, seen, read };
         let stamped = write::stamp(context, &mut self.counters, &header, written)?;
         let replying = ReplyContent::Update(Box::new(updated.clone()));
@@ -92,3 +106,6 @@ fn reply(
     updated.answer = answer(context, &header.key, &Versions::new(), covered, Vec::new());
     header.reply(context, Reply::Updated(Box::new(updated)), read);
 }
+
+const APPLIED_BEFORE: &str =
+    "another copy of this update was applied before, and its result is no longer known";
