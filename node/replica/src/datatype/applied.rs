@@ -21,8 +21,8 @@ pub struct UpdateEffect {
     pub write: UpdateWrite,
     /// The result for the client.
     pub outcome: UpdateOutcome,
-    /// The state of a collection that the update emptied. Where siblings can arise, store it instead of a tombstone: it remembers which
-    /// elements were removed.
+    /// The state of a collection that the update emptied. Store it instead of a tombstone. Among siblings, it remembers which elements
+    /// were removed. A read also names its writer, which shows that finding nothing is not stale.
     pub emptied: Option<Bytes>,
 }
 

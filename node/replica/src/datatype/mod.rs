@@ -145,6 +145,13 @@ pub fn lapsed(versions: &Versions, wall: Timestamp) -> Vec<OperationId> {
         .collect()
 }
 
+/// The value that a feed reports for a write. A collection without elements is absent, so the write that emptied it counts as a delete.
+pub(crate) fn reported_value(stored: Option<&Bytes>) -> Option<Bytes> {
+    let is_present =
+        |value: &&Bytes| !is_encoded(value) || EncodedValue::of(value).held().is_some();
+    stored.filter(is_present).cloned()
+}
+
 /// The states among these versions that belong to data types from other crates.
 #[must_use]
 pub fn custom_states(versions: &Versions) -> Vec<Bytes> {

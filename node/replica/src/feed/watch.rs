@@ -5,6 +5,7 @@
 
 use super::refuse;
 use crate::context::Context;
+use crate::datatype::reported_value;
 use crate::request::{CallId, Refusal, Reply, Request, StatusCode, WatchBatch, WatchEvent};
 use crate::versioning::Versions;
 use bytes::Bytes;
@@ -195,7 +196,7 @@ impl Watch {
             CHANGE_BYTES + notice.key.len() + written.value.as_ref().map_or(0, Bytes::len);
         self.changes.push(WatchEvent {
             key: notice.key.clone(),
-            value: written.value.clone(),
+            value: reported_value(written.value.as_ref()),
             operation: OperationId::from_bits(written.operation),
         });
     }

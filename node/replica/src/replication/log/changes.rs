@@ -3,6 +3,7 @@
 use super::extent::Extent;
 use super::group::{GroupContext, RaftGroup};
 use super::placement::Placement;
+use crate::datatype::reported_value;
 use crate::request::{Change, ChangePage, Refusal, StatusCode};
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -59,7 +60,7 @@ impl RaftGroup {
                 found.changes.push(Change {
                     index,
                     key: write.key.clone(),
-                    value: write.value.clone(),
+                    value: reported_value(write.value.as_ref()),
                     operation: OperationId::from_bits(write.operation),
                 });
             }

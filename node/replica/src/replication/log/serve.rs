@@ -300,7 +300,7 @@ impl RaftGroup {
         (write.changes, write.value) = match applied.write {
             UpdateWrite::Keep => (false, None),
             UpdateWrite::Value(value) => (true, Some(value)),
-            UpdateWrite::Delete => (true, None),
+            UpdateWrite::Delete => (true, applied.emptied),
         };
         write.outcome = Some(applied.outcome.into());
         write.read = held.first().map_or(0, |version| version.operation);

@@ -286,7 +286,7 @@ impl StreamReplication {
         match applied.write {
             UpdateWrite::Keep => {}
             UpdateWrite::Value(value) => self.write(context, job, Some(value))?,
-            UpdateWrite::Delete => self.write(context, job, None)?,
+            UpdateWrite::Delete => self.write(context, job, applied.emptied)?,
         }
         let updated = UpdateResult {
             outcome: applied.outcome,
