@@ -22,7 +22,8 @@ pub(in crate::api) trait FrontCodec: Send {
     /// Takes the client's next bytes, begins the commands in them, and appends what the node gets.
     fn on_request(&mut self, bytes: &[u8], commands: &mut OpenCommands, out: &mut Vec<u8>);
 
-    /// Reads the head at the start of a reply, and appends what the client gets of it. `None` if it is incomplete.
+    /// Reads the head at the start of a reply, and appends what the client gets of it. `None` if it is incomplete; the next
+    /// call then gets the same bytes and more.
     fn reply_head(&mut self, reply: &[u8], out: &mut Vec<u8>) -> Option<ReplyHead>;
 }
 
@@ -130,7 +131,10 @@ impl<C: FrontCodec> FrontTap<C> {
                 self.replies.push_back(ReplyInFlight { end, calls, result });
             }
         }
-        self.unread = rest.to_vec();
+        // A long head arrives in many pieces. Copying it for each would take quadratic time.
+        if rest.len() < self.unread.len() {
+            self.unread = rest.to_vec();
+        }
         self.forwarded_bytes += out.len();
     }
 }

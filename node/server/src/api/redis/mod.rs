@@ -191,11 +191,7 @@ impl ClientConnection {
             Err(error) => Frame::Error(error).write(self.session.version, &mut self.output),
         }
         if self.is_tapped {
-            tap::insert_records(
-                &std::mem::take(&mut self.pipeline.records),
-                start,
-                &mut self.output,
-            );
+            tap::insert_records(&self.pipeline.take_records(), start, &mut self.output);
         }
         if self.output.len() > AT_ONCE {
             self.owe()?;

@@ -4,6 +4,7 @@
 use super::action::{ReplyBuilder, StoreRequest};
 use super::frame::{Error, Frame};
 use crate::api::front::{FrontEndHandle, PendingReply};
+use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tidemark_core::event::Operation;
@@ -14,7 +15,9 @@ pub(super) struct Pipeline {
     /// The oldest comes first.
     running: VecDeque<PendingCommand>,
     /// The records for the proxy of the requests that have ended since the last reply.
-    pub(super) records: Vec<Operation>,
+    records: Vec<Operation>,
+    /// The length of all values in `records`.
+    recorded_bytes: usize,
 }
 
 struct PendingCommand {
@@ -31,6 +34,7 @@ impl Pipeline {
             front,
             running,
             records: Vec::new(),
+            recorded_bytes: 0,
         }
     }
 
@@ -60,8 +64,30 @@ impl Pipeline {
     pub(super) async fn next(&mut self) -> Option<Frame> {
         let PendingCommand { pending, shape, .. } = self.running.pop_front()?;
         let (reply, record) = pending.reply().await;
-        self.records.extend(record);
+        if let Some(record) = record {
+            self.keep_record(record);
+        }
         Some(shape.frame(reply, &self.front))
+    }
+
+    /// Returns the records that belong to the next reply.
+    pub(super) fn take_records(&mut self) -> Vec<Operation> {
+        self.recorded_bytes = 0;
+        std::mem::take(&mut self.records)
+    }
+
+    /// Truncates the record's values once its command has used up [`MOST_RECORDED_BYTES`].
+    fn keep_record(&mut self, mut record: Operation) {
+        for value in record.manual.iter_mut().flat_map(|call| &mut call.values) {
+            let room = MOST_RECORDED_BYTES - self.recorded_bytes;
+            if value.bytes.len() > room {
+                // A copy, so that the longer buffer is freed.
+                value.bytes = Bytes::copy_from_slice(&value.bytes[..room]);
+                value.is_cut = true;
+            }
+            self.recorded_bytes += value.bytes.len();
+        }
+        self.records.push(record);
     }
 
     /// Runs the steps of one command in an empty pipeline, and returns their replies. It begins no more steps after an error.
@@ -100,3 +126,7 @@ pub(super) fn fits(bytes: usize, front: &FrontEndHandle) -> Result<(), Error> {
     )
     .into())
 }
+
+/// The most bytes of values that are recorded for one command. Its records go to the proxy before its reply does, and a command like
+/// `EXISTS` can read far more than it returns.
+const MOST_RECORDED_BYTES: usize = 1 << 20;

@@ -17,6 +17,8 @@ pub(in crate::api) struct RedisCodec {
     parser: Option<Parser>,
     /// An incomplete command, as it was sent.
     unsent: Vec<u8>,
+    /// How many bytes of an incomplete head of a reply have been searched for its end.
+    searched_bytes: usize,
 }
 
 impl RedisCodec {
@@ -24,6 +26,7 @@ impl RedisCodec {
         Self {
             parser: Some(super::parser(limits)),
             unsent: Vec::new(),
+            searched_bytes: 0,
         }
     }
 }
@@ -63,7 +66,11 @@ impl FrontCodec for RedisCodec {
     }
 
     fn reply_head(&mut self, reply: &[u8], _: &mut Vec<u8>) -> Option<ReplyHead> {
-        let line = &reply[..reply.iter().position(|byte| *byte == b'\n')?];
+        // The line has a record for each key of the command, so it can be long. Each byte is searched only once.
+        let searched = std::mem::replace(&mut self.searched_bytes, reply.len());
+        let length = searched + reply[searched..].iter().position(|byte| *byte == b'\n')?;
+        self.searched_bytes = 0;
+        let line = &reply[..length];
         let head = || {
             let (length, records) = str::from_utf8(line)
                 .ok()?
