@@ -176,6 +176,7 @@ pub fn figures() -> Figures {
         shows_every_loss: false,
         failures: None,
         timed_by_nodes: None,
+        unjudged_reads: None,
         coverage: None,
         service_incidents: Vec::new(),
         lost_writes: MaybeMeasured::Known(LostWrites {

@@ -3,7 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod by_hand;
+mod clients;
 mod pasted;
+mod ways_to_write;
 
 use tidemark_testing::released::TestFolder;
 use tidemark_testing::terminal::TestCluster;

@@ -14,8 +14,8 @@
 //! **`ops.csv`**: one row per client operation that returned. `operation` · `purpose` (load, preload, read-first, reconcile) · `kind`
 //! (get, put, delete) · `key` · `intended_ns`, when the workload wanted it to start · `invoked_ns`, when it started · `returned_ns` ·
 //! `outcome` (ok, failed, unknown) · `status` of gRPC · `asked`, the node that the client asked · `coordinator` · `answered`, the
-//! replicas in the order of their answers · `versions` that a read returned or a put was told of · `context_from`, the operation
-//! whose context it carried · `clock` that came back, as `actor:counter` · `context_bytes` · `value_bytes` · `attempts` · `count`,
+//! replicas in the order of their answers · `versions` that a read returned, that a put was told of, or that an update or a delete without a
+//! context found · `context_from`, the operation whose context it carried, or `-` for a context of unknown origin · `clock` that came back, as `actor:counter` · `context_bytes` · `value_bytes` · `attempts` · `count`,
 //! which is 1 for an increment, and the total for a read of its key · `timed_by` (client, proxy, node) and the
 //! [`values`](Values) of a call that no client of the run made.
 //!

@@ -77,6 +77,9 @@ pub struct Figures {
     /// How many operations were observed only in the node that was asked, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timed_by_nodes: Option<NonZero<u64>>,
+    /// The reads that were not judged, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unjudged_reads: Option<UnjudgedReads>,
     /// How far keys were from linearizable.
     #[serde(default = "not_computed")]
     pub atomicity: MaybeMeasured<Atomicity>,
@@ -383,6 +386,15 @@ pub struct SideFigures {
     pub undetected: Rate,
     /// Availability while the asked node believed all nodes on the other sides to be down.
     pub detected: Rate,
+}
+
+/// Reads that count neither as stale nor as fresh, because the history lacks what their verdict depends on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnjudgedReads {
+    /// How many there are.
+    pub count: u64,
+    /// The name of the first.
+    pub first: String,
 }
 
 /// Something that the figures leave out.

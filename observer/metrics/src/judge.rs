@@ -13,14 +13,16 @@
 //! [`StalenessJudge::observe`] alone applies this only to writes that have returned; [`observe`](crate::observe::observe) looks ahead for the
 //! outcomes of those in flight.
 //!
-//! Doubt counts in the store's favour. A write that finishes exactly when a read starts is concurrent with it, unless the same client
-//! issued the write first. A read that found nothing may have met any delete
-//! that could have taken effect. Such a delete excuses its ancestors. If it had no context, it deletes whatever its coordinator finds,
-//! so it excuses everything that began before it returned or, if it timed out, before a node stored it. A delete itself is missed only if
-//! one of its ancestors is returned. In the single-value view, a delete that timed out is an excuse only once.
+//! A write that reads the key at the store, which is an update or a delete without a context, supersedes the versions that its reply lists.
 //!
-//! A version whose write is unknown may have superseded anything, so a read that returned one is not judged, nor is a node that
-//! holds one. A write whose context came from an unknown operation may have superseded anything as well.
+//! Doubt about timing counts in the store's favour. A write that finishes exactly when a read starts is concurrent with it, unless the
+//! same client issued the write first. A read that found nothing may have met any delete that could have taken effect. Such a delete
+//! excuses the writes that it may have removed, unless the read returns a version that one of them superseded. A delete without a context
+//! may have removed everything that began before it returned or, if it timed out, before a node stored it, unless its reply says
+//! otherwise. A delete itself is missed only if one of its ancestors is returned. In the single-value view, a delete that timed out is an
+//! excuse only once.
+//!
+//! If the history lacks what the verdict depends on, the read is not judged. [`UnjudgedReason`] lists the cases.
 //!
 //! *Horizon*: only a limited number of recent operations is remembered. Of older writes that an acknowledged write has superseded
 //! or a delete has deleted, only a count is left. It is exact for every read that supersedes all such writes of its key, or none.
@@ -29,6 +31,7 @@
 
 mod answers;
 mod behind;
+mod contexts;
 mod gaps;
 mod guarantees;
 mod known;
@@ -37,6 +40,7 @@ mod missing;
 mod order;
 mod past;
 mod session;
+mod unjudged;
 mod verdict;
 mod writes;
 
@@ -45,6 +49,7 @@ pub use guarantees::{GuaranteeResult, SessionGuarantees};
 pub use known::WriteStatus;
 pub use lookahead::Lookahead;
 pub(crate) use order::{Moment, precedes};
+pub use unjudged::UnjudgedReason;
 pub use verdict::{Judgement, LostWrite, Staleness, Verdict};
 pub use writes::EmptyReadExplanation;
 
@@ -52,7 +57,7 @@ use answers::{RecentAnswers, ReturnedVersions};
 use bytes::Bytes;
 use smallvec::SmallVec;
 use std::time::Duration;
-use tidemark_core::event::{Event, Invocation, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::{OperationId, Role};
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::packed::PackedDuration;
@@ -77,6 +82,8 @@ pub struct StalenessJudge {
     guarantees: SessionGuarantees,
     missed: Vec<(OperationId, Duration)>,
     lacked: Vec<OperationId>,
+    /// Why the last read was not judged.
+    unjudged: Option<UnjudgedReason>,
     is_unmatched: bool,
     excuse: EmptyReadExplanation,
     forgotten: u64,
@@ -110,6 +117,7 @@ impl StalenessJudge {
             guarantees: SessionGuarantees::default(),
             missed: Vec::new(),
             lacked: Vec::new(),
+            unjudged: None,
             is_unmatched: false,
             excuse: EmptyReadExplanation::Needless,
             forgotten: 0,
@@ -124,16 +132,17 @@ impl StalenessJudge {
         self.guarantees = SessionGuarantees::default();
         self.missed.clear();
         self.lacked.clear();
+        self.unjudged = None;
         match event {
             Event::Invoked(invocation) => {
-                self.begin(invocation);
+                self.begin_write(invocation);
                 None
             }
             Event::Returned(operation) if operation.kind == OperationKind::Get => {
                 self.read(operation)
             }
             Event::Returned(operation) => {
-                self.end(operation);
+                self.end_write(operation);
                 None
             }
             Event::Gap(gap) => {
@@ -147,6 +156,7 @@ impl StalenessJudge {
                 {
                     (self.keys[answer.place as usize].1).delete_late(answer.versions[0]);
                 }
+                self.note_if_unrecorded(stored);
                 None
             }
             Event::Placed { .. }
@@ -213,13 +223,12 @@ impl StalenessJudge {
             || is_enough() && self.precedes(write, version) == Some(true)
     }
 
-    /// Whether the operation is a delete without a context.
+    /// Whether the operation is a delete that may have removed whatever its coordinator found.
     fn deletes_all(&self, id: OperationId) -> bool {
         let answer = self.answers.get(id).filter(|answer| answer.is_write);
         answer.is_some_and(|answer| {
             let writes = &self.keys[answer.place as usize].1;
-            let write = writes.get(answer.versions[0]);
-            write.is_some_and(Write::is_blind_delete)
+            writes.is_blind_delete(answer.versions[0])
         })
     }
 
@@ -276,14 +285,15 @@ impl StalenessJudge {
     }
 
     /// Returns the acknowledged writes of a key that are not in `held` and that neither `held` nor a delete has superseded, and
-    /// the number of further ones beyond the horizon. Returns none if `held` contains an unknown write.
+    /// the number of further ones beyond the horizon. Returns none if `held` contains an unknown write, or if
+    /// a write of the key is missing from the history.
     #[must_use]
     pub fn lost(&self, key: &Bytes, held: &[OperationId]) -> (Vec<LostWrite>, u64) {
         let Some(index) = self.places.get(key).copied() else {
             return (Vec::new(), 0);
         };
         let held = self.versions(index, held);
-        if held.has_unmatched {
+        if held.has_unmatched || self.unrecorded_write(index).is_some() {
             return (Vec::new(), 0);
         }
         self.keys[index as usize].1.lost(&held.answer_versions())
@@ -305,111 +315,29 @@ impl StalenessJudge {
         writes.precedes(first.versions[0], second.versions[0])
     }
 
-    fn begin(&mut self, invocation: &Invocation) {
-        if invocation.kind == OperationKind::Get || self.answers.get(invocation.id).is_some() {
-            return;
-        }
-        let place = self.place(&invocation.key);
-        let source = invocation
-            .context_from
-            .filter(|from| *from != invocation.id);
-        let behind = source.and_then(|source| self.answers.get(source));
-        let behind = behind.filter(|answer| answer.place == place);
-        let versions = behind.map_or(&[][..], |answer| &answer.versions);
-        let writes = &mut self.keys[place as usize].1;
-        let has_forgotten = source.is_some_and(|source| {
-            self.answers.get(source).is_none()
-                || versions
-                    .iter()
-                    .any(|version| writes.get(*version).is_none())
-        });
-        let has_forgotten = has_forgotten || behind.is_some_and(|answer| answer.has_forgotten);
-        self.forgotten += u64::from(has_forgotten);
-        let shown = AnswerVersions {
-            versions,
-            has_forgotten,
-        };
-        let index = writes.begin(invocation, &shown);
-        let read_at = match behind {
-            Some(answer) => answer.read_at,
-            None => source.map(|_| PackedDuration::of(invocation.invoked)),
-        };
-        writes.date_context(index, read_at);
-        let answer = ReturnedVersions {
-            place,
-            is_write: true,
-            has_forgotten,
-            read_at,
-            versions: SmallVec::from_slice(&[index]),
-        };
-        self.remember(invocation.id, answer);
-    }
-
-    fn end(&mut self, operation: &Operation) {
-        if self.answers.is_forgotten(operation.id) {
-            self.forgotten += 1;
-            return;
-        }
-        self.begin(&operation.invocation());
-        let place = self.place(&operation.key);
-        let shown = self.versions(place, &operation.versions);
-        let answer = self.answers.get_mut(operation.id);
-        let Some(answer) = answer.filter(|answer| answer.is_write && answer.place == place) else {
-            return;
-        };
-        let index = answer.versions[0];
-        answer.has_forgotten |= shown.has_forgotten || shown.has_unmatched;
-        let read = AnswerVersions {
-            has_forgotten: answer.has_forgotten,
-            ..shown.answer_versions()
-        };
-        let writes = &mut self.keys[place as usize].1;
-        writes.resolve(index, &read, operation.outcome);
-        if operation.context_from == Some(operation.id) {
-            answer.read_at = Some(PackedDuration::of(operation.returned));
-            writes.date_context(index, answer.read_at);
-        }
-        let others = shown.indices.into_iter();
-        answer
-            .versions
-            .extend(others.filter(|version| *version != index));
-        writes.end(index, operation.returned, operation.outcome);
-        self.has_unknown_delete |= writes.expect_late_delete(index, operation);
-    }
-
     fn read(&mut self, operation: &Operation) -> Option<Verdict> {
         if operation.outcome != Outcome::Ok {
             return None;
         }
-        let index = self.place(&operation.key);
-        let versions = self.versions(index, &operation.versions);
-        let shown = versions.answer_versions();
-        let writes = &mut self.keys[index as usize].1;
-        let verdict = (operation.purpose.is_measured() && operation.is_replica_read()).then(|| {
-            let (excuse, ended) = writes.spend(operation, &shown);
-            let (missed, lacked) = (&mut self.missed, &mut self.lacked);
-            let (judgement, guarantees) =
-                writes.judge(operation, &shown, (excuse, &ended), missed, lacked);
-            self.excuse = excuse;
-            self.guarantees = guarantees;
-            match judgement {
-                None => {
-                    let read = (operation.invoked, operation.id);
-                    self.forgotten += u64::from(writes.has_outlived(read));
-                    Verdict::NothingWritten
-                }
-                Some(_) if versions.has_unmatched => Verdict::Unmatched,
-                Some(judgement) => Verdict::Judged(judgement),
-            }
-        });
+        let place = self.place(&operation.key);
+        let versions = self.versions(place, &operation.versions);
         self.is_unmatched = versions.has_unmatched;
+        let is_judged = operation.purpose.is_measured() && operation.is_replica_read();
+        let verdict = is_judged.then(|| self.judge_read(place, operation, &versions));
         if versions.has_unmatched {
             self.guarantees = SessionGuarantees::default();
             self.missed.clear();
         }
-        writes.read((operation.returned, operation.id), &shown);
+
+        let writes = &mut self.keys[place as usize].1;
+        writes.read(
+            (operation.returned, operation.id),
+            &versions.answer_versions(),
+        );
+        // A read that returns an unrecorded write shows that it was no delete, and the usual rule for unknown versions takes over.
+        (writes.unrecorded).take_if(|write| operation.versions.contains(write));
         let answer = ReturnedVersions {
-            place: index,
+            place,
             is_write: false,
             read_at: Some(PackedDuration::of(operation.returned)),
             has_forgotten: versions.has_forgotten || versions.has_unmatched,
@@ -417,6 +345,29 @@ impl StalenessJudge {
         };
         self.remember(operation.id, answer);
         verdict
+    }
+
+    fn judge_read(&mut self, place: u32, read: &Operation, versions: &ResolvedVersions) -> Verdict {
+        let returned = versions.answer_versions();
+        let writes = &mut self.keys[place as usize].1;
+        let (excuse, ended) = writes.spend(read, &returned);
+        let (missed, lacked) = (&mut self.missed, &mut self.lacked);
+        let (judgement, guarantees) =
+            writes.judge(read, &returned, (excuse, &ended), missed, lacked);
+        self.excuse = excuse;
+        self.guarantees = guarantees;
+        let Some(judgement) = judgement else {
+            self.forgotten += u64::from(writes.has_outlived((read.invoked, read.id)));
+            return Verdict::NothingWritten;
+        };
+        self.unjudged = self.why_not_judged(place, read, versions, &judgement);
+        if self.unjudged.is_none() {
+            return Verdict::Judged(judgement);
+        }
+        self.guarantees = SessionGuarantees::default();
+        self.missed.clear();
+        self.excuse = EmptyReadExplanation::Needless;
+        Verdict::Unmatched
     }
 
     fn remember(&mut self, id: OperationId, answer: ReturnedVersions) {

@@ -363,6 +363,7 @@ impl RunObserver {
             causes: self.causes.report(&run),
             failures: Some(self.failures.report(&run)),
             timed_by_nodes: self.timed_by_nodes.try_into().ok(),
+            unjudged_reads: stale.unjudged.clone(),
             atomicity: MaybeMeasured::Known(self.atomicity.report(&run)),
             divergence: self.divergence_figures(&run),
             legs: self.legs.report(&run),
@@ -387,6 +388,10 @@ impl RunObserver {
                 ),
                 ("reads of values whose writes are unknown", stale.unmatched),
                 (
+                    "reads that were not judged, because it is unknown what a write replaced",
+                    stale.unjudged.as_ref().map_or(0, |reads| reads.count) - stale.unmatched,
+                ),
+                (
                     "local reads at a node that is not a replica of the key",
                     self.off_replica_reads,
                 ),
@@ -395,6 +400,10 @@ impl RunObserver {
                 (
                     "keys not checked for lost writes, because a node holds a value of unknown origin",
                     self.judge.strange_keys(|key| self.holdings.versions(key)),
+                ),
+                (
+                    "keys not fully checked for lost writes, because it is unknown what a write replaced",
+                    (self.judge).keys_with_unknown_replacements(|key| self.holdings.versions(key)),
                 ),
                 (
                     "reads that may be staler than reported, because older operations are no \

@@ -2,6 +2,7 @@
 //! replicas did not have it, and how they got it later.
 
 mod chain;
+mod heading;
 mod sampler;
 mod timeline;
 mod trace;
@@ -11,21 +12,22 @@ pub use sampler::{StaleRead, StaleReadSampler};
 pub(crate) use trace::made;
 pub use trace::{StaleReadTrace, StoredPeriod, TraceMessage, scenes};
 
+use heading::heading;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind, Outcome, StoreEvent};
+use tidemark_core::event::{Event, Operation, OperationKind, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
-use tidemark_history::{Key, Values, VariantName};
 use tidemark_metrics::cause::{
     Attribution, Cause, Evidence, FailureEvidence, FailureReason, RepairMechanism,
 };
 use tidemark_metrics::chains::{CausalityResult, DependencyTracker};
 use tidemark_metrics::judge::{
-    ConflictModel, EmptyReadExplanation, Lookahead, Staleness, StalenessJudge, Verdict,
+    ConflictModel, EmptyReadExplanation, Lookahead, Staleness, StalenessJudge, UnjudgedReason,
+    Verdict,
 };
-use tidemark_stats::words::{milliseconds, seconds};
+use tidemark_stats::words::milliseconds;
 use timeline::TimelineBuilder;
 
 /// Tells the story of an operation, or returns `None` if the run does not contain it.
@@ -150,6 +152,10 @@ fn concurrent(siblings: &BTreeMap<OperationId, Option<OperationId>>) -> String {
     for (write, context) in siblings {
         let replaces = match context {
             None => "was written without a context, so it replaces nothing".to_owned(),
+            Some(source) if source.is_none() => "had a context of unknown origin".to_owned(),
+            Some(source) if source == write => {
+                "replaces only what its coordinator had read".to_owned()
+            }
             Some(source) => format!("replaces only what {source} had returned"),
         };
         writeln!(text, "  {write} {replaces}").expect("memory takes every write");
@@ -160,6 +166,7 @@ fn concurrent(siblings: &BTreeMap<OperationId, Option<OperationId>>) -> String {
 struct FoundOperation {
     operation: Operation,
     verdict: Option<Verdict>,
+    unjudged: Option<UnjudgedReason>,
     failure: Option<FailureReason>,
     /// The newest write that the read missed.
     missed: Option<OperationId>,
@@ -267,6 +274,7 @@ impl OperationFinder {
             witnessed: witnessed
                 .filter(|_| missed.is_some() && self.judge.view() == ConflictModel::OneValue),
             excuse: self.judge.last_excuse(),
+            unjudged: self.judge.unjudged_reason(),
             blames: blames.collect(),
             chain: self.chain(operation, missed.map(|(write, _)| write)),
             label: self.evidence.label(operation, self.judge.missed()).0,
@@ -313,98 +321,12 @@ impl ExplainedOperation {
             false => reasons(&self.subject, &self.cures, &account.revived),
         });
         text.extend(self.subject.chain.as_deref());
-        if account.siblings.len() > 1 {
+        // The versions of a write are those that it replaced or was told of.
+        if account.siblings.len() > 1 && self.subject.operation.kind == OperationKind::Get {
             text.push_str(&concurrent(&account.siblings));
         }
         text
     }
-}
-
-fn heading(subject: &FoundOperation) -> String {
-    let Operation {
-        id,
-        kind,
-        key,
-        intended,
-        returned,
-        ..
-    } = &subject.operation;
-    let took = ms(returned.saturating_sub(*intended));
-    let begins = seconds(subject.operation.invoked.as_secs_f64());
-    let what = match (subject.operation.outcome, kind) {
-        (Outcome::Ok, OperationKind::Get) => found(&subject.operation),
-        (Outcome::Ok, _) => "acknowledged".to_owned(),
-        (Outcome::Failed, _) => "failed".to_owned(),
-        (Outcome::Unknown, _) => "unknown".to_owned(),
-    };
-    let mut text = format!(
-        "{id}  {} of {} at {begins}, {took}: {what}\n",
-        VariantName(kind),
-        Key(key)
-    );
-    text.extend(remarks(subject).map(|remark| remark + "\n"));
-    let verdict = match subject.verdict {
-        None => return text,
-        Some(Verdict::NothingWritten) => {
-            "It could not be stale: no write of the key had completed.".to_owned()
-        }
-        Some(Verdict::Unmatched) => {
-            "It cannot be judged: it is unknown which write it returned.".to_owned()
-        }
-        Some(verdict @ Verdict::Judged(_)) => match (staleness(Some(verdict)), subject.missed) {
-            (Some(Staleness { t, k }), Some(missed)) => format!(
-                "It is stale: it misses {missed}{} had completed {} before the read started.",
-                match k {
-                    1 => ", which".to_owned(),
-                    2 => " and an older write, which".to_owned(),
-                    k => format!(" and {} older writes, the first of which", k - 1),
-                },
-                ms(t)
-            ),
-            _ => "It is fresh.".to_owned(),
-        },
-    };
-    text.push_str(&verdict);
-    text.push('\n');
-    text.push_str(match subject.excuse {
-        EmptyReadExplanation::Needless | EmptyReadExplanation::Forgotten => "",
-        EmptyReadExplanation::Granted => "That holds only if a delete that timed out has happened.\n",
-        EmptyReadExplanation::UsedUp => {
-            "The deletes that timed out are too few for the reads that found nothing. If one of them explains this read, an earlier \
-             read was stale instead.\n"
-        }
-    });
-    if let Some(((write, read), missed)) = subject.witnessed.zip(subject.missed) {
-        let why = format!("{read} had returned it before {missed} began");
-        writeln!(
-            text,
-            "{write} was not acknowledged, but it is older: {why}."
-        )
-        .expect("memory takes every write");
-    }
-    text
-}
-
-/// Sentences about an operation's value, its failure, and how it was recorded.
-fn remarks(
-    FoundOperation {
-        operation, failure, ..
-    }: &FoundOperation,
-) -> impl Iterator<Item = String> {
-    let (asked, values) = (operation.asked, Values(operation.values()));
-    let plural = if values.0.len() > 1 { "s" } else { "" };
-    let remarks = [
-        (!values.0.is_empty()).then(|| format!("Value{plural}: {}", values.quoted())),
-        failure
-            .as_ref()
-            .map(|reason| format!("Why it did not succeed: {reason}.")),
-        (operation.is_timed_by_node())
-            .then(|| format!("Its time and its outcome are those at {asked}, not at the client.")),
-        (operation.status == Operation::NOT_A_REPLICA).then(|| {
-            format!("It is not judged: it read only {asked}, which is not a replica of the key.")
-        }),
-    ];
-    remarks.into_iter().flatten()
 }
 
 /// Says why each replica probably did not have the missed write.

@@ -56,10 +56,12 @@ fn slow_draft() -> impl Strategy<Value = Draft> {
     })
 }
 
-/// Leaves each read at most one version.
+/// Leaves each read at most one version, and each delete none.
 fn one_value(mut operations: Vec<Operation>) -> Vec<Operation> {
     for operation in &mut operations {
-        operation.versions.truncate(1);
+        operation
+            .versions
+            .truncate(usize::from(operation.kind == OperationKind::Get));
     }
     operations
 }
@@ -83,13 +85,16 @@ fn history(mut drafts: Vec<Draft>, with_deletes: bool) -> Vec<Operation> {
             (_, Some(_)) if over.is_empty() => None,
             (_, Some(index)) => Some(index.get(&over).id),
         };
-        // A read may return any write that began before it. Writes return no versions here.
+        // A read may return any write that began before it, and a delete without a context may have found any. Some deletes do not say.
         let puts: Vec<&Operation> = operations
             .iter()
             .filter(|other| other.kind == OperationKind::Put)
             .collect();
+        let is_acknowledged_blind_delete =
+            kind == OperationKind::Delete && context_from.is_none() && draft.outcome > 3;
+        let lists_versions = kind == OperationKind::Get || is_acknowledged_blind_delete;
         let versions: BTreeSet<OperationId> = match kind {
-            OperationKind::Get if !puts.is_empty() => draft
+            _ if lists_versions && !puts.is_empty() => draft
                 .returned
                 .iter()
                 .map(|index| index.get(&puts).id)
@@ -200,12 +205,12 @@ impl Definition<'_> {
     }
 
     fn ancestors(&self, write: &Operation) -> BTreeSet<OperationId> {
-        let Some(source) = write.context_from.map(|id| self.find(id)) else {
-            return BTreeSet::new();
-        };
-        let mut told: BTreeSet<OperationId> = source.versions.iter().copied().collect();
-        if source.kind != OperationKind::Get {
-            told.insert(source.id);
+        let mut told: BTreeSet<OperationId> = write.versions.iter().copied().collect();
+        if let Some(source) = write.context_from.map(|id| self.find(id)) {
+            told.extend(&source.versions);
+            if source.kind != OperationKind::Get {
+                told.insert(source.id);
+            }
         }
         let further = told.iter().flat_map(|id| self.ancestors(self.find(*id)));
         let further: Vec<_> = further.collect();
@@ -243,6 +248,9 @@ impl Definition<'_> {
             .iter()
             .any(|delete| match delete.context_from {
                 Some(_) => self.ancestors(delete).contains(&write.id),
+                None if !delete.versions.is_empty() && returns_first(delete, read) => {
+                    self.ancestors(delete).contains(&write.id)
+                }
                 // At the same instant, invocations are seen before returns.
                 None => write.invoked <= delete.returned,
             })
@@ -271,21 +279,40 @@ impl Definition<'_> {
     fn missed(&self, read: &Operation) -> Vec<&Operation> {
         let is_missed = |write: &&Operation| {
             let ancestors = self.ancestors(write);
-            self.is_missing(write, read)
-                && (write.kind == OperationKind::Put
-                    || read.versions.iter().any(|version| {
-                        ancestors.contains(version) && !self.has_failed(*version, read)
-                    }))
+            let returns_what_it_replaced = (read.versions.iter())
+                .any(|version| ancestors.contains(version) && !self.has_failed(*version, read));
+            returns_what_it_replaced && !self.is_covered(write, read)
+                || write.kind == OperationKind::Put && self.is_missing(write, read)
         };
         self.complete(read).into_iter().filter(is_missed).collect()
     }
 
     /// Whether a read neither returns nor supersedes a write that no delete excuses.
     fn is_missing(&self, write: &Operation, read: &Operation) -> bool {
+        !self.is_covered(write, read) && !self.excused(write, read)
+    }
+
+    /// Whether a read returns or supersedes a write.
+    fn is_covered(&self, write: &Operation, read: &Operation) -> bool {
         let is_in_it = |id: &OperationId| {
             *id == write.id || self.ancestors(self.find(*id)).contains(&write.id)
         };
-        !read.versions.iter().any(is_in_it) && !self.excused(write, read)
+        read.versions.iter().any(is_in_it)
+    }
+
+    /// Whether a read misses nothing for certain, but returns a version that a complete delete may have found without saying so.
+    fn cannot_be_judged(&self, read: &Operation) -> bool {
+        let may_have_removed_a_version = |delete: &&Operation| {
+            let is_silent = delete.context_from.is_none() && delete.versions.is_empty();
+            let may_have_found = |version: &OperationId| {
+                self.find(*version).invoked <= delete.returned && !self.has_failed(*version, read)
+            };
+            delete.kind == OperationKind::Delete
+                && is_silent
+                && !self.is_covered(delete, read)
+                && read.versions.iter().any(may_have_found)
+        };
+        self.missed(read).is_empty() && self.complete(read).iter().any(may_have_removed_a_version)
     }
 
     /// Whether a read lacks a write that is not known to have failed.
@@ -346,7 +373,7 @@ impl Definition<'_> {
         let reads = self
             .operations
             .iter()
-            .filter(|read| read.versions.contains(&than.id));
+            .filter(|read| read.kind == OperationKind::Get && read.versions.contains(&than.id));
         let first = reads.min_by_key(|read| (read.returned, read.id.sequence()));
         self.precedes(
             first
@@ -440,6 +467,7 @@ proptest! {
         let operations = history(drafts, with_deletes);
         let definition = Definition { operations: &operations };
         for (read, verdict) in judged(&operations) {
+            prop_assert_eq!(verdict == Verdict::Unmatched, definition.cannot_be_judged(&read), "{:?}", read);
             match verdict {
                 Verdict::Judged(judgement) => {
                     if !definition.is_open_to_doubt(&read) {
@@ -450,7 +478,7 @@ proptest! {
                     prop_assert_eq!(Some(read.invoked - judgement.age), newest);
                 }
                 Verdict::NothingWritten => prop_assert!(definition.complete(&read).is_empty()),
-                Verdict::Unmatched => prop_assert!(false, "{read:?} matches"),
+                Verdict::Unmatched => {}
             }
         }
     }
@@ -459,7 +487,11 @@ proptest! {
     fn guarantees_follow_their_definitions(drafts in vec(draft(), 1..24), with_deletes: bool) {
         let operations = history(drafts, with_deletes);
         let definition = Definition { operations: &operations };
-        for (read, _, found) in promised_by(&mut StalenessJudge::default(), &operations) {
+        for (read, verdict, found) in promised_by(&mut StalenessJudge::default(), &operations) {
+            if verdict == Verdict::Unmatched {
+                prop_assert_eq!(found, SessionGuarantees::default());
+                continue;
+            }
             let is_broken = |found: GuaranteeResult| found != GuaranteeResult::Kept;
             prop_assert_eq!(found.read_your_writes, definition.read_your_writes(&read), "{:?}", read);
             prop_assert_eq!(found.monotonic_writes, definition.monotonic_writes(&read), "{:?}", read);
@@ -630,8 +662,11 @@ proptest! {
         let exact = judged_by(&mut StalenessJudge::new(view), &operations);
         for ((read, found), (_, exact)) in found.into_iter().zip(exact) {
             let (Verdict::Judged(found), Verdict::Judged(exact)) = (found, exact) else {
+                // Whether a read can be judged may depend on a delete that is forgotten.
+                let is_bound = matches!(found, Verdict::Judged(judgement) if judgement.is_at_least && judgement.staleness.is_none());
+                let is_admitted = found == Verdict::Unmatched || exact == Verdict::Unmatched && is_bound;
                 prop_assert!(
-                    forgetful.forgotten() > 0 || found == exact,
+                    forgetful.forgotten() > 0 || found == exact || is_admitted,
                     "{found:?} is not {exact:?} of {read:?}"
                 );
                 continue;

@@ -272,6 +272,8 @@ pub(super) fn succeeded(
             .iter()
             .map(|version| writer_of(&version.value).unwrap_or(version.operation));
         operation.versions = writers.chain(answer.lapsed).collect();
+    } else {
+        operation.versions = answer.covered;
     }
     let seen = LastRead {
         context: answer.context,

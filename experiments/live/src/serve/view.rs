@@ -154,7 +154,7 @@ fn calls(seen: &RunState) -> Markup {
                     td { (call.asked) }
                     td { (VariantName(&call.kind)) " " (Key(&call.key)) }
                     td title=(values) { (values) }
-                    td { @if let Some(read) = call.context_from.filter(|it| *it != call.id) { (short(read)) } }
+                    td { @if let Some(read) = call.context_from.filter(|source| *source != call.id) { (short(read)) } }
                     td {
                         (milliseconds(call.returned.saturating_sub(call.invoked).as_secs_f64() * 1e3))
                         @if call.is_timed_by_node() { " at the node" }

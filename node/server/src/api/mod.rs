@@ -59,7 +59,17 @@ impl RequestGate {
     /// Sends a request to the node and waits for the reply. A request without an operation id is a manual one: if events are being
     /// recorded, it gets its id and is recorded here.
     async fn ask(&self, mut request: Request, form: ValueForm, room: Option<CallPermit>) -> Reply {
+        if is_manual_scan(&request) && self.by_hand.is_heard() {
+            let began = self.by_hand.now();
+            let mut reply = self.pass(request, room).await;
+            if let Reply::Scanned(page) = &mut reply {
+                self.by_hand.record_scan(began, page).await;
+            }
+            return reply;
+        }
         if !is_manual(&request) {
+            // A client that names its own operations may still have a context from a recorded one.
+            manual::unmark(&mut request);
             return self.pass(request, room).await;
         }
         if !self.by_hand.is_heard() {
@@ -150,6 +160,11 @@ impl Drop for PendingCall {
 /// Whether the testbed has to name and record a request.
 fn is_manual(request: &Request) -> bool {
     request.operation.is_none() && !matches!(request.method(), Method::Changes | Method::Scan)
+}
+
+/// Whether the request is a scan that no client of the run made. Its keys are known only from its reply, so the node records it, not the proxy.
+fn is_manual_scan(request: &Request) -> bool {
+    request.operation.is_none() && request.method() == Method::Scan
 }
 
 /// The id of a call that the proxy records.

@@ -29,7 +29,7 @@ pub(super) struct ForgottenWrites {
     pub(super) is_asked_for: bool,
     /// Everything that forgotten deletes may have deleted.
     pub(super) deleted: Ranges,
-    /// What acknowledged deletes with a context have deleted.
+    /// What acknowledged deletes have certainly deleted.
     pub(super) surely_deleted: Option<Ranges>,
 }
 

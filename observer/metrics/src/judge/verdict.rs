@@ -8,7 +8,8 @@ use tidemark_core::id::OperationId;
 pub enum Verdict {
     /// No write of the key was complete when the read started, so it could not have been stale.
     NothingWritten,
-    /// It returned a version whose write is unknown.
+    /// It was not judged, because the history lacks what the verdict depends on: for example, it returned a version whose write is
+    /// unknown.
     Unmatched,
     /// It could have been stale.
     Judged(Judgement),
@@ -29,7 +30,7 @@ pub struct Judgement {
     pub single_value: Option<Staleness>,
     /// Staleness in the multi-value view; `None` if the read was fresh, or if the store keeps one value.
     pub multi_value: Option<Staleness>,
-    /// Whether it returned something that an earlier delete with a context had deleted. `None` if there was no such delete.
+    /// Whether it returned something that an earlier delete had removed. `None` if there was no delete of which that is known.
     pub resurrected: Option<bool>,
     /// Whether it lacks something that an earlier read had returned and that nothing has superseded or may have deleted. `None`
     /// if there was no earlier read.

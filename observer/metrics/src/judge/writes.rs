@@ -6,15 +6,18 @@ mod excuses;
 mod forgetting;
 mod lost;
 mod single_value;
+mod uncovered;
+mod unknown_replacements;
 
 pub use excuses::EmptyReadExplanation;
+pub(super) use uncovered::UncoveredWrites;
 
 use super::guarantees::{CompletedRead, SessionGuarantees};
 use super::missing::{both, staleness};
 use super::order::{Moment, finished_until, precedes};
 use super::past::{ForgottenWrites, MissedWrites, UncoveredPast};
 use super::session::Session;
-use super::{ConflictModel, Judgement, Staleness, WriteStatus};
+use super::{ConflictModel, Judgement, Staleness, WriteIndices, WriteStatus};
 use deletes::Delete;
 use excuses::PendingDeletes;
 use smallvec::SmallVec;
@@ -24,6 +27,7 @@ use tidemark_core::event::{Invocation, Operation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::packed::PackedDuration;
 use tidemark_stats::ranges::Ranges;
+use unknown_replacements::UnknownContext;
 
 /// The writes of one key, in the order in which they began.
 #[derive(Default)]
@@ -38,12 +42,15 @@ pub(super) struct KeyWrites {
     past: ForgottenWrites,
     /// Everything that acknowledged writes have superseded.
     superseded: Ranges,
+    /// The most places by which an acknowledged write stands before one of its ancestors. A write that reads the key at the store can
+    /// supersede one that began after it.
+    longest_lead: u32,
     /// The finish and the index of each remembered acknowledged write, sorted by finish.
     complete: VecDeque<(Duration, u32)>,
     acknowledged: u64,
     open: u32,
     open_deletes: u32,
-    /// The number of open deletes without a context.
+    /// The number of open deletes that are [blind](Delete::is_blind).
     open_blind_deletes: u32,
     /// The last return of a write that may have taken effect.
     last_return: Option<Moment>,
@@ -53,7 +60,10 @@ pub(super) struct KeyWrites {
     last_delete: Option<Moment>,
     /// `None` until a delete begins.
     excuses: Option<Box<PendingDeletes>>,
-    has_delete_with_context: bool,
+    /// The finish of the first acknowledged delete.
+    first_delete: Option<Moment>,
+    /// Whether it is known of any delete what it removes.
+    has_known_delete: bool,
     /// Everything that deletes may have deleted.
     deleted: Ranges,
     failed: Ranges,
@@ -64,6 +74,24 @@ pub(super) struct KeyWrites {
     /// The first return of a write that was not acknowledged.
     first_unacknowledged: Option<Moment>,
     sessions: BTreeMap<NodeId, Box<Session>>,
+    /// The latest write with a context of unknown origin that may have taken effect.
+    unknown_context: Option<UnknownContext>,
+    /// A write that a node has stored, but that was not in the history then.
+    pub(super) unrecorded: Option<OperationId>,
+}
+
+/// What is known, when a write begins, about the versions that it supersedes.
+pub(super) enum WriteContext {
+    /// It has no context. A put supersedes nothing, and a delete whatever its coordinator finds.
+    Absent,
+    /// It is an update, which supersedes whatever its coordinator finds.
+    ReadByStore,
+    /// Its context covers these versions.
+    Known(WriteIndices),
+    /// Its context covers these versions, and further ones that are beyond the horizon or in a gap.
+    Forgotten(WriteIndices),
+    /// No recorded answer for its key has its context, so it may supersede any earlier write, or none.
+    Unknown,
 }
 
 pub(super) struct Write {
@@ -80,8 +108,10 @@ pub(super) struct Write {
     foreseen: Option<Outcome>,
     /// Whether it became an ancestor of other writes before it was known to have taken effect.
     is_late: bool,
-    /// Whether its context came from a read that found nothing, and so may cover tombstones.
-    found_nothing: bool,
+    /// Whether `ancestors` has all earlier writes only because the true ones are forgotten.
+    has_assumed_ancestors: bool,
+    /// Whether its context is [unknown](WriteContext::Unknown).
+    has_unknown_context: bool,
     /// When the read behind its context returned.
     read_at: Option<PackedDuration>,
     /// Whether its session had read a version of the key before.
@@ -98,21 +128,6 @@ enum WriteState {
     Complete(Duration),
     Failed,
     Unknown,
-}
-
-/// What some versions neither are nor supersede, and no delete excuses.
-pub(super) struct UncoveredWrites<'a> {
-    pub(super) covered: Ranges,
-    /// The remembered writes among them.
-    pub(super) writes: Vec<(u32, &'a Write)>,
-    /// Whether none, all or some of the forgotten writes are among them.
-    past: UncoveredPast,
-}
-
-impl Write {
-    pub(super) fn is_blind_delete(&self) -> bool {
-        self.kind == OperationKind::Delete && self.ancestors.end() == 0 && !self.found_nothing
-    }
 }
 
 /// The versions in an answer.
@@ -162,34 +177,40 @@ impl KeyWrites {
         self.sessions.get(&of.issuer()).map(|session| &**session)
     }
 
-    /// Adds a write whose context covers these versions, and returns its index.
-    pub(super) fn begin(
-        &mut self,
-        invocation: &Invocation,
-        returned_versions: &AnswerVersions<'_>,
-    ) -> u32 {
+    /// Adds a write, and returns its index.
+    pub(super) fn begin(&mut self, invocation: &Invocation, context: &WriteContext) -> u32 {
         let index = self.next_index();
-        let is_update = invocation.context_from == Some(invocation.id);
-        let doubt = if is_update {
-            doubt::OPEN
-        } else {
-            self.doubt(returned_versions.versions)
+        let is_delete = invocation.kind == OperationKind::Delete;
+        let doubt = match context {
+            WriteContext::Absent => 0,
+            WriteContext::ReadByStore => doubt::OPEN,
+            WriteContext::Known(versions) | WriteContext::Forgotten(versions) => {
+                self.doubt(versions)
+            }
+            WriteContext::Unknown => index,
         };
-        let is_blind =
-            invocation.context_from.is_none() || returned_versions.has_forgotten || doubt > 0;
-        let mut ancestors = match returned_versions.has_forgotten {
-            // Doubt counts in the store's favour: a put supersedes everything, and a delete counts as one without a context.
-            true if invocation.kind == OperationKind::Delete => Ranges::default(),
-            true => Ranges::below(index),
-            false => self.ancestors(returned_versions.versions),
+        let mut ancestors = match context {
+            WriteContext::Absent | WriteContext::ReadByStore | WriteContext::Unknown => {
+                Ranges::default()
+            }
+            WriteContext::Known(versions) => self.ancestors(versions),
+            // Doubt counts in the store's favour. The ancestors of a delete make reads stale, so it gets only the certain ones. Those of
+            // a put excuse reads, so it gets all that are possible.
+            WriteContext::Forgotten(versions) if is_delete => doubt::only(versions),
+            WriteContext::Forgotten(_) => Ranges::below(index),
         };
         self.close_gaps(&mut ancestors, index);
-        if invocation.kind == OperationKind::Delete {
+        if is_delete {
+            let is_blind = !matches!(context, WriteContext::Known(_));
+            let mut deletes = ancestors.clone();
+            if !is_blind {
+                deletes.extend(&Ranges::below(doubt));
+            }
             self.begin_delete(Delete {
                 index,
                 is_blind,
                 may_be_late: false,
-                deletes: ancestors.clone(),
+                deletes,
             });
         }
         let begun = (invocation.invoked, invocation.id);
@@ -211,7 +232,8 @@ impl KeyWrites {
             foreseen: None,
             read_at: None,
             is_late: false,
-            found_nothing: !is_blind && returned_versions.versions.is_empty(),
+            has_assumed_ancestors: !is_delete && matches!(context, WriteContext::Forgotten(_)),
+            has_unknown_context: matches!(context, WriteContext::Unknown),
             follows_reads,
             read_apart: (!apart.is_empty()).then(|| Box::new(apart)),
         });
@@ -226,6 +248,7 @@ impl KeyWrites {
             return;
         }
         let (id, kind) = (write.id, write.kind);
+        let has_unknown_context = write.has_unknown_context;
         write.state = match outcome {
             Outcome::Ok => WriteState::Complete(returned),
             Outcome::Failed => WriteState::Failed,
@@ -242,6 +265,9 @@ impl KeyWrites {
         }
         if outcome != Outcome::Failed {
             self.last_return = self.last_return.max(Some((returned, id)));
+            if has_unknown_context {
+                self.unknown_context = self.unknown_context.max(Some(UnknownContext { index, id }));
+            }
         }
         if kind == OperationKind::Delete {
             self.end_delete(index, outcome);
@@ -254,7 +280,11 @@ impl KeyWrites {
             // A read that misses an earlier write misses this one as well.
             ConflictModel::OneValue => Some(Ranges::below(index)),
         };
-        self.superseded.extend(&superseded.unwrap_or_default());
+        let superseded = superseded.unwrap_or_default();
+        self.longest_lead = self
+            .longest_lead
+            .max(superseded.end().saturating_sub(index));
+        self.superseded.extend(&superseded);
         let place = self.complete_until(end.0);
         self.complete.insert(place, (end.0, index));
         self.acknowledged += 1;
@@ -286,7 +316,7 @@ impl KeyWrites {
     ) -> (Option<Judgement>, SessionGuarantees) {
         let (begun, read) = (read.invoked, (read.invoked, read.id));
         let answer = self.single_value_answer(returned_versions);
-        let uncovered = self.uncovered(returned_versions);
+        let uncovered = self.uncovered_by_read(returned_versions);
         lacked.extend(
             self.lacked(&uncovered, returned_versions.versions)
                 .map(|write| write.id),
@@ -340,6 +370,7 @@ impl KeyWrites {
             staleness(begun, missed.iter().copied()),
             past(is_all, self.past.lasting),
         );
+        let resurrected = self.resurrected(read, returned, &newer);
         let (staleness, absent) = match self.view {
             ConflictModel::Siblings => (multi_value, missed),
             ConflictModel::OneValue => (single_value, newer),
@@ -352,7 +383,7 @@ impl KeyWrites {
             staleness,
             single_value,
             multi_value,
-            resurrected: self.resurrected(read, returned),
+            resurrected,
             gone: self.first_read.filter(before).map(|_| match self.view {
                 ConflictModel::Siblings => {
                     let seen = uncovered.writes.iter().map(|(_, write)| write.seen_at());
@@ -373,6 +404,7 @@ impl KeyWrites {
                 || self.past.is_asked_for
                 || uncovered.past == UncoveredPast::Part
                 || is_old
+                || self.may_have_forgotten_deletion(returned)
                 || excuse == EmptyReadExplanation::Forgotten
                 || !is_settled,
         };
@@ -383,57 +415,6 @@ impl KeyWrites {
     pub(super) fn precedes(&self, first: u32, second: u32) -> Option<bool> {
         let [first, second] = [self.get(first)?, self.get(second)?];
         Some(precedes(first.end(), (second.begun, second.id)))
-    }
-
-    fn uncovered(&self, returned_versions: &AnswerVersions<'_>) -> UncoveredWrites<'_> {
-        let mut covered = self.covered(returned_versions.versions);
-        if returned_versions.has_forgotten {
-            covered.extend(&Ranges::below(self.past.base));
-        }
-        covered.extend(&self.deleted);
-        // An open delete without a context may delete anything. A store that keeps one value is not judged by ancestry.
-        if self.open_blind_deletes > 0 || self.view == ConflictModel::OneValue {
-            covered.extend(&Ranges::below(self.next_index()));
-        }
-        let kept = self
-            .kept
-            .iter()
-            .filter(|(index, _)| !covered.contains(**index));
-        let kept = kept.map(|(index, write)| (*index, &**write));
-        let gaps = covered.gaps(self.past.base, self.next_index());
-        let recent = gaps.filter_map(|index| Some((index, self.get(index)?)));
-        UncoveredWrites {
-            writes: kept.chain(recent).collect(),
-            past: self.past.gap(&covered, self.kept.keys().copied()),
-            covered,
-        }
-    }
-
-    /// The acknowledged writes among those that these versions [lack](Self::lacked).
-    pub(super) fn missed<'a>(
-        &'a self,
-        uncovered: &'a UncoveredWrites<'a>,
-        versions: &'a [u32],
-    ) -> impl Iterator<Item = &'a Write> {
-        let lacked = self.lacked(uncovered, versions);
-        lacked.filter(|write| matches!(write.state, WriteState::Complete(_)))
-    }
-
-    /// The writes among `uncovered`. A delete counts only if it deleted one of these versions.
-    fn lacked<'a>(
-        &'a self,
-        uncovered: &'a UncoveredWrites<'a>,
-        versions: &'a [u32],
-    ) -> impl Iterator<Item = &'a Write> {
-        let is_back = |delete: &Write| {
-            let live = versions
-                .iter()
-                .filter(|version| !self.failed.contains(**version));
-            live.copied()
-                .any(|version| delete.ancestors.contains(version))
-        };
-        let writes = uncovered.writes.iter().map(|(_, write)| *write);
-        writes.filter(move |write| write.kind != OperationKind::Delete || is_back(write))
     }
 
     fn complete_until(&self, time: Duration) -> usize {

@@ -1,7 +1,7 @@
 //! Resurrected values: a read returned a value that an acknowledged delete had removed before the read started.
 //!
-//! A delete removes what its context told of; deletes without a context do not count, since it is uncertain what they remove.
-//! The share is of reads of keys with such a delete. Values that never went away count as well.
+//! With siblings, a delete removes what its context covers or, without a context, what its reply lists. With one value, it also removes
+//! every write that had finished before it began. The share is of reads of keys with such a delete. Values that never went away count as well.
 
 use super::{Definition, EventClass, ReportSection, read_share};
 use crate::figure::{FigureDefinition, Unit};

@@ -6,8 +6,9 @@
 //! Reference: W. Golab, X. Li, M. Shah, PODC 2011; P. Bailis et al., VLDB 2012, for k- and t-staleness.
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
+use crate::figures::UnjudgedReads;
 use crate::hlog;
-use crate::judge::{EmptyReadExplanation, Verdict};
+use crate::judge::{EmptyReadExplanation, UnjudgedReason, Verdict};
 use crate::tally::{BlockCounts, shares};
 use std::time::Duration;
 use tidemark_stats::rate::{DistributionSummary, Rate};
@@ -18,6 +19,7 @@ pub(crate) struct Staleness {
     phases: PerPhase<ReadCounts>,
     nothing_written: u64,
     unmatched: u64,
+    unjudged: Option<UnjudgedReads>,
     at_least: u64,
     excused: u64,
 }
@@ -50,6 +52,8 @@ pub(crate) struct StaleShares {
     pub(crate) nothing_written: u64,
     /// Reads that returned a version whose write is unknown.
     pub(crate) unmatched: u64,
+    /// Those and all other reads that were not judged.
+    pub(crate) unjudged: Option<UnjudgedReads>,
     /// Reads that depend on something beyond the judge's horizon.
     pub(crate) at_least: u64,
     /// Reads that are fresh only if a delete that timed out has happened.
@@ -66,7 +70,15 @@ impl Metric for Staleness {
         match seen.verdict {
             None => {}
             Some(Verdict::NothingWritten) => self.nothing_written += 1,
-            Some(Verdict::Unmatched) => self.unmatched += 1,
+            Some(Verdict::Unmatched) => {
+                let reason = seen.judge.unjudged_reason();
+                self.unmatched += u64::from(reason == Some(UnjudgedReason::UnknownVersion));
+                let unjudged = self.unjudged.get_or_insert_with(|| UnjudgedReads {
+                    count: 0,
+                    first: read.id.to_string(),
+                });
+                unjudged.count += 1;
+            }
             Some(Verdict::Judged(judgement)) => {
                 let reads = self.phases.at(place.phase);
                 self.at_least += u64::from(judgement.is_at_least);
@@ -121,6 +133,7 @@ impl Metric for Staleness {
             design_effect: stale.design_effect,
             nothing_written: self.nothing_written,
             unmatched: self.unmatched,
+            unjudged: self.unjudged.clone(),
             at_least: self.at_least,
             excused: self.excused,
         }

@@ -260,6 +260,7 @@ impl<'a> TimelineBuilder<'a> {
         let key = Key(key);
         let context = match invocation.context_from {
             None => "without a context".to_owned(),
+            Some(from) if from.is_none() => "with a context of unknown origin".to_owned(),
             Some(from) if from == *id => "as an update that reads the key itself".to_owned(),
             Some(from) => format!("with the context of {from}"),
         };

@@ -1,6 +1,7 @@
 //! The report of a run or a sweep: one self-contained HTML page.
 
 mod causes;
+mod caveats;
 pub(crate) mod choices;
 pub mod counterexample;
 mod diagram;

@@ -1,17 +1,16 @@
 //! The verdict: what a run has shown, in plain English.
 
+use super::caveats::{clocks, gaps, unjudged_reads};
 use super::{members, nodes};
 use crate::claims::of_figures;
 use crate::{failures, losses};
 use std::cmp::Reverse;
-use tidemark_core::event::EventGap;
-use tidemark_history::ClockFigures;
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::cause::Cause;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::figures::{
-    CauseRow, Causes, Convergence, Detection, FaultFigures, Figures, GapFigures, GuaranteeFigures,
-    HintCounts, LostWrites, PhaseFigures, Value,
+    CauseRow, Causes, Convergence, Detection, FaultFigures, Figures, GuaranteeFigures, HintCounts,
+    LostWrites, PhaseFigures, Value,
 };
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_stats::rate::{DistributionSummary, FEW, Rate};
@@ -49,8 +48,12 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     let before = quiet.filter(|phase| comes_first(figures, phase));
     match worst(figures) {
         Some(phase) => sentences.extend(during(phase, before)),
+        None if figures.unjudged_reads.is_some() && figures.whole.stale.share.is_none() => {
+            sentences.extend(available(&figures.whole));
+        }
         None => sentences.extend(overall(&figures.whole)),
     }
+    sentences.extend(figures.unjudged_reads.as_ref().map(unjudged_reads));
     sentences.extend(failures::timed_by_nodes(figures));
     sentences.extend(figures.causes.known().and_then(causes));
     sentences.extend(failures::of_run(figures));
@@ -85,74 +88,6 @@ pub fn facts(figures: &Figures, manifest: &Manifest) -> String {
     format!(
         "{backend} · seed {} · {measured} measured · {operations} · {}",
         run.seed, manifest.started_utc
-    )
-}
-
-/// Says when the observer was down, which events are missing, and how often nodes were killed.
-fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
-    let missing: u64 = figures.gaps.iter().map(|gap| gap.missing).sum();
-    let all = match missing {
-        0 => "every event from that time was sent again".to_owned(),
-        missing => format!("events missing: {}", count(missing)),
-    };
-    let is_death = |gap: &&GapFigures| gap.missing == 0 && gap.source != EventGap::OBSERVER;
-    let deaths: u64 = figures
-        .gaps
-        .iter()
-        .filter(is_death)
-        .map(|gap| gap.times)
-        .sum();
-    let killed = match deaths {
-        0 => None,
-        1 => Some("A node was killed".to_owned()),
-        deaths => Some(format!("Nodes were killed {} times", count(deaths))),
-    };
-    let killed = killed.map(|killed| {
-        format!("{killed}; what a node saw in its last moments may be missing from the history.")
-    });
-    let others = figures.gaps.iter().filter(move |gap| !is_death(gap));
-    let others = others.map(move |gap| {
-        let span = format!("from {} to {}", seconds(gap.from_s), seconds(gap.until_s));
-        match (gap.source.as_str(), gap.times) {
-            (EventGap::OBSERVER, 1) => format!("The observer was down {span}; {all}."),
-            (EventGap::OBSERVER, times) => {
-                format!(
-                    "The observer was down {} times, {span}; {all}.",
-                    count(times)
-                )
-            }
-            (source, _) => {
-                format!("Missing {span}: {} events of {source}.", count(gap.missing))
-            }
-        }
-    });
-    others.chain(killed)
-}
-
-fn clocks(all: &[ClockFigures]) -> Option<String> {
-    if let [one] = all {
-        return Some(clock(one));
-    }
-    let bound = all.iter().map(|it| it.bound_ms).reduce(f64::max)?;
-    Some(format!(
-        "{} clocks differ from the observer's. Their timestamps were corrected, with an error of at most {}.",
-        all.len(),
-        milliseconds(bound)
-    ))
-}
-
-fn clock(other: &ClockFigures) -> String {
-    let sources = other.sources.join(", ");
-    let reads = if other.sources.len() == 1 {
-        "reads"
-    } else {
-        "read"
-    };
-    let sign = if other.offset_ms < 0.0 { '−' } else { '+' };
-    let offset = milliseconds(other.offset_ms.abs());
-    let bound = milliseconds(other.bound_ms);
-    format!(
-        "{sources} {reads} a different clock than the observer. Those timestamps were shifted by {sign}{offset} (± {bound})."
     )
 }
 
@@ -486,8 +421,9 @@ fn guarantees(guarantees: &[GuaranteeFigures]) -> impl Iterator<Item = String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tidemark_core::event::Milestone;
-    use tidemark_metrics::figures::MaybeMeasured;
+    use tidemark_core::event::{EventGap, Milestone};
+    use tidemark_history::ClockFigures;
+    use tidemark_metrics::figures::{GapFigures, MaybeMeasured};
     use tidemark_testing::figures::{figures, rate as made};
 
     fn words(figures: &Figures) -> String {

@@ -241,9 +241,78 @@ fn a_delete_without_a_context_excuses_all_that_began_before_it_returned() {
          c1.2 delete x 20..30
          c2.1 get x 25..26                      : age 15, single fresh, multi fresh, concurrent
          c2.2 get x 40..41                      : age 10, single fresh, multi fresh
-         c2.3 get x 40..41 -> c1.1              : age 10, single t 10 k 1, multi fresh
+         c2.3 get x 40..41 -> c1.1              : unmatched # its reply does not say whether it found c1.1
          c1.3 put x 50..60
          c2.4 get x 70..71                      : age 10, single t 10 k 1, multi t 10 k 1",
+    );
+}
+
+#[test]
+fn a_delete_without_a_context_removes_exactly_what_its_reply_lists() {
+    check(
+        "c1.1 put x 0..10
+         c2.1 put x 0..10
+         c1.2 delete x 20..30 -> c1.1 c1.2
+         c3.1 get x 40..41 -> c2.1              : age 10, single t 10 k 1, multi fresh
+         c3.2 get x 40..41 -> c1.1 c2.1         : age 10, single t 10 k 1, multi t 10 k 1
+         c3.3 get x 40..41                      : age 10, single fresh, multi t 30 k 1
+         c1.3 put y 0..10
+         c1.4 delete y 20..30 -> c1.4           # it found nothing
+         c3.4 get y 40..41 -> c1.3              : age 10, single t 10 k 1, multi fresh
+         c3.5 get y 40..41                      : age 10, single fresh, multi t 30 k 1
+         c1.5 put z 0..10
+         c1.6 delete z 20..30 -> c1.5           # a take lists only what it read
+         c3.6 get z 40..41 -> c1.5              : age 10, single t 10 k 1, multi t 10 k 1",
+    );
+}
+
+/// If this fails, one delete without an answer makes every older value of its key fresh.
+#[test]
+fn a_delete_does_not_excuse_a_read_of_what_was_replaced_before_it() {
+    check(
+        "c1.1 put x 0..10
+         c1.2 put x 20..30 from c1.1
+         c1.3 delete x 40..50?
+         c2.1 get x 45..46 -> c1.1              : age 15, single t 15 k 1, multi t 15 k 1, concurrent
+         c2.2 get x 60..61 -> c1.1              : age 30, single t 30 k 1, multi t 30 k 1
+         c2.3 get x 60..61 -> c1.2              : age 30, single fresh, multi fresh
+         c2.4 get x 60..61                      : age 30, single fresh, multi fresh",
+    );
+}
+
+#[test]
+fn a_context_of_unknown_origin_leaves_open_only_the_reads_that_depend_on_it() {
+    check(
+        "c1.1 put x 0..10
+         c1.2 put x 20..30 from -
+         c2.1 get x 40..41 -> c1.2              : unmatched
+         c2.2 get x 40..41 -> c1.1              : age 10, single t 10 k 1, multi t 10 k 1
+         c2.3 get x 40..41 -> c1.1 c1.2         : age 10, single fresh, multi fresh
+         c2.4 delete x 50..60 from c2.3
+         c2.5 get x 70..71                      : age 10, single fresh, multi fresh
+         c2.6 get x 70..71 -> c1.2              : age 10, single t 10 k 1, multi t 10 k 1
+         c1.3 put y 0..10
+         c1.4 delete y 20..30 from -
+         c3.1 get y 40..41 -> c1.3              : unmatched
+         c3.2 get y 40..41                      : unmatched
+         c1.5 put z 0..10
+         c1.6 put z 20..30! from -              # it was refused
+         c3.3 get z 40..41                      : age 30, single t 30 k 1, multi t 30 k 1",
+    );
+}
+
+/// If this fails, a write is taken to supersede siblings that its coordinator never saw.
+#[test]
+fn an_update_that_found_nothing_or_did_not_apply_supersedes_nothing_more() {
+    check(
+        "c1.1 put x 0..10
+         c2.1 put x 20..30 from c2.1 bytes 16
+         c3.1 get x 40..41 -> c2.1              : age 10, single fresh, multi t 30 k 1
+         c1.2 put y 0..10
+         c2.2 put y 0..10
+         c2.3 put y 20..30! from c2.3 -> c2.2
+         c2.4 put y 40..50 from c2.3
+         c3.2 get y 60..61 -> c2.4              : age 10, single fresh, multi t 50 k 1",
     );
 }
 
@@ -265,8 +334,9 @@ fn keys_are_judged_apart() {
          c1.2 put y 20..30
          c2.1 get x 40..41 -> c1.1              : age 30, single fresh, multi fresh
          c2.2 get y 40..41 -> c1.1              : unmatched
-         c1.3 put x 50..60 from c1.2            # a context of another key is none
-         c2.3 get x 70..71 -> c1.3              : age 10, single fresh, multi t 60 k 1",
+         c1.3 put x 50..60 from c1.2            # a context of another key may cover c1.1 by chance
+         c2.3 get x 70..71 -> c1.3              : unmatched
+         c2.4 get x 70..71 -> c1.1 c1.3         : age 10, single fresh, multi fresh",
     );
 }
 
@@ -301,8 +371,8 @@ fn a_deleted_value_is_back_only_after_a_delete_that_knew_it_and_was_over() {
         "c1.1 put x 0..10
          c2.1 get x 12..13 -> c1.1
          c1.2 delete x 20..22? from c1.1                # nobody knows whether it was deleted
-         c1.3 delete x 24..26                           # nor what this one found
-         c2.2 get x 30..31 -> c1.1                      : there, acknowledged
+         c2.2 get x 23..24 -> c1.1                      : there, acknowledged
+         c1.3 delete x 25..26                           # nor what this one found
          c2.3 get x 33..34                              : there, acknowledged",
     );
 }

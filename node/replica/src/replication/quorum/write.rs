@@ -20,7 +20,7 @@ use crate::versioning::{NewWrite as Stamped, StampedWrite, Versions, WriteActor}
 use bytes::Bytes;
 use smallvec::SmallVec;
 use std::time::Duration;
-use tidemark_core::id::NodeId;
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
 
@@ -51,8 +51,10 @@ pub(super) struct PendingWrite {
 
 /// What the reply to a write holds.
 pub(super) enum ReplyContent {
-    /// The answer to a put or a delete.
+    /// The answer to a put, or to a delete with a context.
     Write(ReturnSiblings),
+    /// The answer to a delete without a context, with the operations that its tombstone [covers](Answer::covered).
+    Delete(Vec<OperationId>),
     /// The result of an update.
     Update(Box<request::UpdateResult>),
 }
@@ -183,18 +185,19 @@ impl PendingWrite {
         stamped: StampedWrite,
         replying: ReplyContent,
     ) -> (Self, Versions) {
-        let (siblings, updated) = match replying {
-            ReplyContent::Write(siblings) => (siblings, None),
-            ReplyContent::Update(updated) => (ReturnSiblings::Omitted, Some(updated)),
+        let mut reply = if let ReplyContent::Write(ReturnSiblings::Returned) = replying {
+            let covered = context.local_store.versioning.resolve(&stamped.held);
+            answer(context, &header.key, &stamped.held, covered, Vec::new())
+        } else {
+            let covered = stamped.context.clone();
+            answer(context, &header.key, &Versions::new(), covered, Vec::new())
         };
-        let (listed, covered) = match siblings {
-            ReturnSiblings::Omitted => (&Versions::new(), stamped.context.clone()),
-            ReturnSiblings::Returned => {
-                let covered = context.local_store.versioning.resolve(&stamped.held);
-                (&stamped.held, covered)
-            }
-        };
-        let reply = answer(context, &header.key, listed, covered, Vec::new());
+        let mut updated = None;
+        match replying {
+            ReplyContent::Write(_) => {}
+            ReplyContent::Delete(operations) => reply.covered = operations,
+            ReplyContent::Update(result) => updated = Some(result),
+        }
         let is_delete = stamped
             .sent
             .iter()

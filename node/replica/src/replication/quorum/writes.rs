@@ -9,7 +9,7 @@ use super::write::{PendingWrite, ReplyContent, UnstampedWrite};
 use super::{Coordinator, NOBODY_WAITS, PendingRequest, write};
 use crate::context::Context;
 use crate::request::{Refusal, ReturnSiblings};
-use crate::versioning::{StampedWrite, Versions};
+use crate::versioning::{StampedWrite, Versions, operations};
 use tidemark_core::id::{Actor, OperationId, Role};
 
 impl Coordinator {
@@ -51,28 +51,54 @@ impl Coordinator {
             self.route(context, &mut header);
         }
         self.options.check_reach(context, &header, &writing)?;
-        let (value, seen, siblings) = match *write_kind {
-            WriteKind::Update(update) => {
-                return self.update(context, header, writing, &update, read);
-            }
-            WriteKind::Delete => (
-                None,
-                context.local_store.versioning.resolve(&read),
-                ReturnSiblings::Omitted,
-            ),
+        match *write_kind {
+            WriteKind::Update(update) => self.update(context, header, writing, &update, read),
+            WriteKind::Delete => self.delete_what_was_read(context, header, writing, read),
             WriteKind::Follow {
                 value,
                 seen,
                 siblings,
-            } => (value, seen, siblings),
+            } => {
+                let seen = &seen;
+                let written = UnstampedWrite { value, seen, read };
+                self.write(context, header, writing, written, siblings)
+            }
+        }
+    }
+
+    /// Starts a delete without a context. Its reply lists the versions that it removes, because its client cannot know them otherwise.
+    fn delete_what_was_read(
+        &mut self,
+        context: &mut Context<'_>,
+        header: RequestState,
+        writing: WriteQuorum,
+        read: Versions,
+    ) -> Result<(), Refusal> {
+        // A recognized retry removes nothing, and what the first attempt removed is no longer known.
+        let is_retry = header.may_repeat && {
+            let own = context.local_store.load(&header.key).unwrap_or_default();
+            let versioning = &context.local_store.versioning;
+            let has_it = |versions| versioning.has_applied(versions, header.operation);
+            has_it(&read) || has_it(&own)
         };
-        let seen = &seen;
-        self.write(
+        let mut covered = Vec::new();
+        if !is_retry {
+            covered = operations(&read);
+            covered.push(header.operation);
+        }
+        let seen = &context.local_store.versioning.resolve(&read);
+        let tombstone = UnstampedWrite {
+            value: None,
+            seen,
+            read,
+        };
+        let stamped = write::stamp(context, &mut self.counters, &header, tombstone)?;
+        self.spread(
             context,
             header,
             writing,
-            UnstampedWrite { value, seen, read },
-            siblings,
+            stamped,
+            ReplyContent::Delete(covered),
         )
     }
 

@@ -13,7 +13,7 @@ pub(in crate::api) fn mark_reply(reply: &mut Reply, operation: OperationId) {
 }
 
 /// Appends the operation id to a context, followed by a checksum of both. An empty context stays empty: it covers nothing.
-fn mark(context: &mut Bytes, operation: OperationId) {
+pub(super) fn mark(context: &mut Bytes, operation: OperationId) {
     if context.is_empty() {
         return;
     }
@@ -23,18 +23,21 @@ fn mark(context: &mut Bytes, operation: OperationId) {
     *context = marked.freeze();
 }
 
-/// Strips the suffix added by [`mark`] from a request's context, and returns the operation id in it.
+/// Strips the suffix added by [`mark`] from a request's context, and returns the operation id in it. Returns `None` if the context is absent
+/// or empty, and [`OperationId::NONE`] if it has no mark: then nothing recorded the answer that it came from.
 pub(in crate::api) fn unmark(request: &mut Request) -> Option<OperationId> {
-    match &mut request.call {
+    let context = match &mut request.call {
         RequestKind::Get { .. }
         | RequestKind::Probe
         | RequestKind::Update { .. }
         | RequestKind::Changes { .. }
         | RequestKind::Scan(_)
         | RequestKind::Watch(_) => None,
-        RequestKind::Put { context, .. } => unmark_context(context),
-        RequestKind::Delete { context, .. } => context.as_mut().and_then(unmark_context),
-    }
+        RequestKind::Put { context, .. } => Some(context),
+        RequestKind::Delete { context, .. } => context.as_mut(),
+    };
+    let context = context.filter(|context| !context.is_empty())?;
+    Some(unmark_context(context).unwrap_or(OperationId::NONE))
 }
 
 /// Strips the suffix added by [`mark`]. An unmarked context is left unchanged.

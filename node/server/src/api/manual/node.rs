@@ -7,15 +7,16 @@
 //! an answer waits likewise for the return event. The history then includes everything that a client or another node has seen. If the
 //! observer is unavailable, operations wait for [`PATIENCE`] and then continue.
 
-use super::context_mark::mark_reply;
+use super::context_mark::{mark, mark_reply};
 use super::record::{CallRecord, ValueForm};
 use crate::Reporter;
+use crate::api::front::request;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tidemark_core::event::{Event, VantagePoint};
 use tidemark_core::id::{Actor, OperationId};
 use tidemark_replica::limits::Limits;
-use tidemark_replica::request::{Reply, Request};
+use tidemark_replica::request::{Answer, Reply, Request, RequestKind, ScanPage};
 use tokio::time::timeout;
 
 /// Assigns ids to one node's manual operations and records them.
@@ -49,9 +50,7 @@ impl NodeRecorder {
 
     /// Assigns an operation id to the request, and records its start.
     pub(in crate::api) async fn begin(&self, request: &mut Request, form: ValueForm) -> CallRecord {
-        // Same scheme as the core uses for requests without an id.
-        let number = 1 + self.named.fetch_add(1, Ordering::Relaxed);
-        request.operation = OperationId::by_hand(self.life, number);
+        request.operation = self.next_operation();
         let now = self.reporter.clock.elapsed();
         let record = CallRecord::begin(request, self.reporter.id, now, form, &self.limits);
         if let Some(invoked) = record.invoked() {
@@ -66,6 +65,52 @@ impl NodeRecorder {
         let operation = record.end(self.reporter.clock.elapsed(), VantagePoint::Node);
         mark_reply(reply, operation.id);
         self.settle(Event::Returned(Box::new(operation))).await;
+    }
+
+    /// The time of the run.
+    pub(in crate::api) fn now(&self) -> Duration {
+        self.reporter.clock.elapsed()
+    }
+
+    /// Records a read of each key for which a page has a context. The history can then tell what a write with that context supersedes.
+    pub(in crate::api) async fn record_scan(&self, began: Duration, page: &mut ScanPage) {
+        let returned = self.now();
+        let mut reads = Vec::new();
+        for entry in &mut page.entries {
+            if entry.answer.context.is_empty() {
+                continue;
+            }
+            let needs = Default::default();
+            let mut read = request(entry.key.clone(), RequestKind::Get { needs });
+            read.operation = self.next_operation();
+            let mut record = CallRecord::begin(
+                &mut read,
+                self.reporter.id,
+                began,
+                ValueForm::Raw,
+                &self.limits,
+            );
+            record.on_reply(&Reply::Got(Answer {
+                answered: page.answered.clone(),
+                coordinator: Some(self.reporter.id),
+                ..entry.answer.clone()
+            }));
+            mark(&mut entry.answer.context, read.operation);
+            reads.push(Event::Returned(Box::new(
+                record.end(returned, VantagePoint::Node),
+            )));
+        }
+        // Events are written in order, so waiting for the last is enough.
+        if let Some(last) = reads.pop() {
+            reads.into_iter().for_each(|read| self.reporter.note(read));
+            self.settle(last).await;
+        }
+    }
+
+    /// Uses the same scheme as the core does for requests without an id.
+    fn next_operation(&self) -> OperationId {
+        let number = 1 + self.named.fetch_add(1, Ordering::Relaxed);
+        OperationId::by_hand(self.life, number)
     }
 
     /// Records an event and waits until it would survive a crash of this process.

@@ -20,6 +20,8 @@ pub(in crate::api) struct CallRecord {
     pub(super) values: Vec<RecordedValue>,
     form: ValueForm,
     limit_bytes: u32,
+    /// Whether it is a delete whose context is present but empty, so that it supersedes nothing.
+    deletes_nothing: bool,
 }
 
 /// How a client sees values.
@@ -84,6 +86,10 @@ impl CallRecord {
             values: Vec::new(),
             form,
             limit_bytes: limits.recorded_value_bytes,
+            deletes_nothing: matches!(
+                &request.call,
+                RequestKind::Delete { context: Some(context), .. } if context.is_empty()
+            ),
         };
         record.set_values(&values);
         record
@@ -106,6 +112,11 @@ impl CallRecord {
                 let versions = answer.versions.iter();
                 operation.versions = versions.clone().map(|version| version.operation).collect();
                 operation.versions.extend(&answer.lapsed);
+                operation.versions.extend(&answer.covered);
+                // An empty context has no source, so the row would look like that of a delete that removes whatever it finds.
+                if self.deletes_nothing {
+                    operation.versions = vec![operation.id];
+                }
                 operation.clock = answer.clock.clone();
                 operation.context_bytes = length(answer.context.len());
                 if operation.kind == OperationKind::Get {

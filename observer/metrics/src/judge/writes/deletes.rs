@@ -1,17 +1,21 @@
 //! The deletes of a key, and what they may have deleted.
 
-use super::{KeyWrites, Write};
+use super::{AnswerVersions, KeyWrites, Write, WriteState, doubt};
+use crate::judge::ConflictModel;
 use crate::judge::order::{Moment, precedes};
 use std::time::Duration;
-use tidemark_core::event::{Operation, Outcome};
+use tidemark_core::event::{Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_stats::ranges::Ranges;
 
+/// A delete that may have taken effect. What it has certainly removed are the ancestors of its [`Write`].
 pub(super) struct Delete {
     pub(super) index: u32,
+    /// Whether it may remove any write that begins before it returns, because neither its context nor its reply says which.
     pub(super) is_blind: bool,
-    /// Whether it has no context, and an attempt may take effect after it has returned.
+    /// Whether it is blind, and an attempt may take effect after it has returned.
     pub(super) may_be_late: bool,
+    /// Everything that it may have removed.
     pub(super) deletes: Ranges,
 }
 
@@ -20,9 +24,50 @@ impl KeyWrites {
         self.open_deletes += 1;
         self.excuses.get_or_insert_default();
         self.open_blind_deletes += u32::from(delete.is_blind);
-        self.has_delete_with_context |= !delete.is_blind;
+        self.has_known_delete |= !delete.is_blind || delete.deletes.end() > 0;
         self.deleted.extend(&delete.deletes);
         self.deletes.push_back(delete);
+    }
+
+    /// Records the versions that a delete without a context found, according to its reply. Call it before [`KeyWrites::end`].
+    pub(in crate::judge) fn resolve_delete(
+        &mut self,
+        index: u32,
+        found: &AnswerVersions<'_>,
+        attempts: u32,
+    ) {
+        let is_open = self
+            .get(index)
+            .is_some_and(|write| write.state == WriteState::Open);
+        let Some(place) = self.place_of_delete(index).filter(|_| is_open) else {
+            return;
+        };
+        let mut ancestors = if found.has_forgotten {
+            doubt::only(found.versions)
+        } else {
+            self.ancestors(found.versions)
+        };
+        self.close_gaps(&mut ancestors, index);
+        let doubt = self.doubt(found.versions);
+        self.has_known_delete = true;
+
+        // The reply is that of the last attempt. An earlier one may have found other versions, so a retried delete stays blind.
+        if attempts <= 1 && !found.has_forgotten {
+            let delete = &mut self.deletes[place];
+            self.open_blind_deletes -= u32::from(delete.is_blind);
+            delete.is_blind = false;
+            delete.deletes = ancestors.clone();
+            delete.deletes.extend(&Ranges::below(doubt));
+            self.deleted.extend(&delete.deletes);
+        }
+        if let Some(write) = self.get_mut(index) {
+            write.ancestors = ancestors;
+            write.doubt = doubt;
+        }
+    }
+
+    pub(in crate::judge) fn is_blind_delete(&self, index: u32) -> bool {
+        (self.place_of_delete(index)).is_some_and(|place| self.deletes[place].is_blind)
     }
 
     pub(super) fn end_delete(&mut self, index: u32, outcome: Outcome) {
@@ -43,6 +88,9 @@ impl KeyWrites {
             return;
         }
         self.last_delete = self.last_delete.max(finish);
+        if outcome == Outcome::Ok {
+            self.first_delete = self.first_delete.or(finish);
+        }
         if self.deletes[place].is_blind {
             self.deletes[place].deletes = Ranges::below(before);
             self.deleted.extend(&self.deletes[place].deletes);
@@ -85,20 +133,38 @@ impl KeyWrites {
         self.excuses.get_or_insert_default().acknowledged = self.last_delete;
     }
 
-    /// Whether a read returned something that was deleted before; `None` if nothing was deleted.
-    pub(super) fn resurrected(&self, read: Moment, returned: &[u32]) -> Option<bool> {
-        if !self.has_delete_with_context {
+    /// Whether a read returned something that was deleted before; `None` if nothing is known to have been deleted. `newer` are the
+    /// writes that it misses in the single-value view.
+    pub(super) fn resurrected(
+        &self,
+        read: Moment,
+        returned: &[u32],
+        newer: &[&Write],
+    ) -> Option<bool> {
+        let by_ancestry = self.returns_ancestor_of_delete(read, returned);
+        let follows_delete = self
+            .first_delete
+            .is_some_and(|finish| precedes(finish, read));
+        if self.view == ConflictModel::Siblings || !follows_delete {
+            return by_ancestry;
+        }
+        // With one value, a delete also removes every write that had finished before it began, whatever its context.
+        let misses_delete = newer
+            .iter()
+            .any(|write| write.kind == OperationKind::Delete);
+        Some(by_ancestry == Some(true) || misses_delete && !returned.is_empty())
+    }
+
+    /// Whether a read returned an ancestor of a delete that was complete; `None` if there is no such delete whose ancestors are known.
+    fn returns_ancestor_of_delete(&self, read: Moment, returned: &[u32]) -> Option<bool> {
+        if !self.has_known_delete {
             return None;
         }
-        let is_over = |delete: &&Delete| {
-            let write = self.get(delete.index);
-            !delete.is_blind && write.is_some_and(|write| precedes(write.finish(), read))
-        };
-        let recent = self
-            .deletes
-            .iter()
-            .filter(is_over)
-            .map(|delete| &delete.deletes);
+        let recent = self.deletes.iter().filter_map(|delete| {
+            let write = self.get(delete.index)?;
+            let is_known = !delete.is_blind || write.ancestors.end() > 0;
+            (is_known && precedes(write.finish(), read)).then_some(&write.ancestors)
+        });
         let deletes = || recent.clone().chain(&self.past.surely_deleted);
         deletes().next()?;
         // The first test spares nearly all reads the search through the deletes.

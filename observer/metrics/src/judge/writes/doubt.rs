@@ -7,21 +7,23 @@
 use super::{AnswerVersions, KeyWrites, WriteState};
 use crate::judge::ConflictModel;
 use crate::judge::order::Moment;
-use tidemark_core::event::Outcome;
+use tidemark_core::event::{Operation, Outcome};
 use tidemark_stats::packed::PackedDuration;
 use tidemark_stats::ranges::Ranges;
 
 impl KeyWrites {
     /// Records what an update had read. Call it before [`KeyWrites::end`].
-    pub(in crate::judge) fn resolve(
+    pub(in crate::judge) fn resolve_update(
         &mut self,
         index: u32,
         read: &AnswerVersions<'_>,
-        outcome: Outcome,
+        update: &Operation,
     ) {
-        let (ancestors, doubt) = match outcome {
-            // An update that found nothing may have followed a tombstone that was already collected.
-            Outcome::Ok if read.versions.is_empty() && !read.has_forgotten => {
+        // Another store's reply has neither a context nor a list of versions. With one value, an update that found nothing may have
+        // followed a delete, and must not count as a lost update then.
+        let is_list_complete = update.context_bytes > 0 && self.view == ConflictModel::Siblings;
+        let (ancestors, doubt) = match update.outcome {
+            Outcome::Ok if read.versions.is_empty() && !read.has_forgotten && !is_list_complete => {
                 (Ranges::default(), index)
             }
             Outcome::Ok if !read.has_forgotten => {
@@ -103,6 +105,15 @@ impl KeyWrites {
     }
 }
 
+/// These versions without their ancestors.
+pub(super) fn only(versions: &[u32]) -> Ranges {
+    let mut set = Ranges::default();
+    for version in versions {
+        set.add(*version);
+    }
+    set
+}
+
 /// The doubt of an update that may not have taken effect yet.
 pub(super) const OPEN: u32 = u32::MAX;
 const LINEAGE: u32 = 64;
@@ -110,6 +121,7 @@ const LINEAGE: u32 = 64;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::judge::writes::WriteContext;
     use std::time::Duration;
     use tidemark_core::event::{Invocation, OperationKind, Purpose};
     use tidemark_core::id::{NodeId, OperationId};
@@ -131,11 +143,7 @@ mod tests {
             invoked: at,
             context_from: Some(OperationId::new(client, 2 * number + 1)),
         };
-        let returned = AnswerVersions {
-            versions,
-            has_forgotten: false,
-        };
-        let index = writes.begin(&invocation, &returned);
+        let index = writes.begin(&invocation, &WriteContext::Known(versions.into()));
         writes.end(index, at, outcome);
         index
     }
@@ -167,7 +175,7 @@ mod tests {
         let (mut writes, read) = chain(ConflictModel::OneValue, Outcome::Unknown);
         write(&mut writes, OperationKind::Delete, &read, Outcome::Ok);
         let later = (Duration::from_secs(9), OperationId::NONE);
-        assert_eq!(writes.resurrected(later, &[0]), Some(false));
-        assert_eq!(writes.resurrected(later, &[1]), Some(true));
+        assert_eq!(writes.resurrected(later, &[0], &[]), Some(false));
+        assert_eq!(writes.resurrected(later, &[1], &[]), Some(true));
     }
 }

@@ -79,9 +79,10 @@ impl KeyWrites {
             return;
         };
         self.past.deleted.extend(&delete.deletes);
-        if !delete.is_blind && matches!(write.state, WriteState::Complete(_)) {
+        let is_known = !delete.is_blind || write.ancestors.end() > 0;
+        if is_known && matches!(write.state, WriteState::Complete(_)) {
             let surely = self.past.surely_deleted.get_or_insert_default();
-            surely.extend(&delete.deletes);
+            surely.extend(&write.ancestors);
         }
     }
 }

@@ -1,0 +1,95 @@
+//! Reads that are not judged, because the history lacks what their verdict depends on.
+
+use super::{ConflictModel, Judgement, ResolvedVersions, StalenessJudge};
+use bytes::Bytes;
+use tidemark_core::event::{Operation, StoreEvent};
+use tidemark_core::id::{OperationId, Role};
+use tidemark_core::message::Method;
+
+/// Why a read was not judged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnjudgedReason {
+    /// It returned a version whose write is not in the history. That write may have superseded anything.
+    UnknownVersion,
+    /// A node stored this write of the key, which is not in the history. It may have been a delete.
+    UnrecordedWrite(OperationId),
+    /// The verdict depends on whether one write superseded another, and the history does not say. Either `newer` had a context of
+    /// unknown origin, or it is a delete whose reply does not list all that it removed.
+    UnknownReplacement {
+        /// The write that may have been superseded.
+        older: OperationId,
+        /// The write that may have superseded it.
+        newer: OperationId,
+    },
+}
+
+impl StalenessJudge {
+    /// Why the last event was not judged, if it is a read whose verdict is [`Verdict::Unmatched`](super::Verdict::Unmatched).
+    #[must_use]
+    pub fn unjudged_reason(&self) -> Option<UnjudgedReason> {
+        self.unjudged
+    }
+
+    /// The number of keys that may have lost a write unnoticed, because it is unknown what another write superseded.
+    pub(crate) fn keys_with_unknown_replacements(
+        &self,
+        held: impl Fn(&Bytes) -> Vec<OperationId>,
+    ) -> u64 {
+        let mut count = 0;
+        for ((key, writes), place) in self.keys.iter().zip(0..) {
+            let is_unknown = self.unrecorded_write(place).is_some()
+                || writes.has_unknown_context()
+                    && writes.may_have_lost(&self.versions(place, &held(key)).indices);
+            count += u64::from(is_unknown);
+        }
+        count
+    }
+
+    /// Notes a write that a node has stored although the history lacks it.
+    ///
+    /// A gRPC client that sets `operation` itself passes for a client of the run, so nothing records its calls. That can only happen in a
+    /// cluster that people use by hand.
+    pub(super) fn note_if_unrecorded(&mut self, stored: &StoreEvent) {
+        let write = stored.operation;
+        let is_unrecorded = self.is_by_hand
+            && write.issuer().role() == Role::Client
+            && matches!(stored.method, Method::Put | Method::Delete | Method::Store)
+            && stored.versions.contains(&write)
+            && self.is_absent(write);
+        if is_unrecorded && let Some(place) = self.places.get(&stored.key) {
+            self.keys[*place as usize].1.unrecorded = Some(write);
+        }
+    }
+
+    /// A stored write of this key that is still absent from the history. Its start may be reported after a node has stored it.
+    pub(super) fn unrecorded_write(&self, place: u32) -> Option<OperationId> {
+        let write = self.keys[place as usize].1.unrecorded?;
+        self.is_absent(write).then_some(write)
+    }
+
+    /// Returns why `judgement` cannot be trusted, or `None` if it can.
+    pub(super) fn why_not_judged(
+        &self,
+        place: u32,
+        read: &Operation,
+        versions: &ResolvedVersions,
+        judgement: &Judgement,
+    ) -> Option<UnjudgedReason> {
+        if versions.has_unmatched {
+            return Some(UnjudgedReason::UnknownVersion);
+        }
+        if let Some(write) = self.unrecorded_write(place) {
+            return Some(UnjudgedReason::UnrecordedWrite(write));
+        }
+        // Doubt never makes a read stale, so a stale one is certain. With one value, time orders the writes, whatever they superseded.
+        if judgement.staleness.is_some() || self.view == ConflictModel::OneValue {
+            return None;
+        }
+        let writes = &self.keys[place as usize].1;
+        writes.unknown_replacement((read.invoked, read.id), &versions.indices)
+    }
+
+    fn is_absent(&self, write: OperationId) -> bool {
+        self.answers.get(write).is_none() && !self.is_forgotten(write)
+    }
+}

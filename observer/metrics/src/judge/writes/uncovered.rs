@@ -1,0 +1,135 @@
+//! The multi-value view: the writes that an answer neither returns nor supersedes.
+
+use super::{AnswerVersions, KeyWrites, Write, WriteState};
+use crate::judge::past::UncoveredPast;
+use crate::judge::{ConflictModel, WriteIndices};
+use tidemark_core::event::OperationKind;
+use tidemark_stats::ranges::Ranges;
+
+/// What some versions neither are nor supersede, and no delete excuses.
+pub(in crate::judge) struct UncoveredWrites<'a> {
+    pub(in crate::judge) covered: Ranges,
+    /// The remembered writes among them.
+    pub(in crate::judge) writes: Vec<(u32, &'a Write)>,
+    /// Whether none, all or some of the forgotten writes are among them.
+    pub(super) past: UncoveredPast,
+}
+
+impl KeyWrites {
+    /// What these versions neither are nor supersede, and no delete excuses.
+    pub(super) fn uncovered(&self, returned_versions: &AnswerVersions<'_>) -> UncoveredWrites<'_> {
+        let mut covered = self.covered_by_answer(returned_versions);
+        covered.extend(&self.deleted);
+        // An open delete without a context may delete anything. A store that keeps one value is not judged by ancestry.
+        if self.open_blind_deletes > 0 || self.view == ConflictModel::OneValue {
+            covered.extend(&Ranges::below(self.next_index()));
+        }
+        let kept = self
+            .kept
+            .iter()
+            .filter(|(index, _)| !covered.contains(**index));
+        let kept = kept.map(|(index, write)| (*index, &**write));
+        let gaps = covered.gaps(self.past.base, self.next_index());
+        let recent = gaps.filter_map(|index| Some((index, self.get(index)?)));
+        UncoveredWrites {
+            writes: kept.chain(recent).collect(),
+            past: self.past.gap(&covered, self.kept.keys().copied()),
+            covered,
+        }
+    }
+
+    /// The acknowledged writes among those that these versions [lack](Self::lacked).
+    pub(in crate::judge) fn missed<'a>(
+        &'a self,
+        uncovered: &'a UncoveredWrites<'a>,
+        versions: &'a [u32],
+    ) -> impl Iterator<Item = &'a Write> {
+        let lacked = self.lacked(uncovered, versions);
+        lacked.filter(|write| matches!(write.state, WriteState::Complete(_)))
+    }
+
+    /// The writes among `uncovered`. A delete counts only if it deleted one of these versions.
+    pub(super) fn lacked<'a>(
+        &'a self,
+        uncovered: &'a UncoveredWrites<'a>,
+        versions: &'a [u32],
+    ) -> impl Iterator<Item = &'a Write> {
+        let is_back = |delete: &Write| {
+            let live = versions
+                .iter()
+                .filter(|version| !self.failed.contains(**version));
+            live.copied()
+                .any(|version| delete.ancestors.contains(version))
+        };
+        let writes = uncovered.writes.iter().map(|(_, write)| *write);
+        writes.filter(move |write| write.kind != OperationKind::Delete || is_back(write))
+    }
+
+    /// Like [`KeyWrites::uncovered`], but a delete does not excuse a write that superseded one of the returned versions.
+    ///
+    /// A replica that had received that write, or a delete that covers it, would have dropped the version. So the read has missed the
+    /// write, whether or not the delete happened.
+    pub(super) fn uncovered_by_read(&self, returned: &AnswerVersions<'_>) -> UncoveredWrites<'_> {
+        let mut uncovered = self.uncovered(returned);
+        let has_deletes = self.excuses.is_some();
+        if !has_deletes || self.view == ConflictModel::OneValue {
+            return uncovered;
+        }
+        let is_outdated =
+            |version: &u32| self.superseded.contains(*version) && !self.failed.contains(*version);
+        let outdated: WriteIndices = returned
+            .versions
+            .iter()
+            .copied()
+            .filter(is_outdated)
+            .collect();
+        let Some(oldest) = outdated.iter().min() else {
+            return uncovered;
+        };
+
+        // Starting here keeps the search short, however many writes of the key were deleted before.
+        let first = self.first_possible_successor(*oldest);
+        let covered = self.covered_by_answer(returned);
+        let kept = self.kept.range(first..).map(|(index, _)| *index);
+        let kept = kept.filter(|index| !covered.contains(*index));
+        let recent = covered.gaps(first.max(self.past.base), self.next_index());
+        let excused = kept
+            .chain(recent)
+            .filter(|index| uncovered.covered.contains(*index));
+        let successors = excused.filter_map(|index| {
+            let write = self.get(index)?;
+            let is_successor = matches!(write.state, WriteState::Complete(_))
+                && !write.has_assumed_ancestors
+                && outdated
+                    .iter()
+                    .any(|version| write.ancestors.contains(*version));
+            is_successor.then_some((index, write))
+        });
+        uncovered.writes.extend(successors);
+        uncovered.writes.sort_unstable_by_key(|(index, _)| *index);
+        uncovered
+    }
+
+    /// Whether a deleted write or a delete that is beyond the horizon may have superseded one of these versions.
+    pub(super) fn may_have_forgotten_deletion(&self, versions: &[u32]) -> bool {
+        let may_have_forgotten_successor = |version: &u32| {
+            self.first_possible_successor(*version) < self.past.base
+                && (self.superseded.contains(*version) || self.deleted.contains(*version))
+        };
+        self.excuses.is_some() && versions.iter().any(may_have_forgotten_successor)
+    }
+
+    /// No acknowledged write with a lower index than this has superseded the version.
+    fn first_possible_successor(&self, version: u32) -> u32 {
+        version.saturating_sub(self.longest_lead)
+    }
+
+    /// The versions of an answer, and everything that they may have superseded.
+    fn covered_by_answer(&self, returned: &AnswerVersions<'_>) -> Ranges {
+        let mut covered = self.covered(returned.versions);
+        if returned.has_forgotten {
+            covered.extend(&Ranges::below(self.past.base));
+        }
+        covered
+    }
+}

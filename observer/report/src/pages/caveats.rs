@@ -1,0 +1,83 @@
+//! Sentences about the limits of a run's history: missing events, corrected clocks, and reads that could not be judged.
+
+use tidemark_core::event::EventGap;
+use tidemark_history::ClockFigures;
+use tidemark_metrics::figures::{Figures, GapFigures, UnjudgedReads};
+use tidemark_stats::words::{count, counted, milliseconds, seconds};
+
+pub(super) fn unjudged_reads(reads: &UnjudgedReads) -> String {
+    let verb = if reads.count == 1 { "was" } else { "were" };
+    format!(
+        "{} {verb} not judged, because the history does not show what a write replaced; `tidemark why` explains {}.",
+        counted(reads.count, "reads"),
+        reads.first
+    )
+}
+
+/// Says when the observer was down, which events are missing, and how often nodes were killed.
+pub(super) fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
+    let missing: u64 = figures.gaps.iter().map(|gap| gap.missing).sum();
+    let all = match missing {
+        0 => "every event from that time was sent again".to_owned(),
+        missing => format!("events missing: {}", count(missing)),
+    };
+    let is_death = |gap: &&GapFigures| gap.missing == 0 && gap.source != EventGap::OBSERVER;
+    let deaths: u64 = figures
+        .gaps
+        .iter()
+        .filter(is_death)
+        .map(|gap| gap.times)
+        .sum();
+    let killed = match deaths {
+        0 => None,
+        1 => Some("A node was killed".to_owned()),
+        deaths => Some(format!("Nodes were killed {} times", count(deaths))),
+    };
+    let killed = killed.map(|killed| {
+        format!("{killed}; what a node saw in its last moments may be missing from the history.")
+    });
+    let others = figures.gaps.iter().filter(move |gap| !is_death(gap));
+    let others = others.map(move |gap| {
+        let span = format!("from {} to {}", seconds(gap.from_s), seconds(gap.until_s));
+        match (gap.source.as_str(), gap.times) {
+            (EventGap::OBSERVER, 1) => format!("The observer was down {span}; {all}."),
+            (EventGap::OBSERVER, times) => {
+                format!(
+                    "The observer was down {} times, {span}; {all}.",
+                    count(times)
+                )
+            }
+            (source, _) => {
+                format!("Missing {span}: {} events of {source}.", count(gap.missing))
+            }
+        }
+    });
+    others.chain(killed)
+}
+
+pub(super) fn clocks(all: &[ClockFigures]) -> Option<String> {
+    if let [one] = all {
+        return Some(clock(one));
+    }
+    let bound = all.iter().map(|it| it.bound_ms).reduce(f64::max)?;
+    Some(format!(
+        "{} clocks differ from the observer's. Their timestamps were corrected, with an error of at most {}.",
+        all.len(),
+        milliseconds(bound)
+    ))
+}
+
+fn clock(other: &ClockFigures) -> String {
+    let sources = other.sources.join(", ");
+    let reads = if other.sources.len() == 1 {
+        "reads"
+    } else {
+        "read"
+    };
+    let sign = if other.offset_ms < 0.0 { '−' } else { '+' };
+    let offset = milliseconds(other.offset_ms.abs());
+    let bound = milliseconds(other.bound_ms);
+    format!(
+        "{sources} {reads} a different clock than the observer. Those timestamps were shifted by {sign}{offset} (± {bound})."
+    )
+}
