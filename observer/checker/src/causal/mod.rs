@@ -13,7 +13,8 @@
 //! the causal past, these pairs are the conflict order, CF. If the past of one process's reads also grows by these pairs, the
 //! result is the process's happened-before order, HB.
 //!
-//! A write of unknown outcome counts only if it was read.
+//! A write of unknown outcome counts only if it was read. It comes after the earlier operations of its process, but not before the later
+//! ones: the process did not wait for it. Otherwise a linearizable history could fail to be causal.
 //!
 //! Reference: Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, POPL 2017, §5 (bad patterns; tables 3 and 4).
 //! Departs from it in that CM is checked only at the last operation of each process: whatever comes before an earlier operation

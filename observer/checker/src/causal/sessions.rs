@@ -9,7 +9,7 @@ use tidemark_core::event::Outcome;
 
 pub(super) struct Sessions {
     nodes: Vec<OperationNode>,
-    /// The nodes of each process, in the order in which it issued them.
+    /// The nodes of each process, in the order in which it issued them. A write that its process did not wait for is a session by itself.
     sessions: Vec<Vec<u32>>,
     /// The processes that wrote each key, and where in their sessions.
     writes: Vec<Vec<Writer>>,
@@ -25,6 +25,8 @@ pub(super) struct OperationNode {
     pub(super) place: u32,
     pub(super) key: u32,
     pub(super) source: ReadsFrom,
+    /// The operation just before it in program order.
+    previous: Option<u32>,
 }
 
 /// Where an operation's value comes from: itself if it is a write, else the initial value or the write with this number.
@@ -84,23 +86,45 @@ impl Sessions {
             writes: (0..keys.len()).map(|_| Vec::new()).collect(),
             thin_air,
         };
-        let mut processes: BTreeMap<u64, u32> = BTreeMap::new();
-        let mut numbers: HashMap<usize, u32, FixedState> = HashMap::default();
-        for (index, operation) in recording.operations.iter().enumerate() {
-            budget.spend(1)?;
+        let counts = |index: usize, operation: &RecordedOperation| {
             let is_write = operation.written().is_some()
                 && (operation.outcome == Outcome::Ok || read.contains(&index));
-            let source = if is_write {
+            is_write || operation.returned().is_some()
+        };
+        let counted = || {
+            let operations = recording.operations.iter().enumerate();
+            operations.filter(|(index, operation)| counts(*index, operation))
+        };
+        let mut last_of_process = BTreeMap::new();
+        for (index, operation) in counted() {
+            budget.spend(1)?;
+            last_of_process.insert(operation.process, index);
+        }
+        let mut processes: BTreeMap<u64, u32> = BTreeMap::new();
+        let mut numbers: HashMap<usize, u32, FixedState> = HashMap::default();
+        for (index, operation) in counted() {
+            budget.spend(1)?;
+            let source = if operation.written().is_some() {
                 ReadsFrom::Itself
             } else {
                 ReadsFrom::Initial
             };
-            if is_write || operation.returned().is_some() {
-                let next = processes.len() as u32;
-                let session = *processes.entry(operation.process).or_insert(next);
-                let number = sessions.push(index, session, key(operation), source);
-                numbers.insert(index, number);
-            }
+            let own_session = *processes
+                .entry(operation.process)
+                .or_insert_with(|| sessions.begin_session());
+            let previous = sessions.sessions[own_session as usize].last().copied();
+
+            // A write of unknown outcome may take effect at any later time. It follows its process's earlier operations, but the later
+            // ones do not follow it, so it branches off. If there are no later ones, it stays: each session makes the pasts wider.
+            let branches_off = operation.outcome == Outcome::Unknown
+                && last_of_process[&operation.process] != index;
+            let session = if branches_off {
+                sessions.begin_session()
+            } else {
+                own_session
+            };
+            let number = sessions.push(index, session, key(operation), source, previous);
+            numbers.insert(index, number);
         }
         for node in &mut sessions.nodes {
             let operation = &recording.operations[node.index];
@@ -113,10 +137,19 @@ impl Sessions {
         Ok(sessions)
     }
 
-    fn push(&mut self, index: usize, session: u32, key: u32, source: ReadsFrom) -> u32 {
-        if self.sessions.len() == session as usize {
-            self.sessions.push(Vec::new());
-        }
+    fn begin_session(&mut self) -> u32 {
+        self.sessions.push(Vec::new());
+        self.sessions.len() as u32 - 1
+    }
+
+    fn push(
+        &mut self,
+        index: usize,
+        session: u32,
+        key: u32,
+        source: ReadsFrom,
+        previous: Option<u32>,
+    ) -> u32 {
         let number = self.nodes.len() as u32;
         let own = &mut self.sessions[session as usize];
         let place = own.len() as u32;
@@ -127,6 +160,7 @@ impl Sessions {
             place,
             key,
             source,
+            previous,
         });
         if source == ReadsFrom::Itself {
             let writers = &mut self.writes[key as usize];
@@ -149,7 +183,7 @@ impl Sessions {
         self.nodes.len()
     }
 
-    /// The number of processes.
+    /// The number of sessions.
     pub(super) fn width(&self) -> usize {
         self.sessions.len()
     }
@@ -173,13 +207,7 @@ impl Sessions {
     }
 
     pub(super) fn previous(&self, number: u32) -> Option<u32> {
-        let OperationNode {
-            session,
-            place: index,
-            ..
-        } = *self.node(number);
-        let index = index.checked_sub(1)?;
-        Some(self.sessions[session as usize][index as usize])
+        self.node(number).previous
     }
 
     /// The steps that [`Self::last_writes`] takes: one for each process that wrote the key, and one more.

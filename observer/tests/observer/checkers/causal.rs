@@ -5,12 +5,12 @@ use crate::checkers::script::{Story, stories};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tidemark_checker::causal::{CausalReport, Consistency, Pattern, check};
 use tidemark_checker::recording::{Call, RecordedOperation, Recording, TimeBase, Value};
-use tidemark_checker::{Budget, UnknownReason, Verdict};
+use tidemark_checker::{Budget, Model, UnknownReason, Verdict};
 use tidemark_core::event::Outcome;
 
 fn checked(recording: &Recording, initial: &Value) -> CausalReport {
@@ -49,8 +49,9 @@ impl Definition {
             }
             _ => returned(operation).is_some(),
         };
-        let operations = recording.operations.iter().filter(counts);
-        let operations: Vec<_> = operations
+        let counted: Vec<_> = recording.operations.iter().filter(counts).collect();
+        let operations: Vec<_> = counted
+            .iter()
             .map(|one| (one.process, one.key.to_string(), one.call.clone()))
             .collect();
         let mut definition = Self {
@@ -59,8 +60,9 @@ impl Definition {
             initial: Call::Read(Some(initial.clone())),
             operations,
         };
-        definition.order = definition
-            .relation(|a, b| a < b && definition.operations[a].0 == definition.operations[b].0);
+        definition.order = definition.relation(|a, b| {
+            a < b && counted[a].process == counted[b].process && counted[a].outcome == Outcome::Ok
+        });
         definition.co = closed(
             definition.relation(|a, b| definition.order[a][b] || definition.is_source(a, b)),
         );
@@ -303,6 +305,45 @@ fn bad_patterns_are_those_of_the_definition() {
     for kept in tally.kept.into_inner() {
         assert!((2_400..9_600).contains(&kept), "{kept} of 12000 were kept");
     }
+}
+
+/// If this fails, `check` calls a history linearizable, and in the next line not causal.
+#[test]
+fn a_linearizable_history_is_causal() {
+    // A third of the outcomes are unknown, and processes go on after them.
+    let draft = (0_u64..2, 0_usize..2, any::<bool>(), 1_u8..4, 3_u8..60);
+    let with_late_writes = Cell::new(0);
+    law(6_000, &vec(draft, 3..=9), |drafts| {
+        let mut recording = recording(&drafts, &Value::Nil);
+        for operation in &mut recording.operations {
+            operation.start *= 2;
+            operation.end = match operation.outcome {
+                Outcome::Unknown => u64::MAX,
+                Outcome::Ok | Outcome::Failed => operation.start + 1,
+            };
+        }
+        let mut never = || false;
+        let mut budget = Budget::new(usize::MAX, &mut never);
+        let register = Model::new("register", None).unwrap();
+        let report = tidemark_checker::check(&recording, &register, &mut budget).unwrap();
+        if report.valid != Verdict::True {
+            return Ok(());
+        }
+        for (name, consistency) in checked(&recording, &Value::Nil).kinds() {
+            prop_assert_eq!(consistency.verdict, Verdict::True, "{}", name);
+        }
+
+        // Count the histories that are causal only because a write took effect after its process had gone on.
+        for operation in &mut recording.operations {
+            if matches!(operation.call, Call::Write(_)) {
+                operation.outcome = Outcome::Ok;
+            }
+        }
+        let needs_late_write = checked(&recording, &Value::Nil).cc.verdict == Verdict::False;
+        with_late_writes.set(with_late_writes.get() + u32::from(needs_late_write));
+        Ok(())
+    });
+    assert!(with_late_writes.get() > 100, "{with_late_writes:?}");
 }
 
 #[derive(Default)]
