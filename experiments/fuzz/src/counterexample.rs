@@ -57,6 +57,7 @@ fn of_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: &str) -> Counterex
     let mut run = RunTrace {
         events: &trial.events,
         notes: &remarks.notes,
+        note_positions: &remarks.note_positions,
         contents: &remarks.contents,
         has_store_notes: trial.plan.replication.is_protocol() && !remarks.notes.is_empty(),
         ..RunTrace::default()

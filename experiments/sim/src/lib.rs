@@ -121,6 +121,9 @@ impl Simulation {
         self.world.drop_untouched();
         events.clear();
         std::mem::swap(events, &mut self.world.events);
+        if let Some((_, remarks)) = &mut self.world.remarks {
+            remarks.earlier_events += events.len();
+        }
         let most = self.world.options.happenings;
         ensure!(
             pace.happenings < most,
@@ -158,6 +161,10 @@ pub type ConcurrentStates = Vec<(Bytes, Vec<Bytes>)>;
 pub struct Remarks {
     /// When which node noted what, and for which operation.
     pub notes: Vec<(Duration, NodeId, OperationId, String)>,
+    /// For each note, how many events happened before it.
+    pub note_positions: Vec<usize>,
+    /// How many events the simulation has handed on.
+    earlier_events: usize,
     /// What messages held, by sender, receiver, method and number.
     pub contents: Vec<((NodeId, NodeId, Method, u64), String)>,
 }

@@ -11,6 +11,8 @@ impl World {
             remarks
                 .notes
                 .extend(notes.map(|text| (self.now, node, operation, text)));
+            let position = remarks.earlier_events + self.events.len();
+            remarks.note_positions.resize(remarks.notes.len(), position);
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod chain;
 mod heading;
+mod order;
 mod sampler;
 mod timeline;
 mod trace;

@@ -1,5 +1,6 @@
 //! The course of an operation: what happened, in order of time and, within one instant, of cause and effect.
 
+use super::order::{Envelope, Step, TimelineLine, in_causal_order};
 use super::trace::{InFlightMessages, LastReceived};
 use super::{FoundOperation, found, ms, named, staleness};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,30 +36,6 @@ pub(super) struct TimelineBuilder<'a> {
     down: BTreeSet<NodeId>,
     /// The latest time that the run has reached.
     until: Duration,
-}
-
-struct TimelineLine {
-    at: Duration,
-    /// Whether it is about the operation itself, which comes after the write that it missed.
-    is_own: bool,
-    step: OperationStage,
-    text: String,
-}
-
-/// The steps of an operation, from cause to effect. The history does not keep the order of simultaneous events; this order does.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum OperationStage {
-    Surroundings,
-    Begun,
-    SentByClient,
-    ReceivedFromClient,
-    StoredByCoordinator,
-    Sent,
-    Received,
-    Stored,
-    Answered,
-    AnswerReceived,
-    Ended,
 }
 
 impl<'a> TimelineBuilder<'a> {
@@ -100,22 +77,20 @@ impl<'a> TimelineBuilder<'a> {
             if self.overlaps(&span) {
                 let (name, about) = (&span.name, &span.about);
                 let begins = format!("the fault “{name}” begins ({}: {about})", span.kind);
-                self.say(span.from, (None, OperationStage::Surroundings), begins);
+                self.say(span.from, (None, Step::Surroundings), begins);
                 // A fault in force when the run ended has only a planned end.
                 if span.until <= self.until {
                     let ends = format!("the fault “{name}” ends");
-                    self.say(span.until, (None, OperationStage::Surroundings), ends);
+                    self.say(span.until, (None, Step::Surroundings), ends);
                 }
             }
         }
-        let order = |line: &TimelineLine| (line.at, line.is_own, line.step);
-        self.lines.sort_by_key(order);
         let Operation { id, returned, .. } = self.subject.operation;
         // Nodes report about once a second, so an answer may not be known yet.
         let is_known = self.until > returned + REPORTED_WITHIN;
         let silent = self.silent.into_iter().filter(move |_| is_known);
         let silent = silent.map(move |node| format!("{:>14}  {id}  no answer from {node}", ""));
-        self.lines.into_iter().map(|line| line.text).chain(silent)
+        in_causal_order(self.lines, id).into_iter().chain(silent)
     }
 
     fn is_about(&self, operation: OperationId) -> bool {
@@ -130,12 +105,12 @@ impl<'a> TimelineBuilder<'a> {
     fn say(
         &mut self,
         at: Duration,
-        (of, step): (Option<OperationId>, OperationStage),
+        (of, step): (Option<OperationId>, Step),
         what: impl AsRef<str>,
     ) {
         self.lines.push(TimelineLine {
             at,
-            is_own: of == Some(self.subject.operation.id),
+            operation: of,
             step,
             text: format!("{:>12.6} s  {}", at.as_secs_f64(), what.as_ref()),
         });
@@ -172,19 +147,16 @@ impl<'a> TimelineBuilder<'a> {
             } if self.is_about(*operation) => {
                 self.messages
                     .send((*from, *to, *method, *k), self.lines.len());
-                let step = match method.answers() {
-                    Some(_) => OperationStage::Answered,
-                    None if from.role() == Role::Client => OperationStage::SentByClient,
-                    None => OperationStage::Sent,
-                };
+                let step = Step::Send(Envelope {
+                    from: *from,
+                    to: *to,
+                    method: *method,
+                });
                 let is_own = *operation == self.subject.operation.id;
-                if is_own && step == OperationStage::SentByClient {
+                if is_own && from.role() == Role::Client {
                     self.calls.push((*from, *to, method.name(), *k));
                 }
-                if is_own
-                    && step == OperationStage::Sent
-                    && matches!(method, Method::Fetch | Method::Store)
-                {
+                if is_own && matches!(method, Method::Fetch | Method::Store) {
                     self.silent.insert(*to);
                 }
                 let what = format!("{operation}  {from} → {to}  {method}");
@@ -198,13 +170,12 @@ impl<'a> TimelineBuilder<'a> {
                 to,
                 method,
             } if self.is_about(*operation) => {
-                let step = match method.answers() {
-                    Some(_) => OperationStage::AnswerReceived,
-                    None if from.role() == Role::Client => OperationStage::ReceivedFromClient,
-                    None => OperationStage::Received,
-                };
-                if step == OperationStage::AnswerReceived && *operation == self.subject.operation.id
-                {
+                let step = Step::Receive(Envelope {
+                    from: *from,
+                    to: *to,
+                    method: *method,
+                });
+                if method.answers().is_some() && *operation == self.subject.operation.id {
                     self.silent.remove(from);
                 }
                 let what = format!("{operation}  {to} handles {method} from {from}");
@@ -218,7 +189,7 @@ impl<'a> TimelineBuilder<'a> {
                 reason,
             } if self.is_about(*operation) => {
                 let what = format!("{operation}  {node} refuses: {reason}");
-                self.say(*at, (Some(*operation), OperationStage::Stored), what);
+                self.say(*at, (Some(*operation), Step::Other), what);
             }
             Event::Upkeep(upkeep) if self.is_about(upkeep.operation) => {
                 let of = upkeep
@@ -235,7 +206,11 @@ impl<'a> TimelineBuilder<'a> {
                 };
                 let (node, operation) = (upkeep.node, upkeep.operation);
                 let what = format!("{operation}  {node} {what}{of}");
-                self.say(upkeep.at, (Some(operation), OperationStage::Stored), what);
+                let step = match upkeep.kind {
+                    MaintenanceKind::HintKept | MaintenanceKind::HintDropped => Step::Hint(node),
+                    _ => Step::Other,
+                };
+                self.say(upkeep.at, (Some(operation), step), what);
             }
             Event::Fault(span) => {
                 // A second report says when the fault has ended.
@@ -249,7 +224,7 @@ impl<'a> TimelineBuilder<'a> {
                 if self.concerns(*node) && *change != MachineChange::Started =>
             {
                 let what = format!("{node} {}", changed(*change));
-                self.say(*at, (None, OperationStage::Surroundings), what);
+                self.say(*at, (None, Step::Surroundings), what);
             }
             _ => {}
         }
@@ -265,7 +240,7 @@ impl<'a> TimelineBuilder<'a> {
             Some(from) => format!("with the context of {from}"),
         };
         let what = format!("{id}  {} of {key} begins, {context}", VariantName(kind));
-        self.say(invocation.invoked, (Some(*id), OperationStage::Begun), what);
+        self.say(invocation.invoked, (Some(*id), Step::Begin), what);
     }
 
     fn end(&mut self, operation: &Operation) {
@@ -280,7 +255,7 @@ impl<'a> TimelineBuilder<'a> {
         if *kind == OperationKind::Get {
             let key = Key(key);
             let what = format!("{id}  get of {key} begins, at {asked}");
-            self.say(operation.invoked, (Some(*id), OperationStage::Begun), what);
+            self.say(operation.invoked, (Some(*id), Step::Begin), what);
         }
         let by = operation
             .coordinator
@@ -296,7 +271,7 @@ impl<'a> TimelineBuilder<'a> {
             values => format!(" ({})", Values(values).quoted()),
         };
         let what = format!("{id}  {} {what}{value}", VariantName(kind));
-        self.say(operation.returned, (Some(*id), OperationStage::Ended), what);
+        self.say(operation.returned, (Some(*id), Step::End), what);
     }
 
     /// Adds a line for a response to the client that was lost or that a fault touched, and returns its place.
@@ -314,7 +289,7 @@ impl<'a> TimelineBuilder<'a> {
             let id = self.subject.operation.id;
             self.say(
                 record.at,
-                (Some(id), OperationStage::AnswerReceived),
+                (Some(id), Step::Other),
                 format!("{id}  {to} → {from}  the reply"),
             );
             self.lines.len() - 1
@@ -407,10 +382,7 @@ impl<'a> TimelineBuilder<'a> {
                 format!("{node} holds {now}{replaced}, by {method}{from}")
             }
         };
-        let step = match method {
-            Method::Put | Method::Delete | Method::Forward => OperationStage::StoredByCoordinator,
-            _ => OperationStage::Stored,
-        };
+        let step = Step::Store(*node, *method);
         self.say(*at, (Some(stored.operation), step), what);
     }
 

@@ -225,3 +225,67 @@ fn cut(text: &str, most: usize) -> String {
 }
 
 const MOST_LINES: usize = 12;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+    use tidemark_core::event::Event;
+    use tidemark_core::id::OperationId;
+    use tidemark_core::message::Method;
+
+    /// If this fails, a counterexample shows what a node did before the message that made it do so.
+    #[test]
+    fn steps_of_one_instant_are_told_from_cause_to_effect() {
+        let at = Duration::from_millis(100);
+        let [n1, n2] = [1, 2].map(NodeId::node);
+        let operation = OperationId::NONE;
+        let exchange = |from, to, method| {
+            [
+                Event::Sent {
+                    at,
+                    operation,
+                    from,
+                    to,
+                    method,
+                    k: 1,
+                },
+                Event::Received {
+                    at,
+                    operation,
+                    from,
+                    to,
+                    method,
+                },
+            ]
+        };
+        let events = [
+            exchange(n2, n1, Method::Forward),
+            exchange(n1, n2, Method::ForwardReply),
+        ]
+        .concat();
+        let note = |node, text: &str| (at, node, operation, text.to_owned());
+        let found = Counterexample::of(&RunTrace {
+            events: &events,
+            notes: &[
+                note(n2, "is no leader"),
+                note(n1, "stores"),
+                note(n2, "is done"),
+            ],
+            note_positions: &[0, 1, 3],
+            ..RunTrace::default()
+        });
+        let lines = found.step_lines();
+        let steps = lines.lines().filter_map(|line| line.split_once("ms  "));
+        assert_eq!(
+            steps.map(|(_, step)| step).collect::<Vec<_>>(),
+            [
+                "n2 is no leader",
+                "n2 → n1: forward",
+                "n1 stores",
+                "n1 → n2: done",
+                "n2 is done"
+            ]
+        );
+    }
+}

@@ -1,6 +1,6 @@
 //! The message diagram of a stale read.
 
-use super::diagram::{DiagramEntry, SequenceDiagram, words};
+use super::diagram::{DiagramEntry, Moment, SequenceDiagram, words};
 use crate::explain::StaleReadTrace;
 use maud::Markup;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,10 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
             Participant::Known(letter.to),
         );
         let times = (letter.sent, letter.arrived);
-        arrow(ends, times, (class, words(letter.method)))
+        (
+            letter.operation,
+            arrow(ends, times, (class, words(letter.method))),
+        )
     });
     let found = match scene.read.versions.is_empty() {
         true => "nothing",
@@ -53,7 +56,7 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
             OperationKind::Put => ("write", "write"),
             OperationKind::Delete => ("write", "delete"),
         };
-        arrow(ends, times, look)
+        (operation.id, arrow(ends, times, look))
     });
     let answers = operations.iter().map(|(operation, client, look)| {
         let mut own = scene.messages.iter();
@@ -61,8 +64,17 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
             own.find_map(|letter| letter.answered.filter(|_| letter.operation == operation.id));
         let ends = (Participant::Known(operation.asked), *client);
         let times = (own.unwrap_or(operation.returned), Some(operation.returned));
-        arrow(ends, times, *look)
+        (operation.id, arrow(ends, times, *look))
     });
+
+    // The read began after the write was done, so all its arrows come later.
+    let mut arrows: Vec<_> = requests.chain(messages).chain(answers).collect();
+    arrows.sort_by_key(|(operation, _)| *operation == scene.read.id);
+    let mut rows = RowsOfInstants::default();
+    for (operation, arrow) in &mut arrows {
+        rows.place(arrow, *operation == scene.read.id);
+    }
+    let arrows: Vec<_> = arrows.into_iter().map(|(_, arrow)| arrow).collect();
     let notes = changes(scene, &lanes).into_iter().map(|(at, node, words)| {
         let node = Participant::Known(node);
         DiagramEntry {
@@ -85,20 +97,14 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
             .map(|it| (it.name(), role(scene, *it)))
             .collect(),
         is_compact: true,
-        entries: messages
-            .chain(requests)
-            .chain(answers)
-            .chain(notes)
-            .collect(),
         bars: held
-            .filter_map(|it| {
-                Some((
-                    lanes.of_node(it.node)?,
-                    (it.from, 0),
-                    it.until.map(|at| (at, 0)),
-                ))
+            .filter_map(|period| {
+                let lane = lanes.of_node(period.node)?;
+                let from = first_arrival(&arrows, lane, period.from);
+                Some((lane, from, period.until.map(|at| from.max((at, 0)))))
             })
             .collect(),
+        entries: arrows.into_iter().chain(notes).collect(),
         times: times(scene)
             .into_iter()
             .map(|(at, lines)| ((at, 0), lines))
@@ -106,6 +112,49 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
         end: Some(scene.read.returned),
     };
     diagram.svg()
+}
+
+/// Gives the arrows of one instant their rows. Without latency, a message and its effects have the same time.
+#[derive(Default)]
+struct RowsOfInstants {
+    /// By lane and time: the row below all that has arrived there.
+    below_arrivals: BTreeMap<(usize, Duration), usize>,
+    /// By time: the row below all arrows that came before the read.
+    below_the_write: BTreeMap<Duration, usize>,
+}
+
+impl RowsOfInstants {
+    /// Puts an arrow below those that may have caused it, which must have been placed before.
+    fn place(&mut self, arrow: &mut DiagramEntry, is_of_read: bool) {
+        let (time, _) = arrow.at;
+        let mut row = self
+            .below_arrivals
+            .get(&(arrow.lane, time))
+            .copied()
+            .unwrap_or(0);
+        let below_the_write = self.below_the_write.entry(time).or_default();
+        if is_of_read {
+            row = row.max(*below_the_write);
+        } else {
+            *below_the_write = (row + 1).max(*below_the_write);
+        }
+        arrow.at = (time, row);
+        for (lane, arrival) in &arrow.receivers {
+            if *arrival == Some(time) {
+                let below = self.below_arrivals.entry((*lane, time)).or_default();
+                *below = (row + 1).max(*below);
+            }
+        }
+    }
+}
+
+/// The row in which the first arrow of this time reaches a lane.
+fn first_arrival(arrows: &[DiagramEntry], lane: usize, time: Duration) -> Moment {
+    let arriving = arrows
+        .iter()
+        .filter(|arrow| arrow.receivers.contains(&(lane, Some(time))));
+    let rows = arriving.map(|arrow| arrow.at.max((time, 0)));
+    rows.min().unwrap_or((time, 0))
 }
 
 /// Who sends or receives a message of the scene.
@@ -338,6 +387,35 @@ mod tests {
         assert_eq!(end(&scene, "held")[0], end(&scene, "lane")[0]);
         scene.held[0].until = Some(scene.write.returned);
         assert_ne!(end(&scene, "held")[0], end(&scene, "lane")[0]);
+    }
+
+    /// If this fails, a message without latency is drawn in the same row as its effects.
+    #[test]
+    fn within_one_instant_a_cause_is_drawn_above_its_effect() {
+        let mut scene = scene();
+        let now = scene.write.invoked;
+        for operation in [&mut scene.write, &mut scene.read] {
+            (operation.invoked, operation.returned) = (now, now);
+        }
+        for message in &mut scene.messages {
+            message.sent = now;
+            message.arrived = message.arrived.map(|_| now);
+        }
+        let heights =
+            ["write", "read", "stale"].map(|class| all(&scene, class, |node| node.attribute("y")));
+        let heights: Vec<f64> = heights
+            .concat()
+            .iter()
+            .map(|y| y.parse().expect("a number"))
+            .collect();
+        // The write, its store, its answer, the read and its answer. The answer does not wait for the store.
+        let [write, store, done, read, answer] = heights[..] else {
+            panic!("{heights:?}");
+        };
+        assert!(
+            write < store && store <= done && done < read && read < answer,
+            "{heights:?}"
+        );
     }
 
     /// What `get` finds in the elements of a class.

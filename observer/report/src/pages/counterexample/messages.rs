@@ -17,7 +17,8 @@ pub(super) fn messages(run: &RunTrace<'_>, (first, last): (Duration, Duration)) 
     let operations = BTreeMap::from_iter(run.operations().map(|it| (it.id, it)));
     let (mut fates, mut places, mut sent) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     let mut receipts = BTreeMap::<_, Vec<Duration>>::new();
-    for event in run.events {
+    let mut positions = Vec::new();
+    for (position, event) in run.events.iter().enumerate() {
         match *event {
             Event::Fate(ref it) if it.direction == Direction::Request => {
                 _ = fates.insert((it.from, it.to, &*it.method, it.k), it)
@@ -45,6 +46,7 @@ pub(super) fn messages(run: &RunTrace<'_>, (first, last): (Duration, Duration)) 
                 let place = *places.entry(name).or_insert(sent.len());
                 if place == sent.len() {
                     sent.push((at, name, method, Vec::new()));
+                    positions.push(position);
                 }
                 sent[place].3.insert(0, operation);
             }
@@ -85,11 +87,12 @@ pub(super) fn messages(run: &RunTrace<'_>, (first, last): (Duration, Duration)) 
         .max()
         .unwrap_or_default();
     let mut steps: Vec<TraceStep> = Vec::new();
-    for ((at, name, method, served), found) in sent
-        .into_iter()
-        .zip(arrivals)
-        .filter(|it| (first..=last).contains(&it.0.0))
+    for (((at, name, method, served), found), position) in
+        sent.into_iter().zip(arrivals).zip(positions)
     {
+        if !(first..=last).contains(&at) {
+            continue;
+        }
         let (kind, text) = match (operations.get(&served[0]), contents.get(&name)) {
             (Some(it), _) if name.0.role() == Role::Client => (
                 StepKind::Request,
@@ -106,7 +109,10 @@ pub(super) fn messages(run: &RunTrace<'_>, (first, last): (Duration, Duration)) 
             ),
         };
         let mut step = (steps.pop_if(|it| (it.at, it.node, &it.words) == (at, name.0, &text)))
-            .unwrap_or_else(|| TraceStep::new(at, name.0, kind, served[0], text));
+            .unwrap_or_else(|| TraceStep {
+                position,
+                ..TraceStep::new(at, name.0, kind, served[0], text)
+            });
         step.operations.extend(&served[1..]);
         let copies = found
             .iter()

@@ -12,28 +12,28 @@ use tidemark_history::{Key, VariantName};
 /// Returns them in order, and how many others there were in that time.
 pub(super) fn steps(run: &RunTrace<'_>) -> (Vec<TraceStep>, u64) {
     let ((first, last), shown) = (run.window(), run.shown());
-    let notes = run.notes.iter().map(|(at, node, operation, text)| {
-        TraceStep::new(*at, *node, StepKind::Note, *operation, text.clone())
+    let notes = run.notes.iter().zip(run.note_positions);
+    let notes = notes.map(|((at, node, operation, text), position)| TraceStep {
+        position: *position,
+        ..TraceStep::new(*at, *node, StepKind::Note, *operation, text.clone())
     });
-    let local = run
-        .events
-        .iter()
-        .filter_map(|it| local_step(run, it))
-        .chain(notes);
+    let events = run.events.iter().enumerate();
+    let local = events.filter_map(|(position, event)| {
+        Some(TraceStep {
+            position,
+            ..local_step(run, event)?
+        })
+    });
+    let local = notes.chain(local);
     let mut steps = messages(run, (first, last));
     steps.extend(local.filter(|it| (first..=last).contains(&it.at)));
-    // Without latency, an operation can begin at the moment at which the one before it ends.
-    let begun = BTreeMap::from_iter(shown.iter().map(|it| (it.id, it.invoked)));
-    steps.sort_by_key(|it| {
-        (
-            it.at,
-            it.operations
-                .first()
-                .copied()
-                .filter(|id| begun.get(id) == Some(&it.at)),
-            it.kind,
-        )
-    });
+    // Without latency, a whole chain of causes and effects has one time. Only the order of the events tells them apart.
+    steps.sort_by_key(|step| (step.at, step.position, step.kind));
+    let begun = BTreeMap::from_iter(
+        shown
+            .iter()
+            .map(|operation| (operation.id, operation.invoked)),
+    );
     let all = steps.len();
     steps.retain(|it| {
         it.operations.is_empty() || it.operations.iter().any(|id| begun.contains_key(id))

@@ -16,6 +16,7 @@ type MessageName = (NodeId, NodeId, Method, u64);
 /// What is known of the run.
 #[derive(Default)]
 pub struct RunTrace<'a> {
+    /// Events of one instant must be in the order in which they happened.
     pub events: &'a [Event],
     /// The operations that show the violation.
     pub witnesses: BTreeSet<OperationId>,
@@ -25,6 +26,8 @@ pub struct RunTrace<'a> {
     pub final_holdings: BTreeMap<NodeId, Vec<OperationId>>,
     /// When which node noted what, and for which operation.
     pub notes: &'a [(Duration, NodeId, OperationId, String)],
+    /// For each note, how many of the events happened before it.
+    pub note_positions: &'a [usize],
     /// Whether the notes say what nodes store.
     pub has_store_notes: bool,
     /// What messages held.
@@ -43,9 +46,12 @@ pub(super) struct TraceStep {
     /// The operations that it serves or carries.
     #[serde(skip)]
     pub(super) operations: Vec<OperationId>,
+    /// How many events of the run happened before it.
+    #[serde(skip)]
+    pub(super) position: usize,
 }
 
-/// In the order that steps have at one moment.
+/// In the order that steps have at one position among the events.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum StepKind {
@@ -82,6 +88,7 @@ impl TraceStep {
             receivers: Vec::new(),
             is_witness: false,
             operations,
+            position: 0,
         }
     }
 }

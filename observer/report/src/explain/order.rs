@@ -1,0 +1,151 @@
+//! Puts the lines of a story in order of time and, within one instant, of cause and effect.
+//!
+//! A history keeps the order in which nodes sent, received and stored, so that order is the basis. It keeps the ends of operations and
+//! background work in other files, which loses their place within an instant. Those lines are put beside the steps that they belong to.
+
+use std::time::Duration;
+use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::message::Method;
+
+pub(super) struct TimelineLine {
+    pub(super) at: Duration,
+    /// `None` for a fault or a change of a machine.
+    pub(super) operation: Option<OperationId>,
+    pub(super) step: Step,
+    pub(super) text: String,
+}
+
+/// What a line tells.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Step {
+    /// A fault begins or ends, or a machine changes its state.
+    Surroundings,
+    Begin,
+    Send(Envelope),
+    Receive(Envelope),
+    /// A node stores what a message of this method has brought.
+    Store(NodeId, Method),
+    /// A node keeps a hint, or has no room for it.
+    Hint(NodeId),
+    Other,
+    End,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Envelope {
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
+    pub(super) method: Method,
+}
+
+/// Sorts lines that are given in the order of the history. The story is about `subject`, and perhaps about a write that it missed.
+pub(super) fn in_causal_order(mut lines: Vec<TimelineLine>, subject: OperationId) -> Vec<String> {
+    lines.sort_by_key(|line| line.at);
+    let mut told = Vec::with_capacity(lines.len());
+    for instant in lines.chunk_by(|one, other| one.at == other.at) {
+        let mut indices: Vec<usize> = (0..instant.len()).collect();
+        indices.sort_by_cached_key(|index| place(instant, *index, subject));
+        let mut untold: Vec<_> = indices.into_iter().map(|index| &instant[index]).collect();
+        while !untold.is_empty() {
+            tell(0, &mut untold, &mut told);
+        }
+    }
+    told.into_iter().map(|line| line.text.clone()).collect()
+}
+
+/// Where a line belongs within its instant: beside the line with this index, and on which side of it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    index: usize,
+    side: Side,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Side {
+    First,
+    BeforeBegin,
+    Before,
+    Itself,
+    After,
+    Last,
+}
+
+fn place(instant: &[TimelineLine], index: usize, subject: OperationId) -> Place {
+    let line = &instant[index];
+    let is_subject = line.operation == Some(subject);
+    let is_own_step = |other: &TimelineLine| {
+        other.operation == line.operation && !matches!(other.step, Step::Begin | Step::End)
+    };
+    // Without other steps in this instant, the missed write comes first and the subject last.
+    let alone = if is_subject { instant.len() } else { 0 };
+    let beside = |index, side| Place { index, side };
+    match line.step {
+        Step::Surroundings => beside(0, Side::First),
+        Step::Begin if is_subject => beside(
+            instant.iter().position(is_own_step).unwrap_or(alone),
+            Side::Before,
+        ),
+        Step::Begin => beside(
+            instant.iter().position(is_own_step).unwrap_or(alone),
+            Side::BeforeBegin,
+        ),
+        Step::End => {
+            let end = beside(
+                instant.iter().rposition(is_own_step).unwrap_or(alone),
+                Side::Last,
+            );
+
+            // A missed write was complete before the read began, even if some of its messages were still on their way.
+            let read_begins = instant
+                .iter()
+                .position(|other| other.step == Step::Begin && other.operation == Some(subject));
+            match read_begins.filter(|_| !is_subject) {
+                Some(begin) => end.min(beside(
+                    place(instant, begin, subject).index,
+                    Side::BeforeBegin,
+                )),
+                None => end,
+            }
+        }
+        Step::Hint(node) => {
+            let request = instant.iter().rposition(|other| {
+                matches!(other.step, Step::Receive(message) if message.to == node && message.method.answers().is_none())
+                    && other.operation == line.operation
+            });
+            beside(request.unwrap_or(index), Side::After)
+        }
+        Step::Send(_) | Step::Receive(_) | Step::Store(..) | Step::Other => {
+            beside(index, Side::Itself)
+        }
+    }
+}
+
+/// Moves a line from `untold` to `told`, after its cause. Real processes report in batches, so the history may have a cause too late.
+fn tell<'a>(index: usize, untold: &mut Vec<&'a TimelineLine>, told: &mut Vec<&'a TimelineLine>) {
+    let line = untold.remove(index);
+    let cause = untold.iter().position(|other| other.causes(line));
+    if let Some(cause) = cause
+        && !told.iter().any(|earlier| earlier.causes(line))
+    {
+        tell(cause, untold, told);
+    }
+    told.push(line);
+}
+
+impl TimelineLine {
+    /// Whether `effect` cannot happen without a step like this one.
+    fn causes(&self, effect: &Self) -> bool {
+        let is_cause = match (self.step, effect.step) {
+            (Step::Begin, Step::End) => true,
+            (Step::Send(sent), Step::Receive(received)) => sent == received,
+            (Step::Receive(message), Step::Store(node, method)) => {
+                message.to == node && message.method == method
+            }
+            (Step::Receive(request), Step::Send(message)) => {
+                request.from.role() == Role::Client && request.to == message.from
+            }
+            _ => false,
+        };
+        is_cause && self.operation == effect.operation
+    }
+}
