@@ -9,6 +9,7 @@ pub mod check;
 pub mod compare;
 pub mod exit;
 pub mod fit;
+pub mod layout;
 pub mod prediction;
 pub mod record;
 pub mod ring;

@@ -16,6 +16,7 @@ use tidemark_metrics::cause::Cause;
 use tidemark_metrics::judge::{Lookahead, StalenessJudge};
 use tidemark_plan::Plan;
 use tidemark_report::explain::story_with_causes;
+use tidemark_results::layout::layout;
 use tidemark_results::record::replay::Replay;
 use tidemark_results::record::{ClusterRecord, RunFolder, SweepFolder};
 use tidemark_store::system::OWN;
@@ -97,8 +98,14 @@ pub(super) fn explain(run: &Path, operation: Option<OperationId>) -> anyhow::Res
             .with_context(|| format!("no operation of {} has returned", run.display()))
             .class(ErrorClass::NotFound)?,
     };
-    let told = story_with_causes(operation, plan.view(), plan.time_scale, events)
-        .class(ErrorClass::File)?;
+    let told = story_with_causes(
+        operation,
+        plan.view(),
+        plan.time_scale,
+        &layout(plan),
+        events,
+    )
+    .class(ErrorClass::File)?;
     let none = || {
         let (operation, run) = (short(operation), run.display());
         format!("{run} has no completed operation {operation}")

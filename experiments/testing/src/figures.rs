@@ -175,6 +175,7 @@ pub fn figures() -> Figures {
         loss_episodes: Vec::new(),
         shows_every_loss: false,
         failures: None,
+        store: None,
         timed_by_nodes: None,
         unjudged_reads: None,
         coverage: None,

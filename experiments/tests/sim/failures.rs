@@ -7,6 +7,7 @@ use tidemark_core::id::NodeId;
 use tidemark_harness::backend::RunContext;
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
+use tidemark_results::layout::layout;
 use tidemark_sim::{EventCount, simulate};
 
 /// Three nodes hold every key, and two must answer. The only client asks n1.
@@ -38,6 +39,7 @@ fn run(faults: &[&str], sets: &[&str]) -> (Figures, Vec<Operation>) {
     let facts = RunFacts {
         detail: DetailLevel::All,
         view: plan.view(),
+        layout: layout(&plan),
         ..RunFacts::default()
     };
     let run = RunContext {
@@ -64,7 +66,7 @@ fn run(faults: &[&str], sets: &[&str]) -> (Figures, Vec<Operation>) {
 #[test]
 fn every_failure_is_blamed_on_what_the_plan_did() {
     #[rustfmt::skip]
-    let cases: [(&[&str], &[&str], &str); 16] = [
+    let cases: [(&[&str], &[&str], &str); 19] = [
         (&["crash = 'n1'"], &[], "client's node down (“a”)"),
         (&["crash = 'n1'"], &["network=[{ latency = { constant = '50ms' } }]"], "client's node down (“a”)"),
         (&["pause = 'n1'"], &[], "client's node down (“a”)"),
@@ -81,6 +83,9 @@ fn every_failure_is_blamed_on_what_the_plan_did() {
         (&["crash = 'n3'"], &["client.update='blind'", "limits.siblings=2"], "refused by the node"),
         (&["crash = 'n3'", "latency = { constant = '3s' }, links = 'clients'"], &["events='faults'"], "likely answer too slow (“b”)"),
         (&["crash = ['n2', 'n3']"], &["events='faults'"], "likely no quorum in reach (“a”)"),
+        (&["partition = { isolate = 'n1' }"], &["events='none'"], "likely no quorum in reach (“a”)"),
+        (&["partition = { groups = [['n1', 'n2', 'n3'], ['c1']], clients = true }"], &["events='none'"], "likely client cut off from its node (“a”)"),
+        (&["loss = 0.4, links = 'peers'"], &["events='none'"], "unexplained"),
     ];
     let mut wrong = Vec::new();
     for (faults, sets, expected) in cases {
@@ -100,6 +105,56 @@ fn every_failure_is_blamed_on_what_the_plan_did() {
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
     assert_eq!(run(&[], &[]).0.failures, Some(Vec::new()));
+}
+
+/// If this fails, timeouts from overload are blamed on a fault that they have nothing to do with.
+#[test]
+fn overload_is_not_blamed_on_a_fault_elsewhere() {
+    // The client asks n1, which handles only 25 messages a second. The spare n4 holds no key.
+    let overload = [
+        "cluster.spares=1",
+        "duration='6s'",
+        "sim.service={ constant = '40ms' }",
+        "admission.policy='open'",
+        "workload.reads=1.0",
+        "workload.keys=2",
+        "client.timeout='500ms'",
+    ];
+    let faults_of = |node: &str| {
+        [
+            format!("partition = {{ isolate = '{node}' }}"),
+            format!("crash = '{node}'"),
+            format!("pause = '{node}'"),
+            format!("loss = 1.0, links = ['{node} -> *', '* -> {node}']"),
+        ]
+    };
+    let reasons = |fault: &str, more: &[&str]| {
+        let (figures, _) = run(&[fault], &[&overload, more].concat());
+        let rows = figures.failures.into_iter().flatten();
+        rows.map(|row| row.reason.to_string()).collect::<Vec<_>>()
+    };
+    let delay = "latency = { constant = '3s' }, links = ['n4 -> *', '* -> n4']".to_owned();
+    for fault in faults_of("n4").iter().chain([&delay]) {
+        for (events, expected) in [
+            ("events='all'", "answer too slow"),
+            ("events='faults'", "likely answer too slow"),
+            ("events='none'", "likely answer too slow"),
+        ] {
+            let found = reasons(fault, &[events, "membership.kind='swim'"]);
+            assert_eq!(found, [expected], "{fault}, {events}");
+        }
+    }
+    // n3 is a replica, but n1 and n2 are a quorum without it.
+    for fault in faults_of("n3") {
+        assert_eq!(reasons(&fault, &[]), ["answer too slow"], "{fault}");
+    }
+    for fault in &faults_of("n3")[..3] {
+        assert_eq!(
+            reasons(fault, &["events='none'"]),
+            ["likely answer too slow"],
+            "{fault}"
+        );
+    }
 }
 
 /// If this fails, clients stay with a dead node, wander between the others, or never return.

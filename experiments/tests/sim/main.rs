@@ -4,6 +4,7 @@ mod answers;
 mod bulk_load;
 mod causes;
 mod connections;
+mod counts;
 mod determinism;
 mod elastic;
 mod endings;

@@ -262,11 +262,9 @@ fn counters_and_timings_of_a_strategy_are_figures() {
         bench.figure("", "timing.wait_p50_ms during early").round(),
         15.0
     );
-    let runs = bench
-        .table("cells.csv")
-        .into_iter()
-        .filter(|it| it["metric"] == "counter.lucky" && !it["value"].is_empty());
-    let lucky = runs.count() as f64;
+    let runs = bench.table("cells.csv").into_iter();
+    let runs = runs.filter(|row| row["metric"] == "counter.lucky");
+    let lucky: f64 = runs.map(|row| number(&row, "value")).sum();
     assert!((1.0..6.0).contains(&lucky), "{lucky}");
     assert!((bench.figure("", "counter.lucky") - lucky / 6.0).abs() < 1e-9);
     assert_eq!(number(&bench.table("plots/own.csv")[0], "value"), 16.0);

@@ -349,6 +349,20 @@ impl Network {
             .collect()
     }
 
+    /// Returns `true` if the fault with this index in [`Self::fault_spans`] can affect messages between two participants, in either
+    /// direction.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn fault_affects(&self, index: usize, one: NodeId, other: NodeId) -> bool {
+        let mut faults = self
+            .rules
+            .iter()
+            .filter(|rule| rule.part == PlanSection::Fault && rule.period.from < rule.period.until);
+        faults
+            .nth(index)
+            .is_some_and(|fault| fault.selector.concerns_any(&*fault.rule, &[one, other]))
+    }
+
     /// Returns each rule's kind, what it does to which messages, and for a fault its period.
     #[doc(hidden)]
     pub fn summaries(

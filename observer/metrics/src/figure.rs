@@ -191,6 +191,15 @@ impl<'a> FigureDefinition<'a> {
         self.unit == Unit::Count && (!is_ratio || own::is_own(name))
     }
 
+    /// Whether it counts things or adds them up, so that it is 0 in a span of time in which nothing happens.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_sum(&self) -> bool {
+        let name = self.name.split(' ').next().unwrap_or_default();
+        let is_level = ["keys_diverged", "hints_waiting"].contains(&name);
+        self.is_total() && self.percentile.is_none() && !is_level
+    }
+
     /// The phase that it is limited to.
     #[doc(hidden)]
     #[must_use]

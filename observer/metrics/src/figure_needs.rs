@@ -71,12 +71,12 @@ const CHANCES: &[(Chance, &str)] = &[
 const DETAILS: &[(DetailLevel, &str)] = &[
     (
         DetailLevel::Faults,
-        "messages_touched crashes_detected time_to_ false_positive false_suspicions false_probes",
+        "messages_touched crashes_detected time_to_ false_positive false_suspicions false_probes handed_over_",
     ),
     (
         DetailLevel::Arrivals,
         "lost_writes lost_with_storage overwritten_unseen keys_diverged converged_ content_div order_div replication_lag_ remote_ \
-         hints_ sweep_keys_ read_repair_mended hint_repair_mended sweep_repair_mended pull_repair_mended",
+         copies_moved hints_ sweep_keys_ read_repair_mended hint_repair_mended sweep_repair_mended pull_repair_mended",
     ),
     (
         DetailLevel::All,

@@ -8,6 +8,7 @@ mod gaps;
 mod members;
 mod nodes;
 mod sessions;
+mod store;
 mod summary_row;
 mod value;
 mod writes;
@@ -23,6 +24,7 @@ pub use gaps::GapFigures;
 pub use members::MemberChange;
 pub use nodes::NodeRequests;
 pub use sessions::{GuaranteeFigures, SessionShare};
+pub use store::StoreTraits;
 pub use summary_row::{IntervalKind, SummaryRow};
 pub use value::{EXAMPLES, NamedValue, Value};
 pub use writes::{Divergence, LossEpisode, WriteLifecycle};
@@ -40,6 +42,9 @@ use tidemark_verdict::{Coverage, Incident};
 pub struct Figures {
     /// What was run, and how it ended.
     pub run: RunFigures,
+    /// What kind of store it had. `None` in the figures of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store: Option<StoreTraits>,
     /// The faults, in order of their start.
     pub faults: Vec<FaultFigures>,
     /// The whole measured time, as one phase named [`WHOLE`].

@@ -178,6 +178,8 @@ impl RunObserver {
             over_time: OverTime::new(facts.time_step, time_scale, &facts.windows),
             windows: WindowObservers::new(&facts.windows),
             waiting_hints: 0,
+            causes: Causes::new(time_scale, facts.layout.clone()),
+            failures: Failures::new(time_scale, facts.layout.clone()),
             facts,
             phases: Phases::default(),
             availability: Availability::default(),
@@ -198,8 +200,6 @@ impl RunObserver {
             divergence: Windows::default(),
             lifecycle: Lifecycle::default(),
             gaps: Gaps::default(),
-            causes: Causes::new(time_scale),
-            failures: Failures::new(time_scale),
             sessions: Sessions::default(),
             stale_reads: StaleReads::default(),
             holdings: ReplicaContents::default(),
@@ -335,6 +335,7 @@ impl RunObserver {
         let (episodes, lost) = loss_episodes::of(&self.lifecycle, &run).unzip();
         let (coverage, service_incidents) = self.coverage.report(&run);
         let mut figures = Figures {
+            store: self.facts.store,
             coverage: Some(coverage),
             service_incidents,
             windows: Vec::new(),
@@ -482,8 +483,8 @@ impl RunObserver {
             self.arrivals.observe(&seen);
         } else {
             self.repair.observe(&seen);
-            self.failures.observe(&seen);
         }
+        self.failures.observe(&seen);
         if self.facts.detail >= DetailLevel::Faults {
             self.causes.observe(&seen);
         }

@@ -1,6 +1,10 @@
 //! The figures as rows of numbers, for `summary.csv` and for sweeps over many runs.
+//!
+//! A sweep averages the runs that have a value. So a count, a total or a rate is 0 in a run in which the thing did not happen. Only a
+//! statistic of no observations has no value, and a figure that was not measured.
 
 mod faults;
+mod members;
 mod reads;
 
 pub use faults::during_faults;
@@ -8,10 +12,12 @@ pub use faults::during_faults;
 use crate::cause::{FailureCause, FailureReason};
 use crate::figure::{DURING, FRESH_AFTER, FRESH_AT};
 use crate::figures::{
-    Figures, IntervalKind, MaybeMeasured, MemberChange, NamedValue, NodeRequests, PhaseFigures,
+    Figures, IntervalKind, MaybeMeasured, NamedValue, NodeRequests, PhaseFigures,
     ReplicaComparison, SummaryRow, Value, WHOLE,
 };
+use crate::metric::leader_changes::LEADER_CHANGES;
 use crate::metric::remote_visible::{SPREAD, is_never};
+use tidemark_core::event::DetailLevel;
 use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 
 /// Returns one row per phase and metric, then those of the whole run. A figure that could not be computed has a row without a value.
@@ -35,6 +41,7 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     for named in figures.values.iter().filter(is_figure) {
         rows.named(named);
     }
+    rows.without_elections(figures);
     rows.phase = WHOLE.to_owned();
     for leg in figures.legs.known().into_iter().flatten() {
         rows.spread(
@@ -55,7 +62,7 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
             rows.value("overwritten_unseen", None, 0);
         }
     }
-    rows.members(&figures.member_changes);
+    rows.members(figures);
     let convergence = figures.convergence.known();
     let keys = convergence.map_or(0, |convergence| convergence.keys);
     let after = convergence.and_then(|convergence| convergence.after_heal_s);
@@ -79,9 +86,15 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     rows.failures(figures);
     for rate in &figures.rates {
         rows.phase.clone_from(&rate.phase);
-        rows.value(&rate.metric, rate.value, rate.count);
+        let is_measured = rate.metric != "hints_waiting" || figures.store_traits().has_own_nodes;
+        rows.value(&rate.metric, rate.value.filter(|_| is_measured), rate.count);
     }
     rows.rows
+}
+
+/// The rate of something that did not happen; `None` if no time was measured.
+fn rate_of_nothing(figures: &Figures) -> Option<f64> {
+    (figures.whole.until_s > figures.whole.from_s).then_some(0.0)
 }
 
 #[derive(Default)]
@@ -170,8 +183,18 @@ impl Rows {
             self.spread(&metric, "_ms", Some(&lag.ms));
         }
         let at_idle = figures.repairs_at_idle.known().map(|count| *count as f64);
-        self.value("repairs_at_idle", at_idle, figures.whole.operations);
-        let Some(repairs) = figures.repairs.known() else {
+        // Replicas that never became equal were never idle, so no repair was needless.
+        let never_idle =
+            figures.would_show(DetailLevel::All) && figures.convergence.known().is_some();
+        self.value(
+            "repairs_at_idle",
+            at_idle.or(never_idle.then_some(0.0)),
+            figures.whole.operations,
+        );
+
+        // Another store may report when writes arrive, but not what its repairs do.
+        let repairs = figures.repairs.known();
+        let Some(repairs) = repairs.filter(|_| figures.store_traits().has_own_nodes) else {
             return;
         };
         for path in &repairs.paths {
@@ -198,12 +221,37 @@ impl Rows {
             ("hints_expired", hints.expired),
             ("hints_dropped", hints.dropped),
             ("hints_outstanding", hints.outstanding),
+        ];
+        for (metric, count) in counts {
+            self.value(metric, Some(count as f64), figures.whole.operations);
+        }
+
+        // `metrics.json` leaves these out if they are 0. So do the releases that did not count them, which also have no coverage.
+        let were_counted = figures.coverage.is_some();
+        let other_ends = [
             ("hints_merged", figures.other_hint_ends.merged),
             ("hints_passed_on", figures.other_hint_ends.passed_on),
             ("hints_lost", figures.other_hint_ends.lost),
         ];
-        for (metric, count) in counts {
-            self.value(metric, Some(count as f64), figures.whole.operations);
+        for (metric, count) in other_ends {
+            self.value(
+                metric,
+                were_counted.then_some(count as f64),
+                figures.whole.operations,
+            );
+        }
+    }
+
+    /// Sets the rate of leader changes to 0 if no leader was ever elected, and the nodes would have said so.
+    fn without_elections(&mut self, figures: &Figures) {
+        let is_measured =
+            figures.would_show(DetailLevel::Faults) && !figures.store_traits().is_protocol;
+        let row = self
+            .rows
+            .iter_mut()
+            .find(|row| row.metric == LEADER_CHANGES);
+        if let Some(row) = row.filter(|_| is_measured) {
+            row.value = row.value.or(rate_of_nothing(figures));
         }
     }
 
@@ -245,34 +293,18 @@ impl Rows {
         }
     }
 
-    /// Adds up all changes of the members.
-    fn members(&mut self, changes: &[MemberChange]) {
-        if changes.is_empty() {
-            return;
-        }
-        let count = changes.len() as u64;
-        let complete = changes.iter().filter(|change| change.is_complete);
-        let longest = changes.iter().map(MemberChange::took_s).fold(0.0, f64::max);
-        let share = |change: &MemberChange| change.moved.known()?.share;
-        let moved: Option<f64> = changes.iter().map(share).sum();
-        let ideal: f64 = changes.iter().map(|change| change.ideal).sum();
-        let sum = |of: fn(&MemberChange) -> u64| changes.iter().map(of).sum::<u64>() as f64;
-        let values = [
-            ("member_changes", Some(complete.count() as f64)),
-            ("member_change_s_max", Some(longest)),
-            ("copies_moved", moved),
-            ("copies_moved_ideal", Some(ideal)),
-            ("copies_moved_over_ideal", moved.map(|moved| moved / ideal)),
-            ("handed_over_keys", Some(sum(|change| change.sent_keys))),
-            ("handed_over_bytes", Some(sum(|change| change.sent_bytes))),
-        ];
-        for (metric, value) in values {
-            self.value(metric, value, count);
-        }
-    }
-
     fn detection(&mut self, figures: &Figures) {
         let Some(detection) = figures.detection.known() else {
+            // Nodes without a failure detector make none of its mistakes.
+            if figures.would_show(DetailLevel::Faults) {
+                for mistakes in ["false_positives", "false_suspicions", "false_probes"] {
+                    self.value(
+                        &format!("{mistakes}_per_minute"),
+                        rate_of_nothing(figures),
+                        0,
+                    );
+                }
+            }
             return;
         };
         self.rate("crashes_detected", &detection.detected);

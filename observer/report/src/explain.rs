@@ -13,7 +13,6 @@ pub use sampler::{StaleRead, StaleReadSampler};
 pub(crate) use trace::made;
 pub use trace::{StaleReadTrace, StoredPeriod, TraceMessage, scenes};
 
-use heading::heading;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -21,7 +20,7 @@ use tidemark_core::event::{Event, Operation, OperationKind, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_metrics::cause::{
-    Attribution, Cause, Evidence, FailureEvidence, FailureReason, RepairMechanism,
+    Attribution, Cause, ClusterLayout, Evidence, FailureEvidence, FailureReason, RepairMechanism,
 };
 use tidemark_metrics::chains::{CausalityResult, DependencyTracker};
 use tidemark_metrics::judge::{
@@ -47,7 +46,14 @@ pub fn story<I, E>(
 where
     I: Iterator<Item = Result<Event, E>>,
 {
-    Ok(story_with_causes(operation, view, time_scale, events)?.map(|it| it.0))
+    Ok(story_with_causes(
+        operation,
+        view,
+        time_scale,
+        &ClusterLayout::default(),
+        events,
+    )?
+    .map(|(story, _)| story))
 }
 
 /// Like [`story`], with the reason why each replica lacked a write.
@@ -58,17 +64,21 @@ pub fn story_with_causes<I, E>(
     operation: OperationId,
     view: ConflictModel,
     time_scale: f64,
+    layout: &ClusterLayout,
     mut events: impl FnMut() -> Result<I, E>,
 ) -> Result<Option<(String, Vec<Cause>)>, E>
 where
     I: Iterator<Item = Result<Event, E>>,
 {
     let (mut inquiry, mut case) = (
-        OperationFinder::new(StalenessJudge::new(view), time_scale),
+        OperationFinder::new(
+            StalenessJudge::new(view),
+            Evidence::with_layout(time_scale, layout.clone()),
+        ),
         None,
     );
     let (mut first_pass, mut ahead) = (events()?, Lookahead::default());
-    let (mut failures, mut failure) = (FailureEvidence::new(time_scale), None);
+    let (mut failures, mut failure) = (FailureEvidence::new(time_scale, layout.clone()), None);
     let own = |all: Vec<(OperationId, FailureReason)>| {
         all.into_iter()
             .find_map(|(id, reason)| (id == operation).then_some(reason))
@@ -197,10 +207,10 @@ struct OperationFinder {
 }
 
 impl OperationFinder {
-    fn new(judge: StalenessJudge, time_scale: f64) -> Self {
+    fn new(judge: StalenessJudge, evidence: Evidence) -> Self {
         Self {
             judge,
-            evidence: Evidence::new(time_scale),
+            evidence,
             chains: DependencyTracker::default(),
             cause: None,
             recent: VecDeque::new(),
@@ -312,7 +322,7 @@ impl ExplainedOperation {
     }
 
     fn text(&self, account: &Explanation, inquiry: &OperationFinder) -> String {
-        let mut text = heading(&self.subject);
+        let mut text = heading::heading(&self.subject);
         text.push('\n');
         for line in &account.lines {
             writeln!(text, "  {line}").expect("memory takes every write");

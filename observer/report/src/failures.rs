@@ -89,7 +89,7 @@ pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
                 "These operations failed for their clients; a write among them may still have taken effect. The cause is that of the last attempt. \
                  A paused node counts as down."
                 @if rows.iter().any(|row| row.reason.is_likely) {
-                    " A likely cause is inferred from the faults at that time, because the operation's own messages show none."
+                    " A likely cause is inferred from the faults among the operation's nodes at that time, because the operation's own messages show none."
                 }
             }
         }

@@ -32,6 +32,7 @@ mod sample;
 mod steps;
 mod verdict;
 pub mod words;
+mod zeros;
 
 pub use over_seeds::estimate;
 pub use parity::parity;
@@ -42,6 +43,7 @@ pub use verdict::verdict;
 pub use cumulative::cumulative;
 pub use headline::headline;
 pub use verdict::summaries;
+pub use zeros::with_zeros;
 
 use crate::overlay::{PREDICT, PredictionOverlay};
 use contrast::Contrast;
@@ -239,6 +241,7 @@ impl SweepFigures {
     /// Computes all figures from the runs of the cells.
     #[must_use]
     pub fn new(facts: SweepFacts, samples: &RunsByCell) -> Self {
+        let samples = &*with_zeros(samples);
         let metrics = facts.metrics();
         let figures = samples.iter().map(|cell| {
             let estimates = metrics.iter().map(|metric| {
@@ -305,10 +308,20 @@ impl SweepFigures {
         let oracles = self.facts.oracles.iter().map(|oracle| &oracle.metric);
         let mut names = oracles.chain(&self.facts.report);
         let is_asked_for = metric.shown == Visibility::Always
+            && !self.is_about_an_idle_detector(metric)
             || names.any(|name| name == metric.name)
             || self.facts.topics().any(|name| name == metric.name)
             || ["offered_load", "served_load"].contains(&metric.name) && self.is_about_load();
         is_asked_for && self.has(metric.name)
+    }
+
+    /// Whether this is the rate of false positives, in a sweep in which no node was ever declared down. Most have no failure detector.
+    fn is_about_an_idle_detector(&self, metric: &FigureDefinition<'_>) -> bool {
+        let mut estimates =
+            (0..self.facts.cells.len()).filter_map(|cell| self.figure(cell, metric.name));
+        metric.name == "false_positives_per_minute"
+            && estimates.all(|estimate| estimate.count == 0)
+            && !self.has("time_to_detect_p50_ms")
     }
 
     /// The figure of a cell.

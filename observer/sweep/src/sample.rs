@@ -3,7 +3,7 @@
 use super::course::RunCourse;
 use super::steps::CumulativeBuckets;
 use hdrhistogram::Histogram;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::time::nanoseconds;
 use tidemark_metrics::figure::{
@@ -21,6 +21,8 @@ use tidemark_stats::spread::NEVER;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunSummary {
     values: BTreeMap<String, FigureValue>,
+    /// The counts that it has no row for because nothing happened. They are not in `values`, whose names show which phases occurred.
+    zeros: BTreeSet<String>,
     histograms: BTreeMap<String, CumulativeBuckets>,
     /// The name of each phase, and whether it has a fault.
     phases: Vec<(String, bool)>,
@@ -31,6 +33,8 @@ pub struct RunSummary {
     length_s: f64,
     /// Whether this is a prediction, whose trials are independent.
     is_predicted: bool,
+    /// A name for its replication strategy, which is the same in runs that have the same counters.
+    replication: String,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -96,6 +100,38 @@ impl RunSummary {
     pub fn with_timeline(mut self, timeline: Timeline) -> Self {
         Arc::make_mut(&mut self.course).timeline = timeline;
         self
+    }
+
+    /// Adds a name for the run's replication strategy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_replication(self, replication: String) -> Self {
+        Self {
+            replication,
+            ..self
+        }
+    }
+
+    pub(super) fn replication(&self) -> &str {
+        &self.replication
+    }
+
+    /// The names of all figures that have a value.
+    pub(super) fn measured_names(&self) -> impl Iterator<Item = &str> {
+        let measured = self
+            .values
+            .iter()
+            .filter(|(_, figure)| figure.value.is_some());
+        measured.map(|(name, _)| name.as_str())
+    }
+
+    /// Gives a figure the value 0, also over time.
+    pub(super) fn set_to_zero(&mut self, name: &str) {
+        self.zeros.insert(name.to_owned());
+        if !name.contains(DURING) {
+            let sums = &mut Arc::make_mut(&mut self.course).timeline.sums;
+            sums.entry(name.to_owned()).or_default();
+        }
     }
 
     /// One figure of the run in one bin of time, as if that were a whole run. `None` if the bin is outside the run.
@@ -216,14 +252,24 @@ impl RunSummary {
 
     fn row(&self, name: &str) -> Option<FigureValue> {
         let alias = || Some(format!("{}{FAULTS}", name.strip_suffix(THE_FAULT)?));
-        let found = self.values.get(name).or_else(|| self.values.get(&alias()?));
-        found.copied()
+        let find = |name: &str| {
+            let zero = self.zeros.contains(name).then(|| FigureValue {
+                value: Some(0.0),
+                ..FigureValue::default()
+            });
+            zero.or_else(|| self.values.get(name).copied())
+        };
+        find(name).or_else(|| find(&alias()?))
     }
 
     /// The names of its figures that are about the whole run, or about all its faults.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         let is_main = |name: &&str| name.split_once(DURING).is_none_or(|it| it.1 == FAULTS);
-        self.values.keys().map(String::as_str).filter(is_main)
+        self.values
+            .keys()
+            .chain(&self.zeros)
+            .map(String::as_str)
+            .filter(is_main)
     }
 
     /// The names of its phases.

@@ -204,7 +204,7 @@ fn latency_counts_from_the_intended_start_and_for_each_outcome() {
     assert_eq!(stale, ["c2.2,x,120000000,cut,5000000,1,c1.2,unmatched,"]);
 }
 
-/// The history does not keep the order of events within one instant. If this fails, `why` tells effects before their causes.
+/// A history may have the events of one instant in any order. If this fails, `why` tells effects before their causes.
 #[test]
 fn a_story_tells_causes_before_effects() {
     let script = "
@@ -236,6 +236,61 @@ fn a_story_tells_causes_before_effects() {
             "c1.1  n1 handles StoreReply from n3",
             "c1.1  put is acknowledged",
             "no answer from n2",
+        ]
+    );
+}
+
+/// If this fails, `why` mixes up the hops of a request that takes no time, or the read with the write that it missed.
+#[test]
+fn a_story_follows_a_forwarded_write_and_a_read_through_one_instant() {
+    let script = "
+        started 0
+        c1.1 put x 10..10
+        c1.2 get x 10..10 at n2 on n2
+        sent 10 c1.1 c1 n2 Put 1
+        received 10 c1.1 c1 n2 Put
+        sent 10 c1.1 n2 n1 Forward 1
+        received 10 c1.1 n2 n1 Forward
+        stored 10 n1 x c1.1 Forward 1 c1.1
+        sent 10 c1.1 n1 n3 Store 1
+        received 10 c1.1 n1 n3 Store
+        sent 10 c1.1 n3 n1 StoreReply 1
+        received 10 c1.1 n3 n1 StoreReply
+        sent 10 c1.1 n1 n2 ForwardReply 1
+        received 10 c1.1 n1 n2 ForwardReply
+        sent 10 c1.2 c1 n2 Get 1
+        received 10 c1.2 c1 n2 Get
+        did 10 n3 hint-kept n2 1 c1.1
+        healed 3000";
+    let events = || Ok::<_, ()>(Script::parse(script).events.into_iter().map(Ok));
+    let read = "c1.2".parse().unwrap();
+    let story = story(read, ConflictModel::Siblings, 1.0, events)
+        .unwrap()
+        .unwrap();
+    let steps = story
+        .lines()
+        .filter_map(|line| line.split_once("0.010000 s  "));
+    assert_eq!(
+        steps.map(|(_, step)| step).collect::<Vec<_>>(),
+        [
+            "c1.1  put of x begins, without a context",
+            "c1.1  c1 → n2  Put",
+            "c1.1  n2 handles Put from c1",
+            "c1.1  n2 → n1  Forward",
+            "c1.1  n1 handles Forward from n2",
+            "n1 holds c1.1, by Forward from n2",
+            "c1.1  n1 → n3  Store",
+            "c1.1  n3 handles Store from n1",
+            "c1.1  n3 keeps a hint for n2",
+            "c1.1  n3 → n1  StoreReply",
+            "c1.1  n1 handles StoreReply from n3",
+            "c1.1  n1 → n2  ForwardReply",
+            "c1.1  n2 handles ForwardReply from n1",
+            "c1.1  put is acknowledged",
+            "c1.2  get of x begins, at n2",
+            "c1.2  c1 → n2  Get",
+            "c1.2  n2 handles Get from c1",
+            "c1.2  get is answered: returned nothing, from n2",
         ]
     );
 }
@@ -371,6 +426,34 @@ fn a_story_names_a_rule_only_if_it_is_a_fault_or_lost_the_message() {
         "n1 → n3  Store is lost (drops)\n",
     ] {
         assert!(told.contains(part), "{part}: {told}");
+    }
+}
+
+/// If this fails, a stale read is blamed on a partition that had nothing to do with its write.
+#[test]
+fn a_stale_read_is_blamed_only_on_a_fault_that_touched_the_write() {
+    let blamed = |events: &str| {
+        let script = format!(
+            "placed x n1 n2 n3
+             started 0
+             fault cut partition 1..50
+             c1.1 put x 5..10
+             sent 5 c1.1 c1 n1 Put 1
+             {events}
+             healed 3000"
+        );
+        figures(&script).causes.known().unwrap().rows[0]
+            .fault
+            .clone()
+    };
+    for stale_read in [
+        "did 7 n4 hint-kept n2 1 c1.1 \n c2.1 get x 19..25 on n2",
+        "c2.1 get x 19..25 on n5",
+        "fate 6 n3 n2 Append 1 - \n c2.1 get x 2000..2005 on n2",
+    ] {
+        let with_cut = |link: &str| blamed(&format!("fate 2 {link} Gossip 1 cut \n {stale_read}"));
+        assert_eq!(with_cut("n1 n2").as_deref(), Some("cut"), "{stale_read}");
+        assert_eq!(with_cut("n1 n6"), None, "{stale_read}");
     }
 }
 

@@ -4,6 +4,7 @@ use super::RunFolder;
 use super::replay::{Replay, RunEvents};
 use super::simulated::OnlineResults;
 use super::verdict::with_pending_promises;
+use crate::layout::{layout, store_traits};
 use crate::prediction::{PredictionRecord, compare};
 use crate::ring::sides;
 use anyhow::Context as _;
@@ -152,6 +153,8 @@ impl RunFolder {
             oracles: record.oracles.clone(),
             nodes: record.plan.cluster.nodes,
             has_hidden_keys: record.plan.sim.bulk_load && record.backend == "sim",
+            store: Some(store_traits(&record.plan)),
+            layout: layout(&record.plan),
             windows: record.plan.windows(),
             time_step: record
                 .plan

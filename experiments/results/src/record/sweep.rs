@@ -3,6 +3,7 @@
 use super::shards::{copy, remove};
 use super::simulated::{NeededResults, OnlineResults};
 use super::{RunFolder, ShardsFolder, fresh, manifest, renamed, sweep_plots, utc_now};
+use crate::layout::{replication_name, store_traits};
 use crate::prediction::{broken, plan_prediction};
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
@@ -314,6 +315,7 @@ impl SweepFolder {
         samples: &RunsByCell,
     ) -> anyhow::Result<(SweepFigures, PlanSummary)> {
         let Self(folder) = self;
+        let samples = &*tidemark_sweep::with_zeros(samples);
         let mut figures = SweepFigures::new(record.sweep.clone(), samples);
         figures.overlays = self.overlays(&record.sweep)?;
         let plan = &record.manifest.plan_toml;
@@ -413,9 +415,18 @@ impl RunFolder {
         } else if record.manifest.format == 0 {
             RunSummary::of_rows(self.summary()?, &histograms, record.plan.time_scale)
         } else {
-            RunSummary::of_run(&self.figures()?, &histograms, record.plan.time_scale)
+            let mut figures = self.figures()?;
+            // Earlier releases did not record these with the figures.
+            figures
+                .store
+                .get_or_insert_with(|| store_traits(&record.plan));
+            RunSummary::of_run(&figures, &histograms, record.plan.time_scale)
         };
-        self.with_timeline(sample.with_context(path)?)
+        self.with_timeline(
+            sample
+                .with_context(path)?
+                .with_replication(replication_name(&record.plan)),
+        )
     }
 
     /// The runs of earlier releases have no such file.
@@ -439,11 +450,8 @@ impl RunFolder {
         record: &RunManifest,
         figures: &Figures,
     ) -> anyhow::Result<RunSummary> {
-        self.with_timeline(RunSummary::of_run(
-            figures,
-            &self.histograms()?,
-            record.plan.time_scale,
-        )?)
+        let sample = RunSummary::of_run(figures, &self.histograms()?, record.plan.time_scale)?;
+        self.with_timeline(sample.with_replication(replication_name(&record.plan)))
     }
 }
 

@@ -124,7 +124,7 @@ const PLANS: &str = "docs/reference/built-in-plans.md";
 const SECTIONS: [(&str, &str); 3] = [
     (
         "Main figures",
-        "The tables of a sweep show these figures whenever they have a value.",
+        "The tables of a sweep show these figures whenever they have a value, and false positives only if a node was declared down.",
     ),
     (
         "Errors of the store",

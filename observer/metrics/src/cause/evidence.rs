@@ -3,6 +3,7 @@
 use super::connection::ClosedConnections;
 use super::custom::CustomMessages;
 use super::fate::MessageFate;
+use super::layout::{ClusterLayout, LossesByLink};
 use super::log::DisturbedAppends;
 use super::relay::RelayPairs;
 use super::stream::DisturbedStreams;
@@ -34,9 +35,13 @@ pub struct Evidence {
     sent: FastMap<MessageId, OperationId>,
     /// When nodes received the `Fetch` of a read.
     asked: RecentOperations<SmallVec<[(NodeId, PackedDuration); 3]>>,
-    replicas: FastMap<Bytes, SmallVec<[NodeId; 3]>>,
+    pub(super) layout: ClusterLayout,
+    pub(super) losses: LossesByLink,
+    pub(super) replicas: FastMap<Bytes, SmallVec<[NodeId; 3]>>,
     /// Whether a ring has removed a member by itself. From then on, `replicas` can be out of date.
-    has_removal: bool,
+    pub(super) has_removal: bool,
+    /// Whether any change of the members or of a log's partitions has begun.
+    pub(super) has_moved_keys: bool,
     pub(super) machines: BTreeMap<NodeId, Vec<(Duration, MachineChange)>>,
     collected: FastMap<(NodeId, Bytes), Duration>,
     pub(super) faults: Vec<FaultSpan>,
@@ -56,7 +61,16 @@ impl Evidence {
     /// Starts empty, for a run whose times were stretched by `time_scale`.
     #[must_use]
     pub fn new(time_scale: f64) -> Self {
+        Self::with_layout(time_scale, ClusterLayout::default())
+    }
+
+    /// The same for a run whose plan is known.
+    #[must_use]
+    pub fn with_layout(time_scale: f64, layout: ClusterLayout) -> Self {
         Self {
+            layout,
+            losses: LossesByLink::default(),
+            has_moved_keys: false,
             memory: memory(time_scale),
             writes: ByOperation::default(),
             sweep_at: 0,
@@ -90,6 +104,9 @@ impl Evidence {
             event => matches!(event, Event::Received { .. }),
         };
         self.connections.observe(event, &self.faults);
+        if let Event::Fate(record) = event {
+            self.losses.observe(record);
+        }
         match event {
             Event::Invoked(invocation) => {
                 self.write(invocation.id).begun = invocation.invoked;
@@ -172,6 +189,7 @@ impl Evidence {
             }
             Event::Upkeep(upkeep) => self.upkeep(upkeep),
             Event::Fault(span) => {
+                self.has_moved_keys |= span.is_change_of_members();
                 let mut known = self.faults.iter_mut();
                 match known.find(|known| known.is_same(span)) {
                     Some(known) => known.clone_from(span),
@@ -227,7 +245,12 @@ impl Evidence {
         let write = self.writes.get(write);
         let likely = || {
             if self.appends.exist() {
-                return self.behind_the_log(node, write.map_or(finish, |it| it.begun), asked);
+                return self.behind_the_log(
+                    node,
+                    &read.key,
+                    write.map_or(finish, |it| it.begun),
+                    asked,
+                );
             }
             let during = (write.map_or(finish, |it| it.begun), finish);
             let lost = || self.streams.lost_during(node, during, asked, &self.faults);
@@ -244,10 +267,18 @@ impl Evidence {
             };
             blame.or_else(copied).unwrap_or(Attribution::UNMATCHED)
         };
+        let skewed = || {
+            let returned = read
+                .versions
+                .iter()
+                .filter_map(|version| self.writes.get(*version));
+            let stampers = returned.chain(write).flat_map(WriteTrace::coordinators);
+            self.skewed(&stampers.collect::<Vec<_>>(), asked)
+        };
         let Some(write) = write else {
             // A forgotten write had reached every node it was sent to.
             let gone = self.gone(node, &read.key, finish, asked);
-            return gone.unwrap_or_else(likely);
+            return gone.or_else(skewed).unwrap_or_else(likely);
         };
         let leg = write.legs.iter().find(|leg| leg.to == node);
         let closed = || {
@@ -258,7 +289,9 @@ impl Evidence {
         let blame = match leg {
             Some(WriteAtNode {
                 held: Some(held), ..
-            }) if held.time() <= asked => self.gone(node, &read.key, held.time(), asked),
+            }) if held.time() <= asked => self
+                .gone(node, &read.key, held.time(), asked)
+                .or_else(skewed),
             Some(WriteAtNode {
                 way: Some(way),
                 received,
@@ -270,10 +303,15 @@ impl Evidence {
                     || self.under_way(node, way, received.map(PackedDuration::time), asked);
                 // The network has a fate for the message even if no connection took it.
                 let unsent = || closed().filter(|_| received.is_none() && !way.is_lost());
-                first_hop.flatten().or_else(unsent).or_else(last_hop)
+                // If nothing held the message up, it was handled, but the write lost by its timestamp.
+                first_hop
+                    .flatten()
+                    .or_else(unsent)
+                    .or_else(last_hop)
+                    .or_else(skewed)
             }
             Some(_) | None => {
-                let own = self.never_sent(node, &read.key, write, asked);
+                let own = self.never_sent(node, read, write, asked);
                 own.into_iter()
                     .chain(self.behind_a_relay(node, write, asked))
                     .min()
@@ -306,16 +344,14 @@ impl Evidence {
             return died;
         }
         let collected = self.collected.get(&(node, key.clone()));
-        if collected.is_some_and(|at| held < *at && *at <= asked) {
-            return Some(Attribution {
-                cause: Cause::Collected,
-                fault: None,
-            });
-        }
-        self.skewed(asked)
+        let is_collected = collected.is_some_and(|at| held < *at && *at <= asked);
+        is_collected.then_some(Attribution {
+            cause: Cause::Collected,
+            fault: None,
+        })
     }
 
-    /// Why a node that was sent the write lacks it.
+    /// Why a node that was sent the write lacks it; `None` if it had handled the message.
     pub(super) fn under_way(
         &self,
         node: NodeId,
@@ -358,44 +394,8 @@ impl Evidence {
                 cause: Cause::InFlight,
                 fault: None,
             }),
-            // The message was handled, but the write is not held.
-            _ => self.skewed(asked),
+            _ => None,
         }
-    }
-
-    /// Why a node that the coordinator did not send the write to lacks it.
-    fn never_sent(
-        &self,
-        node: NodeId,
-        key: &Bytes,
-        write: &WriteTrace,
-        asked: Duration,
-    ) -> Option<Attribution> {
-        let state = self.state(node, write.begun);
-        if let Some((at, change)) = state.filter(|(_, change)| change.is_death()) {
-            return Some(self.machine(Cause::Down, node, at, change));
-        }
-        let mut hints = write.hints.iter();
-        if let Some(hint) = hints.find(|hint| hint.of == node && hint.kept <= asked) {
-            let is_dropped = hint.dropped.is_some_and(|dropped| dropped <= asked);
-            let cause = match is_dropped {
-                true => Cause::HintDropped,
-                false => Cause::HintPending,
-            };
-            return Some(Attribution {
-                cause,
-                fault: self.partition(write.begun),
-            });
-        }
-        let replicas = self.replicas.get(key).filter(|_| !self.has_removal);
-        if replicas.is_some_and(|replicas| !replicas.contains(&node)) {
-            return Some(Attribution {
-                cause: Cause::Fallback,
-                fault: self.partition(write.begun),
-            });
-        }
-        let (at, change) = state.filter(|(_, change)| *change == MachineChange::Paused)?;
-        Some(self.machine(Cause::Paused, node, at, change))
     }
 
     fn write(&mut self, id: OperationId) -> &mut WriteTrace {
@@ -408,6 +408,7 @@ impl Evidence {
         let write = self
             .writes
             .get_or_insert_with(operation, WriteTrace::default);
+        write.sender.get_or_insert(from);
         write.leg(to).is_relayed = self.relays.learn(write, from, to);
     }
 
@@ -450,7 +451,13 @@ impl Evidence {
                     write.hints.retain(|hint| hint.of != *of);
                 }
             }
-            (MaintenanceKind::RemovalBegan, _) => self.has_removal = true,
+            (MaintenanceKind::RemovalBegan, _) => {
+                self.has_removal = true;
+                self.has_moved_keys = true;
+            }
+            (MaintenanceKind::Reshaped | MaintenanceKind::MembersChanged, _) => {
+                self.has_moved_keys = true
+            }
             (MaintenanceKind::Collected, _) => {
                 self.collected.insert((*node, key.clone()), *at);
             }

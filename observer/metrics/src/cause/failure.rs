@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use tidemark_core::event::Operation;
 use tidemark_history::VariantName;
 
 /// Why an operation did not succeed.
@@ -103,4 +104,9 @@ impl fmt::Display for FailureReason {
             .iter()
             .try_for_each(|fault| write!(f, " (“{fault}”)"))
     }
+}
+
+/// Whether an operation ended because its client or its coordinator stopped waiting.
+pub(super) fn is_timeout(operation: &Operation) -> bool {
+    ["DEADLINE_EXCEEDED", "CANCELLED"].contains(&&*operation.status)
 }

@@ -1,67 +1,47 @@
 //! Finds why an operation failed, by following its last attempt from the client to the replicas.
 //!
-//! The messages of a replicated log, and those of other stores, belong to no single operation. There, the cause is only a likely one.
+//! A fault is blamed only if it touched the operation. The messages of a replicated log, and those of other stores, belong to no single
+//! operation. There, the cause is only a likely one, which `inference` finds.
 
+use super::attempt::{Attempt, Disturbance, Hop, Transit, is_reply};
 use super::evidence::{Evidence, PARTITION};
-use super::failure::{FailureCause, FailureReason};
+use super::failure::{FailureCause, FailureReason, is_timeout};
 use super::fate::MessageFate;
+use super::inference::{OperationScope, StrayMessages, likely};
+use super::layout::{ClusterLayout, link};
+use super::machines::Period;
 use crate::messages::InFlightMessages;
-use smallvec::SmallVec;
-use std::collections::BTreeMap;
-use std::time::Duration;
-use tidemark_core::event::{DeliveryOutcome, Event, MachineChange, MessageRecord, Operation};
+use tidemark_core::event::{
+    DeliveryOutcome, Event, FaultSpan, MachineChange, MessageRecord, Operation, OperationKind,
+};
 use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::ExpiringMap;
 
 /// What is known of the operations in flight.
 pub struct FailureEvidence {
-    /// It is shown only machines and faults.
+    /// It is shown only machines, faults and placements.
     cluster: Evidence,
     messages: InFlightMessages,
     attempts: ExpiringMap<OperationId, Attempt>,
-    /// The last disturbed message of no known operation, by its link from a client (`None` between nodes) and whether it was lost.
-    strays: BTreeMap<(Option<(NodeId, NodeId)>, bool), Disturbance>,
+    strays: StrayMessages,
+    /// Whether nodes report when they handle each other's messages.
+    has_receipts: bool,
     /// The operations that failed at the latest instant. A history has what ended them, such as a reset, after them.
     latest: Vec<Operation>,
-}
-
-#[derive(Default)]
-struct Attempt {
-    /// When the client sent it, if that is known.
-    sent: Option<Duration>,
-    /// The nodes that were sent a request, and have sent no reply.
-    awaited: SmallVec<[(NodeId, Hop); 4]>,
-    has_asked_replicas: bool,
-    disturbances: Vec<Disturbance>,
-}
-
-/// A step of a request, and of its reply.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Hop {
-    FromClient,
-    ToCoordinator,
-    ToReplica,
-}
-
-/// A message that did not arrive, or that a fault touched.
-struct Disturbance {
-    at: Duration,
-    to: NodeId,
-    hop: Hop,
-    verdict: DeliveryOutcome,
-    fate: MessageFate,
 }
 
 impl FailureEvidence {
     /// Starts empty, for a run whose times were stretched by `time_scale`.
     #[must_use]
-    pub fn new(time_scale: f64) -> Self {
+    pub fn new(time_scale: f64, layout: ClusterLayout) -> Self {
         Self {
-            cluster: Evidence::new(time_scale),
+            cluster: Evidence::with_layout(time_scale, layout),
             messages: InFlightMessages::default(),
             attempts: ExpiringMap::default(),
-            strays: BTreeMap::new(),
+            strays: StrayMessages::default(),
+            has_receipts: false,
             latest: Vec::new(),
         }
     }
@@ -97,14 +77,48 @@ impl FailureEvidence {
                 to,
                 method,
                 ..
-            } => self.on_sent(*at, *operation, (*from, *to), *method),
-            Event::Fate(record) if record.is_closing() => {}
+            } => {
+                let message = Transit {
+                    sent: *at,
+                    from: *from,
+                    to: *to,
+                };
+                self.on_sent(*operation, message, *method);
+            }
+            Event::Received {
+                at,
+                operation,
+                from,
+                to,
+                method,
+            } => {
+                self.has_receipts = true;
+                if Hop::of(*from, *method).is_some()
+                    && let Some(attempt) = self.attempts.get_mut(operation)
+                {
+                    attempt.on_handled(*at, *from, *to);
+                }
+            }
+            Event::Fate(record) if record.is_closing() => self.cluster.losses.observe(record),
             Event::Fate(record)
                 if record.faulty || record.verdict != DeliveryOutcome::Delivered =>
             {
                 self.on_disturbance(record, of)
             }
             Event::Fault(_) | Event::Machine { .. } => self.cluster.observe(event),
+            Event::Placed { .. } if self.cluster.layout.replicas.is_none() => {
+                self.cluster.observe(event)
+            }
+            Event::Upkeep(upkeep)
+                if matches!(
+                    upkeep.kind,
+                    MaintenanceKind::RemovalBegan
+                        | MaintenanceKind::Reshaped
+                        | MaintenanceKind::MembersChanged
+                ) =>
+            {
+                self.cluster.observe(event);
+            }
             Event::Returned(operation) if operation.is_served() => {
                 self.attempts.remove(&operation.id);
             }
@@ -114,66 +128,52 @@ impl FailureEvidence {
         failures
     }
 
-    fn on_sent(
-        &mut self,
-        at: Duration,
-        operation: OperationId,
-        (from, to): (NodeId, NodeId),
-        method: Method,
-    ) {
-        let Some(hop) = Hop::of(from, method) else {
+    fn on_sent(&mut self, operation: OperationId, message: Transit, method: Method) {
+        if operation.is_none() {
             return;
+        }
+        let begins_attempt = match Hop::of(message.from, method) {
+            Some(Hop::FromClient) => true,
+            // A call to a front end has no message from its client.
+            Some(Hop::ToCoordinator | Hop::ToReplica) => {
+                !is_reply(method)
+                    && message.from == operation.issuer()
+                    && self.attempts.get(&operation).is_none()
+            }
+            None => false,
         };
-        let is_reply = matches!(
-            method,
-            Method::ForwardReply | Method::StoreReply | Method::FetchReply
-        );
-        // A call to a front end has no message from its client.
-        let is_first =
-            !is_reply && from == operation.issuer() && self.attempts.get(&operation).is_none();
-        if hop == Hop::FromClient || is_first {
-            let sent = (hop == Hop::FromClient).then_some(at);
+        if begins_attempt {
             self.attempts.insert(
-                at,
+                message.sent,
                 self.cluster.memory,
                 operation,
-                Attempt {
-                    sent,
-                    ..Attempt::default()
-                },
+                Attempt::default(),
             );
         }
-        match self.attempts.get_mut(&operation) {
-            Some(attempt) if is_reply => attempt.awaited.retain(|it| *it != (from, hop)),
-            Some(attempt) if hop != Hop::FromClient => {
-                if hop == Hop::ToCoordinator {
-                    // Replicas that were asked before only served to find a coordinator.
-                    attempt.awaited.clear();
-                    attempt.disturbances.retain(|it| it.hop != Hop::ToReplica);
-                }
-                attempt.awaited.push((to, hop));
-                attempt.has_asked_replicas = hop == Hop::ToReplica;
-            }
-            Some(_) | None => {}
+        if let Some(attempt) = self.attempts.get_mut(&operation) {
+            attempt.on_sent(message, method);
         }
     }
 
     fn on_disturbance(&mut self, record: &MessageRecord, of: Option<OperationId>) {
-        let link = (record.from.role() == Role::Client).then_some((record.from, record.to));
-        let hop = Method::named(&record.method).and_then(|method| Hop::of(record.from, method));
+        self.cluster.losses.observe(record);
+        let method = Method::named(&record.method);
+        let hop = method.and_then(|method| Hop::of(record.from, method));
+        let hop_by_sender = if record.from.role() == Role::Client {
+            Hop::FromClient
+        } else {
+            Hop::ToReplica
+        };
         let disturbance = Disturbance {
             at: record.at,
+            from: record.from,
             to: record.to,
-            hop: hop
-                .or(link.map(|_| Hop::FromClient))
-                .unwrap_or(Hop::ToReplica),
+            hop: hop.unwrap_or(hop_by_sender),
             verdict: record.verdict,
-            fate: MessageFate::of_last_rule(record, &self.cluster.faults),
+            fate: MessageFate::of(record, &self.cluster.faults),
         };
         let Some(operation) = hop.and(of) else {
-            self.strays
-                .insert((link, disturbance.fate.is_lost()), disturbance);
-            return;
+            return self.strays.add(disturbance, method);
         };
         if let Some(attempt) = self.attempts.get_mut(&operation) {
             attempt.disturbances.push(disturbance);
@@ -183,82 +183,189 @@ impl FailureEvidence {
     /// The failures that [`Self::observe`] has not returned yet.
     #[must_use]
     pub fn pending(&self) -> Vec<(OperationId, FailureReason)> {
-        let mut failures: Vec<(OperationId, FailureReason)> = Vec::new();
-        for operation in &self.latest {
-            let reason = match (self.attempts.get(&operation.id), failures.last()) {
-                (Some(attempt), _) => self.explain(operation, attempt),
-                // A write that was never sent fails with the read before it, and the reads of a scan fail together.
-                (None, Some((id, reason))) if id.issuer() == operation.id.issuer() => {
-                    reason.clone()
-                }
-                (None, _) => self.explain(operation, &Attempt::default()),
+        let mut failures = Vec::new();
+        // A write that was never sent fails with the read before it, and the reads of a scan fail together.
+        let fail_together = |one: &Operation, next: &Operation| {
+            one.id.issuer() == next.id.issuer()
+                && self.attempts.get(&next.id).is_none()
+                && (next.attempts == 0 || next.intended == one.intended)
+        };
+        for group in self.latest.chunk_by(fail_together) {
+            let untraced = Attempt {
+                is_scan: group
+                    .get(1)
+                    .is_some_and(|next| next.kind == OperationKind::Get),
+                ..Attempt::default()
             };
-            failures.push((operation.id, reason));
+            let attempt = self.attempts.get(&group[0].id).unwrap_or(&untraced);
+            let reason = self.explain(&group[0], attempt);
+            failures.extend(group.iter().map(|operation| (operation.id, reason.clone())));
         }
         failures
     }
 
-    /// The operation's own events come first, then what else happened at that time.
+    /// Follows the request from its client to the replicas. The operation's own events come first, then what else happened at that time.
     fn explain(&self, operation: &Operation, attempt: &Attempt) -> FailureReason {
         let period = (
             attempt.sent.unwrap_or(operation.invoked),
             operation.returned,
         );
-        let only_if = |holds: bool, cause| holds.then(|| FailureReason::new(cause, None));
-        // This status means too few replicas, or an update that does not fit the value.
-        let is_unfit = operation.status == "FAILED_PRECONDITION";
-        let is_update = operation.context_from == Some(operation.id);
-        let is_refusal = REFUSALS.contains(&&*operation.status) || is_unfit && is_update;
-        let is_timeout = TIMEOUTS.contains(&&*operation.status);
-        let client = Some(operation.id.issuer()).filter(|it| it.role() == Role::Client);
-        let link = Some((client.unwrap_or(NodeId::client(1)), operation.asked));
-        let is_traced =
-            attempt.sent.is_some() || attempt.has_asked_replicas || operation.manual.is_some();
-        let own_delay = attempt
-            .disturbances
-            .iter()
-            .rfind(|it| is_timeout && !it.fate.is_lost() && it.matters(period));
-        let between_nodes = |is_lost| {
-            self.stray(None, is_lost, period)
-                .filter(|_| !attempt.has_asked_replicas && !is_unfit)
+        let scope = OperationScope::new(&self.cluster, operation, attempt, period);
+        self.at_the_asked_node(operation, attempt, period)
+            .or_else(|| self.behind_the_asked_node(operation, attempt, period))
+            .or_else(|| self.inferred(operation, attempt, &scope, period))
+            .unwrap_or_else(|| without_a_fault(operation, attempt, &scope))
+    }
+
+    /// What went wrong at the node that the client asked, or on the way to it.
+    fn at_the_asked_node(
+        &self,
+        operation: &Operation,
+        attempt: &Attempt,
+        period: Period,
+    ) -> Option<FailureReason> {
+        let client = client_of(operation);
+        let crashed = || {
+            let fault = self.crashing(operation, &[operation.asked], period)?;
+            Some(FailureReason::new(FailureCause::NodeDown, Some(fault)))
         };
-        let half = self.cluster.machines.len().div_ceil(2);
-        (self.stopped(operation.asked, Hop::FromClient, period))
+        let is_update = operation.context_from == Some(operation.id);
+        let is_refusal = REFUSALS.contains(&&*operation.status) || is_unfit(operation) && is_update;
+        let stray = |is_lost| {
+            let message = self.strays.between(client, operation.asked, is_lost);
+            message
+                .filter(|message| message.matters(period))
+                .map(|message| self.likely_reason(message))
+        };
+        // Without any recorded messages, only the plan shows such a cut.
+        let cut_off = || {
+            let cut = self
+                .cluster
+                .cut_between(&[client], &[operation.asked], period)?;
+            let is_hidden = attempt.sent.is_none() && !self.cluster.layout.records_faulty_messages;
+            is_hidden.then(|| likely(FailureCause::NodeCutOff, Some(cut)))
+        };
+        self.stopped(operation.asked, Hop::FromClient, period)
             .or_else(|| self.on_hop(Hop::FromClient, attempt, period))
-            .or_else(|| {
-                self.crashing(period)
-                    .filter(|_| operation.status == "UNAVAILABLE")
-            })
-            .or_else(|| only_if(is_refusal, FailureCause::Refused))
-            .or_else(|| self.stray(link, true, period))
-            .or_else(|| self.stray(link, false, period).filter(|_| !is_unfit))
-            .or_else(|| self.on_hop(Hop::ToReplica, attempt, period))
+            .or_else(crashed)
+            .or_else(|| is_refusal.then(|| FailureReason::new(FailureCause::Refused, None)))
+            .or_else(|| stray(true))
+            .or_else(|| stray(false).filter(|_| !is_unfit(operation)))
+            .or_else(cut_off)
+    }
+
+    /// What the operation's own messages between nodes show.
+    fn behind_the_asked_node(
+        &self,
+        operation: &Operation,
+        attempt: &Attempt,
+        period: Period,
+    ) -> Option<FailureReason> {
+        let is_timeout = is_timeout(operation);
+        let is_queued = is_timeout && self.is_queued(attempt, period);
+        let had_quorum = is_timeout && self.had_quorum_in_reach(operation, attempt, period);
+
+        // A replica that was out of reach does not matter if enough others were only slow.
+        let at_replicas = self
+            .on_hop(Hop::ToReplica, attempt, period)
+            .filter(|_| !(had_quorum && is_queued));
+        let delayed = || {
+            let mut messages = attempt.disturbances.iter();
+            let message = messages
+                .rfind(|message| is_timeout && !message.fate.is_lost() && message.matters(period));
+            message.map(|message| self.reason(message))
+        };
+        at_replicas
             .or_else(|| self.on_hop(Hop::ToCoordinator, attempt, period))
-            .or_else(|| own_delay.map(|it| self.reason(it)))
-            .or_else(|| self.out_of_reach(half, period))
-            .or_else(|| between_nodes(true))
-            .or_else(|| between_nodes(false))
-            .or_else(|| self.out_of_reach(1, period))
-            .or_else(|| only_if(is_unfit, FailureCause::Refused))
-            .or_else(|| only_if(is_timeout && is_traced, FailureCause::TooSlow))
-            .unwrap_or(FailureReason::new(FailureCause::Unexplained, None))
+            .or_else(delayed)
+            .or_else(|| {
+                (is_queued || had_quorum).then(|| FailureReason::new(FailureCause::TooSlow, None))
+            })
+    }
+
+    /// The fault among the operation's nodes that is most likely to blame.
+    fn inferred(
+        &self,
+        operation: &Operation,
+        attempt: &Attempt,
+        scope: &OperationScope<'_>,
+        period: Period,
+    ) -> Option<FailureReason> {
+        // If replicas were asked, the messages that matter are the operation's own.
+        let waits_for_strays = attempt.coordinator.is_none() && !is_unfit(operation);
+        let stray = |is_lost| {
+            let message = scope
+                .stray(&self.strays, is_lost)
+                .filter(|_| waits_for_strays);
+            message.map(|message| self.likely_reason(message))
+        };
+        let crashed = || {
+            let fault = self.crashing(operation, scope.nodes(), period)?;
+            Some(likely(FailureCause::NoQuorum, Some(fault)))
+        };
+        scope
+            .cut()
+            .or_else(|| scope.stopped(scope.nodes().len().div_ceil(2)))
+            .or_else(crashed)
+            .or_else(|| stray(true))
+            .or_else(|| stray(false))
+            .or_else(|| scope.stopped(1))
+    }
+
+    /// Whether the attempt was waiting for a node to get round to a message that nothing had stopped, and such waits took much of its time.
+    fn is_queued(&self, attempt: &Attempt, period: Period) -> bool {
+        let (from, until) = period;
+        let is_undisturbed = |message: &&Transit| {
+            let mut missing = attempt.missing(until);
+            !missing.any(|missing| link(missing.from, missing.to) == link(message.from, message.to))
+                && self.cluster.is_in_reach(message.from, message.to, period)
+        };
+        let waiting = attempt.unhandled.iter().filter(is_undisturbed);
+        let longest = waiting
+            .map(|message| until.saturating_sub(message.sent))
+            .max();
+        let long = until.saturating_sub(from) / MOST_STEPS;
+        self.has_receipts && longest.is_some_and(|wait| wait.max(attempt.longest_wait) >= long)
+    }
+
+    /// Whether the coordinator asked enough of the key's replicas that no fault kept from answering. False if that is not known.
+    fn had_quorum_in_reach(
+        &self,
+        operation: &Operation,
+        attempt: &Attempt,
+        period: Period,
+    ) -> bool {
+        let quorums = self.cluster.layout.quorums.filter(|_| !attempt.is_scan);
+        let needed = quorums.and_then(|quorums| quorums.needed_by(operation));
+        let (Some(needed), Some(coordinator)) = (needed, attempt.coordinator) else {
+            return false;
+        };
+        let is_in_reach = |replica: &NodeId| {
+            let own_link = link(coordinator, *replica);
+            let mut missing = attempt.missing(operation.returned);
+            (*replica == coordinator || attempt.receivers.contains(replica))
+                && !missing.any(|message| link(message.from, message.to) == own_link)
+                && self.cluster.is_in_reach(coordinator, *replica, period)
+        };
+        let replicas = self.cluster.replicas_of(&operation.key).unwrap_or_default();
+        replicas.into_iter().filter(is_in_reach).count() >= needed
     }
 
     /// What kept the requests or replies of one hop from arriving in time.
     fn on_hop(&self, hop: Hop, attempt: &Attempt, period: Period) -> Option<FailureReason> {
         let awaited = attempt.awaited.iter().filter(|(_, its)| *its == hop);
         let stopped = awaited.filter_map(|(node, _)| self.stopped(*node, hop, period));
-        let missing = attempt.disturbances.iter().filter(|it| {
-            it.hop == hop
-                && it.fate.is_missing(period.1)
-                && self.stopped(it.to, hop, period).is_none()
+        let missing = attempt.missing(period.1).filter(|message| {
+            message.hop == hop && self.stopped(message.to, hop, period).is_none()
         });
-        stopped
-            .chain(missing.map(|it| self.reason(it)))
-            .reduce(|one, other| match one.cause == other.cause {
-                true => one,
-                false => FailureReason::new(FailureCause::Several, None),
-            })
+        let reasons = stopped.chain(missing.map(|message| self.reason(message)));
+        reasons.reduce(|one, other| {
+            if one.cause == other.cause {
+                one
+            } else {
+                FailureReason::new(FailureCause::Several, None)
+            }
+        })
     }
 
     fn stopped(&self, node: NodeId, hop: Hop, period: Period) -> Option<FailureReason> {
@@ -272,18 +379,29 @@ impl FailureEvidence {
         ))
     }
 
-    /// A crash breaks the node's connections at once, so its calls may end before the machine's change is recorded.
-    fn crashing(&self, (from, until): Period) -> Option<FailureReason> {
-        let kills = |kind: &str| {
-            MachineChange::ALL
-                .iter()
-                .any(|it| it.is_death() && it.fault() == Some(kind))
+    /// The name of a fault that is killing one of these nodes. A crash breaks the node's connections at once, so its calls may end
+    /// before the machine's change is recorded.
+    fn crashing(
+        &self,
+        operation: &Operation,
+        nodes: &[NodeId],
+        (from, until): Period,
+    ) -> Option<String> {
+        if operation.status != "UNAVAILABLE" {
+            return None;
+        }
+        let is_dying = |fault: &FaultSpan, node: NodeId| {
+            let mut changes = self.cluster.machines.get(&node).into_iter().flatten();
+            fault.concerns(node)
+                && !changes.any(|(at, change)| change.is_death() && *at >= fault.from)
         };
-        let mut faults = self.cluster.faults.iter();
-        let fault = faults.rfind(|it| (from..=until).contains(&it.from) && kills(&it.kind))?;
-        let mut changes = self.cluster.machines.values().filter_map(|it| it.last());
-        let is_recorded = changes.any(|(at, change)| change.is_death() && *at >= fault.from);
-        (!is_recorded).then(|| FailureReason::new(FailureCause::NodeDown, Some(fault.name.clone())))
+        let kills_one = |fault: &&FaultSpan| {
+            let mut changes = MachineChange::ALL.iter();
+            (from..=until).contains(&fault.from)
+                && changes.any(|change| change.is_death() && change.fault() == Some(&fault.kind))
+                && nodes.iter().any(|node| is_dying(fault, *node))
+        };
+        Some(self.cluster.faults.iter().rfind(kills_one)?.name.clone())
     }
 
     fn reason(&self, message: &Disturbance) -> FailureReason {
@@ -300,76 +418,45 @@ impl FailureEvidence {
         FailureReason::new(cause, fault.map(|fault| fault.name.clone()))
     }
 
-    fn stray(
-        &self,
-        link: Option<(NodeId, NodeId)>,
-        is_lost: bool,
-        period: Period,
-    ) -> Option<FailureReason> {
-        let message = self
-            .strays
-            .get(&(link, is_lost))
-            .filter(|it| it.matters(period))?;
-        Some(FailureReason {
-            is_likely: true,
-            ..self.reason(message)
-        })
-    }
-
-    /// Blames a partition, or at least this many nodes that were down or paused.
-    fn out_of_reach(&self, least: usize, period: Period) -> Option<FailureReason> {
-        let nodes = self.cluster.machines.keys();
-        let mut stopped = nodes.filter_map(|node| self.cluster.stopped(*node, period));
-        let fault = match self
-            .cluster
-            .partition(period.0)
-            .or_else(|| self.cluster.partition(period.1))
-        {
-            None => stopped.nth(least.saturating_sub(1))?.fault,
-            cut => cut,
-        };
-        Some(FailureReason {
-            cause: FailureCause::NoQuorum,
-            fault,
-            is_likely: true,
-        })
+    fn likely_reason(&self, message: &Disturbance) -> FailureReason {
+        let FailureReason { cause, fault, .. } = self.reason(message);
+        likely(cause, fault)
     }
 }
 
-impl Disturbance {
-    /// Whether it was lost in the period, or delayed for so long that four such messages would fill it: two round trips.
-    fn matters(&self, (from, until): Period) -> bool {
-        self.at >= from
-            && self
-                .fate
-                .is_missing(self.at + until.saturating_sub(from) / 4)
+/// The cause of a failure that no fault is known to have touched.
+fn without_a_fault(
+    operation: &Operation,
+    attempt: &Attempt,
+    scope: &OperationScope<'_>,
+) -> FailureReason {
+    let is_traced =
+        attempt.sent.is_some() || attempt.coordinator.is_some() || operation.manual.is_some();
+    if is_unfit(operation) {
+        FailureReason::new(FailureCause::Refused, None)
+    } else if is_timeout(operation) && is_traced {
+        FailureReason::new(FailureCause::TooSlow, None)
+    } else if is_timeout(operation) && scope.hides_no_disturbance(client_of(operation)) {
+        likely(FailureCause::TooSlow, None)
+    } else {
+        FailureReason::new(FailureCause::Unexplained, None)
     }
 }
 
-impl Hop {
-    fn of(from: NodeId, method: Method) -> Option<Self> {
-        match method {
-            _ if from.role() == Role::Client => Some(Self::FromClient),
-            Method::Forward | Method::ForwardReply => Some(Self::ToCoordinator),
-            Method::Store | Method::StoreReply | Method::Fetch | Method::FetchReply => {
-                Some(Self::ToReplica)
-            }
-            _ => None,
-        }
-    }
-
-    fn out_of_reach(self) -> FailureCause {
-        match self {
-            Self::FromClient => FailureCause::NodeCutOff,
-            Self::ToCoordinator => FailureCause::NoCoordinator,
-            Self::ToReplica => FailureCause::NoQuorum,
-        }
-    }
+/// Calls by hand are named after a node, and use the links of the first client.
+fn client_of(operation: &Operation) -> NodeId {
+    let issuer = Some(operation.id.issuer()).filter(|issuer| issuer.role() == Role::Client);
+    issuer.unwrap_or(NodeId::client(1))
 }
 
-/// When an attempt began and ended.
-type Period = (Duration, Duration);
+/// This status means too few replicas, or an update that does not fit the value.
+fn is_unfit(operation: &Operation) -> bool {
+    operation.status == "FAILED_PRECONDITION"
+}
 
+/// The most messages of an attempt that follow one another: the request, a forward, and two rounds with the replicas, all with replies.
+/// If they fill the attempt's time, at least one of them takes this part of it.
+const MOST_STEPS: u32 = 8;
 /// The statuses that a node gives whatever the state of the others.
 const REFUSALS: [&str; 4] = [
     "ABORTED",
@@ -377,4 +464,3 @@ const REFUSALS: [&str; 4] = [
     "DATA_LOSS",
     "INVALID_ARGUMENT",
 ];
-const TIMEOUTS: [&str; 2] = ["DEADLINE_EXCEEDED", "CANCELLED"];

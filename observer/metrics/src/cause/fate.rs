@@ -8,42 +8,34 @@ use tidemark_stats::packed::PackedDuration;
 pub(super) struct MessageFate {
     /// `None` if it never arrived.
     pub(super) arrives: Option<PackedDuration>,
-    /// The first fault whose rule touched the message, as an index into `Evidence::faults`.
+    /// The fault that lost the message, or else the first that touched it, as an index into `Evidence::faults`.
     pub(super) fault: Option<u32>,
     pub(super) is_faulty: bool,
 }
 
 impl MessageFate {
     pub(super) fn of(record: &MessageRecord, faults: &[FaultSpan]) -> Self {
+        let arrives = match record.verdict {
+            DeliveryOutcome::Delivered | DeliveryOutcome::Duplicated => Some(PackedDuration::of(
+                record.at + record.achieved.unwrap_or(record.intended),
+            )),
+            DeliveryOutcome::Lost | DeliveryOutcome::Answered | DeliveryOutcome::Reset => None,
+        };
         // Only the rules of faults have spans.
-        let rules = record
-            .faulty
-            .then(|| record.rules.split('+'))
-            .into_iter()
-            .flatten();
-        let mut places =
-            rules.filter_map(|rule| faults.iter().position(|fault| fault.name == rule));
+        let index_of = |rule: &str| faults.iter().position(|fault| fault.name == rule);
+        let fault = if !record.faulty {
+            None
+        } else if arrives.is_some() {
+            record.rules.split('+').find_map(index_of)
+        } else {
+            // No rule applies to a message that is lost already, so the last one lost it. The others only delayed it.
+            record.rules.rsplit('+').next().and_then(index_of)
+        };
         Self {
-            arrives: match record.verdict {
-                DeliveryOutcome::Delivered | DeliveryOutcome::Duplicated => Some(
-                    PackedDuration::of(record.at + record.achieved.unwrap_or(record.intended)),
-                ),
-                DeliveryOutcome::Lost | DeliveryOutcome::Answered | DeliveryOutcome::Reset => None,
-            },
-            fault: places.next().map(|index| index as u32),
+            arrives,
+            fault: fault.map(|index| index as u32),
             is_faulty: record.faulty,
         }
-    }
-
-    /// Like `of`, but blames a lost message on the rule that lost it, which is the last one that touched it.
-    pub(super) fn of_last_rule(record: &MessageRecord, faults: &[FaultSpan]) -> Self {
-        let mut fate = Self::of(record, faults);
-        if fate.is_lost() {
-            let last = record.rules.rsplit('+').next();
-            let fault = faults.iter().position(|fault| Some(&*fault.name) == last);
-            fate.fault = fault.map(|index| index as u32);
-        }
-        fate
     }
 
     /// Whether the message had not arrived by this time.

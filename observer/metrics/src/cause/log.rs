@@ -58,6 +58,7 @@ impl Evidence {
     pub(super) fn behind_the_log(
         &self,
         node: NodeId,
+        key: &[u8],
         begun: Duration,
         asked: Duration,
     ) -> Attribution {
@@ -72,7 +73,8 @@ impl Evidence {
                 .then(|| self.machine(Cause::Down, node, *at, *change)),
         });
         // A node in a minority may still get every message of its own leader.
-        let cut = self.partition(begun).map(|fault| (Cause::Cut, Some(fault)));
+        let cut = self.cut_between(&[node], &self.possible_replicas_of(key), (begun, begun));
+        let cut = cut.map(|fault| (Cause::Cut, Some(fault)));
         let is_long = asked > begun + self.memory / LONG;
         let (cause, fault) = cut.filter(|_| is_long).unwrap_or((Cause::InFlight, None));
         blame.or(stopped).unwrap_or(Attribution { cause, fault })

@@ -1,10 +1,13 @@
-//! The state of machines and partitions at a given time, and the faults to blame for it.
+//! The state of machines at a given time, and the faults to blame for it.
 
-use super::evidence::{Evidence, PARTITION};
+use super::evidence::Evidence;
 use super::{Attribution, Cause};
 use std::time::Duration;
 use tidemark_core::event::MachineChange;
 use tidemark_core::id::NodeId;
+
+/// The beginning and the end of a span of time, both included.
+pub(super) type Period = (Duration, Duration);
 
 impl Evidence {
     /// Blames a crash of the node's machine between `held` and `asked`.
@@ -38,18 +41,17 @@ impl Evidence {
         Some(self.machine(Cause::RestartedWithout, node, at, change))
     }
 
-    pub(super) fn skewed(&self, asked: Duration) -> Option<Attribution> {
+    /// Blames the last clock that was skewed by `asked`, preferably of the nodes that gave the competing writes their timestamps. A
+    /// hybrid clock also takes over the skew of others.
+    pub(super) fn skewed(&self, stampers: &[NodeId], asked: Duration) -> Option<Attribution> {
         let skews = self.machines.iter().flat_map(|(node, changes)| {
             let skews = changes
                 .iter()
-                .filter(|(_, change)| *change == MachineChange::ClockSkewed);
-            skews.map(|(at, change)| (*node, *at, *change))
+                .filter(|(at, change)| *change == MachineChange::ClockSkewed && *at <= asked);
+            skews.map(|(at, _)| (*node, *at))
         });
-        let last = skews
-            .filter(|(_, at, _)| *at <= asked)
-            .max_by_key(|(_, at, _)| *at);
-        let (node, at, change) = last?;
-        Some(self.machine(Cause::SkewedClock, node, at, change))
+        let (node, at) = skews.max_by_key(|(node, at)| (stampers.contains(node), *at))?;
+        Some(self.machine(Cause::SkewedClock, node, at, MachineChange::ClockSkewed))
     }
 
     /// The last change at or before `at` that left the machine up, down or paused.
@@ -60,11 +62,7 @@ impl Evidence {
     }
 
     /// Blames what kept a machine down or paused at some time in a period.
-    pub(super) fn stopped(
-        &self,
-        node: NodeId,
-        (from, until): (Duration, Duration),
-    ) -> Option<Attribution> {
+    pub(super) fn stopped(&self, node: NodeId, (from, until): Period) -> Option<Attribution> {
         let changes = self.machines.get(&node)?.iter().rev().copied();
         let within = changes
             .take_while(|(at, _)| *at > from)
@@ -89,17 +87,11 @@ impl Evidence {
         let fault = faults
             .clone()
             .find(|it| it.concerns(node))
-            .or_else(|| faults.next());
+            .or_else(|| faults.find(|fault| fault.targets.nodes.is_empty()));
         Attribution {
             cause,
             fault: fault.map(|fault| fault.name.clone()),
         }
-    }
-
-    pub(super) fn partition(&self, at: Duration) -> Option<String> {
-        let mut faults = self.faults.iter();
-        let cut = faults.find(|f| f.kind == PARTITION && f.from <= at && at <= f.until);
-        cut.map(|fault| fault.name.clone())
     }
 }
 

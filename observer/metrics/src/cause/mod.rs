@@ -8,21 +8,28 @@
 //! A cause can be confirmed in the simulator: with the same seed but without this cause the read is fresh; without any other
 //! cause it is still stale.
 
+mod attempt;
 mod connection;
 mod custom;
 mod evidence;
 mod failure;
 mod failure_evidence;
 mod fate;
+mod inference;
+mod layout;
 mod log;
 mod machines;
+mod reach;
 mod relay;
+
 mod stream;
+mod unsent;
 mod write;
 
 pub use evidence::Evidence;
 pub use failure::{FailureCause, FailureReason};
 pub use failure_evidence::FailureEvidence;
+pub use layout::{ClusterLayout, LinkLookup, QuorumSizes, ReplicaLookup};
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::event::StoreEvent;

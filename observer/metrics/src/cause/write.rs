@@ -12,11 +12,18 @@ pub(super) struct WriteTrace {
     pub(super) begun: Duration,
     /// The nodes that were asked to coordinate it.
     pub(super) asked: SmallVec<[NodeId; 4]>,
+    /// The first node that sent it to a replica.
+    pub(super) sender: Option<NodeId>,
     pub(super) legs: SmallVec<[WriteAtNode; 3]>,
     pub(super) hints: Vec<Hint>,
 }
 
 impl WriteTrace {
+    /// The nodes that may have coordinated it. A call by hand has no message that names the node asked.
+    pub(super) fn coordinators(&self) -> impl Iterator<Item = NodeId> {
+        self.asked.iter().copied().chain(self.sender)
+    }
+
     pub(super) fn leg(&mut self, to: NodeId) -> &mut WriteAtNode {
         let index = self.legs.iter().position(|leg| leg.to == to);
         let index = index.unwrap_or_else(|| {

@@ -4,7 +4,7 @@
 //! is whatever first gave it the newest missed write, or a newer one. Unexplained reads stay in the total, as a check on the others.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::cause::{Attribution, Cause, Evidence, RepairMechanism};
+use crate::cause::{Attribution, Cause, ClusterLayout, Evidence, RepairMechanism};
 use crate::figures::{CauseRow, Causes as Figures, CureRow, MaybeMeasured};
 use crate::judge::StalenessJudge;
 use std::collections::BTreeMap;
@@ -36,9 +36,9 @@ struct CauseCounts {
 }
 
 impl Causes {
-    pub(crate) fn new(time_scale: f64) -> Self {
+    pub(crate) fn new(time_scale: f64, layout: ClusterLayout) -> Self {
         Self {
-            evidence: Evidence::new(time_scale),
+            evidence: Evidence::with_layout(time_scale, layout),
             reads: 0,
             rows: BTreeMap::new(),
             lacking: FastMap::default(),

@@ -2,7 +2,7 @@
 
 use super::availability::is_valid;
 use super::{Metric, ObservedEvent, RunContext};
-use crate::cause::{FailureEvidence, FailureReason};
+use crate::cause::{ClusterLayout, FailureEvidence, FailureReason};
 use crate::figures::{EXAMPLES, FailureRow};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,9 +21,9 @@ struct FailureTable {
 }
 
 impl Failures {
-    pub(crate) fn new(time_scale: f64) -> Self {
+    pub(crate) fn new(time_scale: f64, layout: ClusterLayout) -> Self {
         Self {
-            evidence: FailureEvidence::new(time_scale),
+            evidence: FailureEvidence::new(time_scale, layout),
             table: FailureTable::default(),
         }
     }

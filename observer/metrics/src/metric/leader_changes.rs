@@ -12,10 +12,13 @@ use std::collections::BTreeSet;
 use tidemark_core::event::{DetailLevel, Event};
 use tidemark_core::maintenance::MaintenanceKind;
 
+/// The figure's name.
+pub(crate) const LEADER_CHANGES: &str = "leader_changes_per_minute";
+
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Service,
     figures: &[FigureDefinition::plain(
-        "leader_changes_per_minute",
+        LEADER_CHANGES,
         "leader changes",
         Unit::PerMinute,
     )

@@ -27,7 +27,7 @@ mod idle_reads;
 pub(crate) mod lag;
 pub(crate) mod latency;
 pub mod lateness;
-mod leader_changes;
+pub(crate) mod leader_changes;
 pub(crate) mod legs;
 pub(crate) mod lifecycle;
 mod lost_increments;

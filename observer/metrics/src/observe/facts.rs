@@ -1,5 +1,7 @@
 //! What the figures need to know about a run besides its events.
 
+use crate::cause::ClusterLayout;
+use crate::figures::StoreTraits;
 use crate::judge::ConflictModel;
 use crate::metric::sides::Side;
 use crate::oracle::Oracle;
@@ -9,7 +11,7 @@ use tidemark_core::event::DetailLevel;
 use tidemark_history::Correction;
 
 /// Facts about a run that its events do not contain.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct RunFacts {
     /// The plan's name.
     pub plan: String,
@@ -38,4 +40,8 @@ pub struct RunFacts {
     /// The plan's `[[phase]]` tables and its `time_step`, in the run's time.
     pub windows: Vec<Window>,
     pub time_step: Option<Duration>,
+    /// `None` if there is no plan to tell.
+    pub store: Option<StoreTraits>,
+    /// Where keys and faults are, as far as the plan tells.
+    pub layout: ClusterLayout,
 }

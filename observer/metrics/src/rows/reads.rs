@@ -66,7 +66,9 @@ impl Rows {
         }
         for cure in RepairMechanism::ALL {
             let name = format!("cure_{}", VariantName(&cure)).replace('-', "_");
-            self.value(&name, causes.cured(cure), causes.reads);
+            // Without messages, it is not known what brought a write.
+            let share = causes.cured(cure).filter(|_| !causes.is_likely);
+            self.value(&name, share, causes.reads);
         }
     }
 

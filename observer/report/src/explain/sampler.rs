@@ -6,7 +6,7 @@ use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_history::Key;
-use tidemark_metrics::cause::Attribution;
+use tidemark_metrics::cause::{Attribution, Evidence};
 use tidemark_metrics::chains::DependencyTracker;
 use tidemark_metrics::judge::{ConflictModel, Lookahead, StalenessJudge, Verdict};
 
@@ -41,8 +41,10 @@ impl StaleReadSampler {
     /// Creates an empty narrator. The run stretches its times by `time_scale`.
     #[must_use]
     pub fn new(view: ConflictModel, time_scale: f64) -> Self {
-        let mut inquiry =
-            OperationFinder::new(StalenessJudge::with_horizon(view, HORIZON), time_scale);
+        let mut inquiry = OperationFinder::new(
+            StalenessJudge::with_horizon(view, HORIZON),
+            Evidence::new(time_scale),
+        );
         inquiry.evidence.most_writes = HORIZON;
         inquiry.chains = DependencyTracker::new(HORIZON);
         Self {

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use tidemark_core::event::DetailLevel;
-use tidemark_metrics::figures::{Figures, SummaryRow, WHOLE};
+use tidemark_metrics::figures::{Figures, StoreTraits, SummaryRow, WHOLE};
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_metrics::observe::{RunFacts, Side, observe};
 use tidemark_metrics::rows::rows;
@@ -72,6 +72,11 @@ fn check(history: &str) -> Vec<String> {
         backend: "sim".to_owned(),
         seed: 7,
         nodes: 3,
+        store: Some(StoreTraits {
+            has_own_nodes: true,
+            is_protocol: false,
+            heals_itself: true,
+        }),
         detail: DetailLevel::All,
         sides: lines("side ").map(side).collect(),
         sites: lines("sites ")

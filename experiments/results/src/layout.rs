@@ -1,0 +1,131 @@
+//! What a plan tells the metrics about its store: which kind it is, where its keys are, and which links its faults affect.
+
+use std::sync::{Arc, LazyLock};
+use tidemark_core::event::{DetailLevel, FaultSpan};
+use tidemark_core::id::NodeId;
+use tidemark_metrics::cause::{ClusterLayout, LinkLookup, QuorumSizes, ReplicaLookup};
+use tidemark_metrics::figures::StoreTraits;
+use tidemark_network::Network;
+use tidemark_plan::Plan;
+use tidemark_replica::config::partitioner_of;
+use tidemark_replica::partitioner::MemberList;
+use tidemark_replica::replication::quorum::{CoordinatorPolicy, ReadSet};
+use tidemark_store::system::OWN;
+
+/// The kind of store that a plan has.
+#[must_use]
+pub fn store_traits(plan: &Plan) -> StoreTraits {
+    let remove_after = plan.membership.options.get("remove_after");
+    StoreTraits {
+        has_own_nodes: plan.system.kind == OWN,
+        is_protocol: plan.replication.is_protocol(),
+        heals_itself: remove_after.is_some_and(|after| !after.is_null()),
+    }
+}
+
+/// A name that the plans with the same store and the same replication strategy share, whatever its options.
+pub(crate) fn replication_name(plan: &Plan) -> String {
+    let file = plan
+        .replication
+        .options
+        .get("file")
+        .and_then(|file| file.as_str());
+    format!(
+        "{} {} {}",
+        plan.system.kind,
+        plan.replication.kind,
+        file.unwrap_or_default()
+    )
+}
+
+/// Where the plan puts its keys and its faults.
+#[must_use]
+pub fn layout(plan: &Plan) -> ClusterLayout {
+    let is_own = plan.system.kind == OWN;
+    // From this level on, the history tells when keys move, and the metrics stop asking for the first placement.
+    let hides_moves = moves_keys(plan) && plan.events < DetailLevel::Faults;
+    let only_delays = plan
+        .network
+        .iter()
+        .all(|rule| LOSSLESS_RULES.contains(&rule.kind.as_str()));
+    ClusterLayout {
+        nodes: plan.members(),
+        replicas: (is_own && !hides_moves).then(|| replica_lookup(plan)),
+        quorums: quorum_sizes(plan).filter(|_| is_own),
+        affects: Some(link_lookup(plan)),
+        only_faults_lose_requests: is_own && only_delays,
+        records_faulty_messages: plan.events >= DetailLevel::Faults,
+    }
+}
+
+/// Whether the store may give a key other replicas without being told to.
+fn moves_keys(plan: &Plan) -> bool {
+    let reshapes = plan.log().is_some_and(|log| {
+        log.reassign_after.is_some() || log.split_keys.is_some() || log.split_rate.is_some()
+    });
+    reshapes || store_traits(plan).heals_itself
+}
+
+fn replica_lookup(plan: &Plan) -> ReplicaLookup {
+    let config = plan.config();
+    let members = MemberList::of(plan.nodes());
+    let replicas = plan.replicas();
+    // Most runs never ask, and a large ring takes long to build.
+    let ring = LazyLock::new(move || partitioner_of(&config, &members).ok());
+    Arc::new(move |key: &[u8]| Some(ring.as_ref()?.preference(key, replicas).to_vec()))
+}
+
+fn link_lookup(plan: &Plan) -> LinkLookup {
+    let seed = plan.seed;
+    let spec = plan.spec();
+    let network = LazyLock::new(move || {
+        let network = Network::new(seed, &spec).ok()?;
+        Some((network.fault_spans(), network))
+    });
+    Arc::new(move |fault: &FaultSpan, one: NodeId, other: NodeId| {
+        let (planned, network) = network.as_ref()?;
+        // The occurrences of a fault share its name, but may hit different nodes.
+        let index = planned
+            .iter()
+            .position(|span| span.name == fault.name && span.about == fault.about)?;
+        Some(network.fault_affects(index, one, other))
+    })
+}
+
+/// `None` if it takes more than counting replicas to tell whether an operation has a quorum.
+fn quorum_sizes(plan: &Plan) -> Option<QuorumSizes> {
+    // The steps of a script may have their own quorums.
+    let options = plan
+        .replication
+        .quorums()
+        .filter(|options| !options.is_by_site() && plan.workload.kind != "script")?;
+    let quorums = options.quorums;
+    let read = quorums
+        .r
+        .max(quorums.primary_read)
+        .max(quorums.node_confirms);
+    let write = quorums
+        .w
+        .max(quorums.primary_write)
+        .max(quorums.durable_write)
+        .max(quorums.node_confirms);
+    let any_quorum_serves_reads = quorums.coordinator == CoordinatorPolicy::Any
+        && quorums.read_set == ReadSet::All
+        && quorums.not_found_ok;
+    // A session may need the one replica that has its writes.
+    quorums.session.is_none().then_some(QuorumSizes {
+        read,
+        write,
+        any_quorum_serves_reads,
+    })
+}
+
+/// The kinds of network rules under which every message arrives.
+const LOSSLESS_RULES: [&str; 6] = [
+    "latency",
+    "regions",
+    "round-trip",
+    "wave",
+    "reorder",
+    "duplicate",
+];

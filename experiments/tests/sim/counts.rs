@@ -1,0 +1,175 @@
+//! A count of things that did not happen is 0, and one that was not measured has no value. The tests go through every figure.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use crate::workbench::Workbench;
+use std::collections::BTreeMap;
+use tidemark_core::event::DetailLevel;
+use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::figures::{Figures, StoreTraits, WHOLE};
+use tidemark_metrics::rows::rows;
+
+const LEVELS: [(&str, DetailLevel); 4] = [
+    ("none", DetailLevel::None),
+    ("faults", DetailLevel::Faults),
+    ("arrivals", DetailLevel::Arrivals),
+    ("all", DetailLevel::All),
+];
+
+/// Nothing goes wrong, and nothing is repaired.
+const QUIET: &str = "duration = '2s'
+    client.rate = 20
+    workload.keys = 10
+    fault = []";
+
+/// A pause makes the ring remove a node, which returns. Hints and sweeps repair it.
+const EVENTFUL: &str = "duration = '8s'
+    client.rate = 20
+    workload.keys = 10
+    replication = { kind = 'sloppy', n = 3, r = 1, w = 1 }
+    repair = [{ kind = 'hint' }, { kind = 'read' }, { kind = 'anti-entropy' }]
+    membership = { kind = 'swim', period = '250ms', rtt = '80ms', suspicion = 2, remove_after = '300ms' }
+    fault = [{ at = '2s', for = '4s', pause = 'n2' }, { at = '1s', for = '1s', loss = 0.1 }]";
+
+/// Every count, total and rate.
+fn counts() -> impl Iterator<Item = &'static FigureDefinition<'static>> {
+    FigureDefinition::known().filter(|figure| {
+        let is_number = figure.is_total() && figure.percentile().is_none();
+        is_number || matches!(figure.unit, Unit::PerSecond | Unit::PerMinute)
+    })
+}
+
+fn figures(plan: &str, events: &str) -> Figures {
+    let bench = Workbench::with_plan(&format!("events = '{events}'\n{plan}"));
+    bench.says("run plan.toml", 0);
+    let path = bench.0.path().join("results/latest/metrics.json");
+    serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
+}
+
+/// The figures of the whole run that have a value.
+fn values(figures: &Figures) -> BTreeMap<String, f64> {
+    let rows = rows(figures).into_iter().filter(|row| row.phase == WHOLE);
+    rows.filter_map(|row| Some((row.metric, row.value?)))
+        .collect()
+}
+
+/// If this fails, a sweep averages a count only over the runs in which the thing happened.
+#[test]
+fn every_count_has_a_value_in_a_quiet_run_unless_events_hides_it() {
+    let mut wrong = Vec::new();
+    for (events, detail) in LEVELS {
+        let values = values(&figures(QUIET, events));
+        for figure in counts() {
+            let value = values.get(figure.name);
+            if value.is_some() != (figure.detail() <= detail)
+                || value.is_some_and(|value| value.is_sign_negative())
+            {
+                wrong.push(format!(
+                    "{} is {value:?} with events = {events}",
+                    figure.name
+                ));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// If this fails, a run that records less reports 0, or too little, for something that did happen.
+#[test]
+fn a_count_is_the_same_with_fewer_events_or_has_no_value() {
+    let all = values(&figures(EVENTFUL, "all"));
+    for happened in [
+        "member_changes",
+        "handed_over_bytes",
+        "hints_kept",
+        "false_positives_per_minute",
+    ] {
+        assert!(all[happened] > 0.0, "{happened}");
+    }
+    let mut wrong = Vec::new();
+    for (events, _) in &LEVELS[..3] {
+        let values = values(&figures(EVENTFUL, events));
+        // With fewer events, the same failures have less certain causes.
+        let exact = counts().filter(|figure| !figure.name.starts_with("failures_"));
+        // A mean over time is no count, and depends a little on the times of the recorded events.
+        for figure in exact.filter(|figure| figure.is_sum() || figure.unit != Unit::Count) {
+            let (value, expected) = (values.get(figure.name), all.get(figure.name));
+            if value.is_some() && value != expected {
+                wrong.push(format!(
+                    "{} is {value:?} with events = {events}, not {expected:?}",
+                    figure.name
+                ));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// If this fails, an earlier release's result or another store seems to have counted something that it never looked at.
+#[test]
+fn a_count_that_was_not_measured_has_no_value() {
+    let measured = figures(QUIET, "arrivals");
+    let assert_lacks = |figures: &Figures, stems: &[&str]| {
+        let (before, after) = (values(&measured), values(figures));
+        for stem in stems {
+            assert!(before.keys().any(|name| name.starts_with(stem)), "{stem}");
+            assert!(!after.keys().any(|name| name.starts_with(stem)), "{stem}");
+        }
+    };
+    let earlier = Figures {
+        store: None,
+        coverage: None,
+        failures: None,
+        rates: Vec::new(),
+        ..measured.clone()
+    };
+    assert_lacks(
+        &earlier,
+        &[
+            "hints_merged",
+            "hints_passed_on",
+            "hints_lost",
+            "failures_",
+            "offered_load",
+        ],
+    );
+    let other_store = Figures {
+        store: measured.store.map(|store| StoreTraits {
+            has_own_nodes: false,
+            ..store
+        }),
+        ..measured.clone()
+    };
+    assert_lacks(
+        &other_store,
+        &[
+            "member_",
+            "handed_over_",
+            "copies_",
+            "hints_",
+            "read_repair_",
+            "leader_",
+            "false_positives",
+        ],
+    );
+}
+
+/// If this fails, the mean of a cell leaves out the runs without a change, or without the fault.
+#[test]
+fn a_sweep_counts_the_runs_in_which_nothing_happened() {
+    let bench = Workbench::with_plan(&format!(
+        "report = ['member_changes', 'messages_touched during faults']
+        {QUIET}
+        [vary]
+        seed = {{ count = 2 }}
+        [vary.network]
+        calm = {{}}
+        lossy = {{ fault = [{{ at = '1s', for = '500ms', loss = 0.1, links = 'peers' }}] }}"
+    ));
+    bench.says("run plan.toml", 0);
+    for metric in ["member_changes", "messages_touched during faults"] {
+        let row = bench.row("calm", metric);
+        assert_eq!([&row["value"], &row["seeds"]], ["0.0", "2"], "{metric}");
+    }
+    assert!(bench.figure("lossy", "messages_touched during faults") > 0.0);
+}

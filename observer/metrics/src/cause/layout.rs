@@ -1,0 +1,98 @@
+//! Where keys and faults are: what the plan says, and on which links faults were seen to lose messages.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_core::event::{DeliveryOutcome, FaultSpan, MessageRecord, Operation, OperationKind};
+use tidemark_core::id::NodeId;
+
+/// What a plan says about its cluster. By default, nothing is known.
+#[derive(Clone, Default)]
+pub struct ClusterLayout {
+    /// All nodes and gateways.
+    pub nodes: Vec<NodeId>,
+    /// The replicas of each key, until the members change.
+    pub replicas: Option<ReplicaLookup>,
+    /// How many of a key's replicas an operation needs.
+    pub quorums: Option<QuorumSizes>,
+    /// The links of the plan's network faults.
+    pub affects: Option<LinkLookup>,
+    /// Whether, without faults, every request reaches its node and gets an answer in the end.
+    pub only_faults_lose_requests: bool,
+    /// Whether the history has every message that a fault touched.
+    pub records_faulty_messages: bool,
+}
+
+/// Returns the replicas of a key; `None` if they are not known.
+pub type ReplicaLookup = Arc<dyn Fn(&[u8]) -> Option<Vec<NodeId>> + Send + Sync>;
+
+/// Returns whether a fault affects the link between two participants, in either direction; `None` if the plan does not tell.
+pub type LinkLookup = Arc<dyn Fn(&FaultSpan, NodeId, NodeId) -> Option<bool> + Send + Sync>;
+
+/// How many replicas must answer a read, and acknowledge a write.
+#[derive(Clone, Copy, Debug)]
+pub struct QuorumSizes {
+    pub read: usize,
+    pub write: usize,
+    /// Whether the node that a client asks sends a read to every replica itself, so that any quorum of them will do.
+    pub any_quorum_serves_reads: bool,
+}
+
+impl QuorumSizes {
+    /// How many replicas an operation needs; `None` for a call by hand, which may have its own quorum.
+    pub(super) fn needed_by(self, operation: &Operation) -> Option<usize> {
+        let needed = match operation.kind {
+            OperationKind::Get => self.read,
+            // An update reads the key first.
+            _ if operation.context_from == Some(operation.id) => self.read.max(self.write),
+            OperationKind::Put | OperationKind::Delete => self.write,
+        };
+        operation.manual.is_none().then_some(needed)
+    }
+}
+
+impl fmt::Debug for ClusterLayout {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClusterLayout")
+            .field("quorums", &self.quorums)
+            .finish_non_exhaustive()
+    }
+}
+
+/// For each fault, by its name: when it last lost a message on each link. The lesser end of a link comes first.
+#[derive(Default)]
+pub(super) struct LossesByLink(BTreeMap<String, BTreeMap<[NodeId; 2], Duration>>);
+
+impl LossesByLink {
+    pub(super) fn observe(&mut self, record: &MessageRecord) {
+        if !record.faulty
+            || !matches!(
+                record.verdict,
+                DeliveryOutcome::Lost | DeliveryOutcome::Reset
+            )
+        {
+            return;
+        }
+        // No rule applies to a message that is lost already, so the last one lost it.
+        let rule = record.rules.rsplit('+').next().unwrap_or_default();
+        let link = link(record.from, record.to);
+        if let Some(links) = self.0.get_mut(rule) {
+            links.insert(link, record.at);
+        } else {
+            self.0.insert(rule.to_owned(), [(link, record.at)].into());
+        }
+    }
+
+    /// `None` if the fault has lost no message at all.
+    pub(super) fn has(&self, fault: &FaultSpan, one: NodeId, other: NodeId) -> Option<bool> {
+        let last = self.0.get(&fault.name)?.get(&link(one, other));
+        // An earlier occurrence of the fault may have cut other links.
+        Some(last.is_some_and(|last| *last >= fault.from))
+    }
+}
+
+/// A link, whatever the direction.
+pub(super) fn link(one: NodeId, other: NodeId) -> [NodeId; 2] {
+    [one.min(other), one.max(other)]
+}

@@ -1,0 +1,48 @@
+//! Explains why a replica lacked a write that was never sent to it.
+
+use super::evidence::Evidence;
+use super::write::WriteTrace;
+use super::{Attribution, Cause};
+use std::time::Duration;
+use tidemark_core::event::{MachineChange, Operation};
+use tidemark_core::id::NodeId;
+
+impl Evidence {
+    /// Why a node that the coordinator did not send the write to lacks it.
+    pub(super) fn never_sent(
+        &self,
+        node: NodeId,
+        read: &Operation,
+        write: &WriteTrace,
+        asked: Duration,
+    ) -> Option<Attribution> {
+        let state = self.state(node, write.begun);
+        if let Some((at, change)) = state.filter(|(_, change)| change.is_death()) {
+            return Some(self.machine(Cause::Down, node, at, change));
+        }
+        let mut coordinators: Vec<_> = write.coordinators().collect();
+        let when_written = (write.begun, write.begun);
+        let mut hints = write.hints.iter();
+        if let Some(hint) = hints.find(|hint| hint.of == node && hint.kept <= asked) {
+            let is_dropped = hint.dropped.is_some_and(|dropped| dropped <= asked);
+            let cause = match is_dropped {
+                true => Cause::HintDropped,
+                false => Cause::HintPending,
+            };
+            return Some(Attribution {
+                cause,
+                fault: self.cut_between(&coordinators, &[node], when_written),
+            });
+        }
+        let replicas = self.replicas.get(&read.key).filter(|_| !self.has_removal);
+        if let Some(replicas) = replicas.filter(|replicas| !replicas.contains(&node)) {
+            coordinators.push(read.coordinator.unwrap_or(read.asked));
+            return Some(Attribution {
+                cause: Cause::Fallback,
+                fault: self.cut_between(&coordinators, replicas, when_written),
+            });
+        }
+        let (at, change) = state.filter(|(_, change)| *change == MachineChange::Paused)?;
+        Some(self.machine(Cause::Paused, node, at, change))
+    }
+}
