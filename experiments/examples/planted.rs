@@ -20,17 +20,17 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use std::{env, fs};
 use tidemark_core::registry::Promise;
-use tidemark_fuzz::{RandomPlan, broken};
+use tidemark_fuzz::{RandomPlan, broken, changes_complete};
 use tidemark_plan::Plan;
-use tidemark_replica::planted::{BUGS, LEVEL_BUGS, OF_LOGS, plant};
+use tidemark_replica::planted::{BUGS, CHANGE_BUGS, LEVEL_BUGS, OF_LOGS, plant};
 use tidemark_replica::promises::LevelPromise;
 use tidemark_report::table::table;
 
 fn main() -> anyhow::Result<ExitCode> {
     let mut wanted: Vec<String> = env::args().skip(1).collect();
     let is_quick = wanted.extract_if(.., |word| word == "--quick").count() > 0;
-    let (watchful, deleting) = (watchful(), deleting_sessions());
-    let mut bugs = bugs(&watchful, &deleting);
+    let (watchful, deleting, elastic) = (watchful(), deleting_sessions(), elastic());
+    let mut bugs = bugs(&watchful, &deleting, &elastic);
     let names: Vec<&str> = bugs.iter().map(|bug| bug.name).collect();
     for name in &wanted {
         let is_known = names.contains(&name.as_str());
@@ -49,7 +49,7 @@ fn main() -> anyhow::Result<ExitCode> {
     fs::create_dir_all(folder)?;
     let (mut rows, mut sizes, mut mistakes) = (Vec::new(), Vec::new(), Vec::new());
     // For each kind of plan, the last seed that was tried without a bug.
-    let mut sound = [0; 5];
+    let mut sound = [0; 6];
     for bug in &bugs {
         let (kind, base) = bug.plans;
         let Some(found) = Found::new(bug, base) else {
@@ -110,7 +110,7 @@ struct Bug<'a> {
     plans: (usize, Plans<'a>),
 }
 
-fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan) -> Vec<Bug<'a>> {
+fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan, elastic: &'a Plan) -> Vec<Bug<'a>> {
     let of_store = BUGS.iter().map(|bug| Bug {
         name: bug.name,
         about: bug.about,
@@ -134,7 +134,14 @@ fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan) -> Vec<Bug<'a>> {
             _ => (3, Plans::WithLevel),
         },
     });
-    of_store.chain(of_levels).collect()
+    let of_changes = CHANGE_BUGS.iter().map(|bug| Bug {
+        name: bug.name,
+        about: bug.about,
+        breaks: ("ChangesComplete".to_owned(), changes_complete()),
+        follows: vec![Promise::FreshWhenQuorumsOverlap.text()],
+        plans: (5, Plans::Like(elastic)),
+    });
+    of_store.chain(of_levels).chain(of_changes).collect()
 }
 
 /// The plans that a search draws.
@@ -203,8 +210,9 @@ impl Found {
         let [searched, shrunk] = self
             .times
             .map(|time| format!("{:.1} s", time.as_secs_f64()));
-        let is_real =
-            bug.name != ONLY_SIMULATED && self.smallest.plan.check_backend("real").is_ok();
+        let is_real = bug.name != ONLY_SIMULATED
+            && bug.breaks.1 != changes_complete()
+            && self.smallest.plan.check_backend("real").is_ok();
         [
             bug.name.to_owned(),
             bug.breaks.0.clone(),
@@ -277,6 +285,24 @@ fn watchful() -> Plan {
         "storage": { "kind": "lsm" },
         "workload": { "kind": "uniform", "keys": 3, "reads": 0.2, "value_bytes": 1 },
         "client": { "count": 2, "rate": 10.0 },
+    }));
+    plan.expect("the plan is valid")
+}
+
+/// A cluster that can do without one member, and soon notices its death. Few random plans have that and a membership change too.
+fn elastic() -> Plan {
+    let plan = Plan::simulated(json!({
+        "question": "Does a membership change end if a node never returns?",
+        "seed": 1,
+        "duration": "2s",
+        "warmup": "100ms",
+        "settle": "8s",
+        "cluster": { "nodes": 5, "spares": 2 },
+        "replication": { "kind": "strict", "n": 3, "r": 2, "w": 2, "timeout": "100ms" },
+        "membership": { "kind": "swim", "period": "300ms", "rtt": "100ms" },
+        "storage": { "kind": "lsm" },
+        "workload": { "kind": "uniform", "keys": 30, "reads": 0.2, "value_bytes": 1 },
+        "client": { "count": 2, "rate": 30.0 },
     }));
     plan.expect("the plan is valid")
 }

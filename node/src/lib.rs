@@ -211,15 +211,15 @@ pub mod replication {
 
 /// Client requests and replies, as the core represents them.
 pub mod request {
+    pub use crate::compat::replica::Enrolled;
     pub use crate::compat::request::{Answer, Reply, Request, Scanned, ScannedKey, Updated};
     pub use crate::compat::update::{Call, Update};
     pub use tidemark_replica::request::{
         CallId as Ticket, Change, ChangePage as Changes, Condition, ConditionalPut as Assign,
-        Expiry, ListEnd as End, ListUpdate, MapUpdate, MembershipStatus as Enrolled,
-        ReadQuorumOptions as ReadNeeds, Refusal, RequestOptions as Terms,
-        ReturnSiblings as Siblings, ReturnedVersion as AnsweredVersion, Scan, ScanFrom, ScanValues,
-        SetUpdate, StatusCode as Code, UpdateOutcome as Outcome, Watch, WatchBatch as Watched,
-        WatchEvent as WatchedChange, WriteQuorumOptions as WriteNeeds,
+        Expiry, ListEnd as End, ListUpdate, MapUpdate, ReadQuorumOptions as ReadNeeds, Refusal,
+        RequestOptions as Terms, ReturnSiblings as Siblings, ReturnedVersion as AnsweredVersion,
+        Scan, ScanFrom, ScanValues, SetUpdate, StatusCode as Code, UpdateOutcome as Outcome, Watch,
+        WatchBatch as Watched, WatchEvent as WatchedChange, WriteQuorumOptions as WriteNeeds,
     };
 }
 

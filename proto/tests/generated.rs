@@ -15,16 +15,16 @@ const FILES: [&str; 8] = [
     "log.proto",
 ];
 
-/// The methods of `Peer` have default bodies, so that a new message breaks no program that implements the service.
+/// The methods of `Peer` and `Membership` have default bodies, so that a new method breaks no program that implements the service.
 struct Services {
-    peer: Box<dyn prost_build::ServiceGenerator>,
+    with_defaults: Box<dyn prost_build::ServiceGenerator>,
     others: Box<dyn prost_build::ServiceGenerator>,
 }
 
 impl prost_build::ServiceGenerator for Services {
     fn generate(&mut self, service: prost_build::Service, code: &mut String) {
         let generator = match service.name.as_str() {
-            "Peer" => &mut self.peer,
+            "Peer" | "Membership" => &mut self.with_defaults,
             _ => &mut self.others,
         };
         generator.generate(service, code);
@@ -47,14 +47,17 @@ fn the_code_is_what_the_proto_files_say() {
             .generate_default_stubs(has_defaults)
             .service_generator()
     };
-    let (peer, others) = (services(true), services(false));
+    let (with_defaults, others) = (services(true), services(false));
     prost_build::Config::new()
         .bytes(["."])
         // These were released with both traits, which prost leaves out once a message has a list of messages.
         .message_attribute(".tidemark.v1.RollReply", "#[derive(Eq, Hash)]")
         .message_attribute(".tidemark.v1.ClusterChangeReply", "#[derive(Eq, Hash)]")
         .message_attribute(".tidemark.v1.StandingNode", "#[derive(Eq, Hash)]")
-        .service_generator(Box::new(Services { peer, others }))
+        .service_generator(Box::new(Services {
+            with_defaults,
+            others,
+        }))
         .out_dir(out.path())
         .compile_fds(descriptors)
         .unwrap();

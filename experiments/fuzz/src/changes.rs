@@ -1,10 +1,10 @@
-//! Checks that each membership change is completed.
+//! Checks that each membership change is completed, and judges the drill with nodes that never come back.
 
 use super::check_result::{CheckResult, outside};
 use super::convergence::misleads_detector;
 use super::features::takes_hints;
 use super::healing::wholeness;
-use super::network::round_trip;
+use super::network::{loses_messages, round_trip};
 use super::trial_run::TrialRun;
 use std::collections::BTreeSet;
 use tidemark_core::event::{Event, FaultSpan, MachineChange};
@@ -35,6 +35,32 @@ pub(super) fn changes(trial: &TrialRun<'_>) -> CheckResult {
         record.add(|| (!is_complete).then(|| format!("{}: {}", change.name, change.about)));
     }
     record.needing("no membership change began", "begin it earlier")
+}
+
+/// Adds the drill to the record of the changes. It counts only if nothing but its dead nodes hindered it: `obstacle` says what else did.
+pub(super) fn with_drill(
+    trial: &TrialRun<'_>,
+    mut record: CheckResult,
+    obstacle: impl FnOnce() -> Option<NotJudgedReason>,
+) -> CheckResult {
+    let Some(drill) = trial
+        .aftermath
+        .as_ref()
+        .and_then(|aftermath| aftermath.drill.as_ref())
+    else {
+        return record;
+    };
+    let failure = drill.as_ref().err();
+    let excuse = || {
+        (loses_messages(trial.plan))
+            .or_else(|| misleads_detector(trial.plan))
+            .or_else(|| hindrance(trial, 0))
+            .or_else(obstacle)
+    };
+    if failure.is_none() || excuse().is_none() {
+        record.add(|| failure.cloned());
+    }
+    record
 }
 
 /// Why the change with this index cannot complete in the quiet phase.

@@ -2,7 +2,7 @@
 
 use super::agreement::agreement;
 use super::applicable_promises::{Guarantee, promised};
-use super::changes::{changes, stays_split};
+use super::changes::{changes, stays_split, with_drill};
 use super::check_result::{CheckResult, CheckResults, outside};
 use super::exclusions::{
     bit_rot, corrupt_calls, excess_drift, fast_timers, forgotten_writes, judge_outside,
@@ -98,7 +98,10 @@ impl CheckContext<'_> {
                 unreachable!("they are promises of the simulator, not of a plan")
             }
             Guarantee::ReturnsOnce => client_checks::returns(&trial.events),
-            Guarantee::ChangesComplete => changes(trial).unless(|| self.hinders_progress()),
+            Guarantee::ChangesComplete => {
+                let planned = changes(trial).unless(|| self.hinders_progress());
+                with_drill(trial, planned, || self.hinders_progress())
+            }
             Guarantee::NoInventedValue => {
                 judge_outside(trial, [corrupt_calls(trial)], client_checks::invented)
             }

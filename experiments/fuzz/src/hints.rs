@@ -123,8 +123,8 @@ fn kept_after<'a>(
                     kept.insert(hint);
                 } else if ENDS.contains(&it.kind) {
                     kept.remove(&hint);
-                } else if it.kind == MaintenanceKind::MembersChanged && it.at >= leave.from {
-                    is_member = !it.count.is_multiple_of(STEPS_PER_CHANGE);
+                } else if it.kind == MaintenanceKind::LeftCluster && it.at >= leave.from {
+                    is_member = false;
                 }
             }
             Event::Upkeep(it) if it.peer == Some(node) => {
@@ -159,5 +159,71 @@ const ENDS: [MaintenanceKind; 3] = [
     MaintenanceKind::HintPassedOn,
     MaintenanceKind::HintExpired,
 ];
-/// By how much a membership change raises the number of the configuration.
-const STEPS_PER_CHANGE: u64 = 5;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use MaintenanceKind::{HintKept, LeftCluster, MembersChanged};
+    use serde_json::json;
+    use std::time::Duration;
+    use tidemark_core::event::FaultTargets;
+    use tidemark_core::id::OperationId;
+    use tidemark_core::maintenance::MaintenanceEvent;
+    use tidemark_plan::Plan;
+
+    /// If this fails, the check takes the end of a leave from the configuration's number, which conflicts and overrides shift.
+    #[test]
+    fn a_hint_is_abandoned_only_if_a_member_took_it() {
+        let plan = Plan::simulated(json!({
+            "question": "Does a leave take hints with it?", "seed": 1, "duration": "2s",
+            "cluster": { "nodes": 3 },
+            "replication": { "kind": "sloppy", "n": 2, "r": 1, "w": 1 },
+            "workload": { "kind": "uniform", "keys": 3, "reads": 0.5, "value_bytes": 1 },
+            "client": { "count": 1, "rate": 50.0 },
+        }));
+        let plan = plan.unwrap();
+        let leaver = NodeId::node(3);
+        let leave = Event::Fault(Box::new(FaultSpan {
+            name: "n3 leaves".to_owned(),
+            kind: "leave".to_owned(),
+            from: Duration::ZERO,
+            until: Duration::from_secs(1),
+            about: leaver.to_string(),
+            series: None,
+            targets: FaultTargets {
+                nodes: vec![leaver],
+                has_failed: false,
+            },
+        }));
+        let event = |(kind, count): (MaintenanceKind, u64)| {
+            Event::Upkeep(Box::new(MaintenanceEvent {
+                at: Duration::ZERO,
+                node: leaver,
+                kind,
+                peer: Some(NodeId::node(1)),
+                operation: OperationId::NONE,
+                key: "cart".into(),
+                count,
+                bytes: 0,
+            }))
+        };
+        // After one conflict, the leave is settling at 5 and complete at 7.
+        let as_member = [
+            (MembersChanged, 5),
+            (HintKept, 1),
+            (MembersChanged, 7),
+            (LeftCluster, 7),
+        ];
+        let afterwards = [
+            (MembersChanged, 5),
+            (MembersChanged, 7),
+            (LeftCluster, 7),
+            (HintKept, 1),
+        ];
+        for (steps, is_abandoned) in [(as_member, true), (afterwards, false)] {
+            let events = steps.into_iter().map(event).chain([leave.clone()]);
+            let trial = TrialRun::of(&plan, events.collect());
+            assert_eq!(abandoned_hint(&trial).is_some(), is_abandoned, "{steps:?}");
+        }
+    }
+}

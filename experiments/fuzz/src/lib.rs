@@ -19,6 +19,7 @@ pub mod corpus;
 mod counterexample;
 mod damage;
 mod draw;
+mod drill;
 mod exclusions;
 mod faults;
 mod features;
@@ -67,6 +68,12 @@ use trial_run::TrialRun;
 
 /// Changes a plan right before it runs, when its promises are already known. Tests plant bugs with it.
 pub type PlanMutation = &'static (dyn Fn(&mut Plan) + Sync);
+
+/// The promise that membership changes complete, or can be ended if a node never returns. It is in words, as in [`broken`].
+#[must_use]
+pub fn changes_complete() -> &'static str {
+    applicable_promises::Guarantee::ChangesComplete.text()
+}
 
 /// Runs a plan, and returns the promises that it breaks, each with an example.
 #[must_use]

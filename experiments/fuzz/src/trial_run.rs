@@ -1,6 +1,6 @@
 //! A plan that was run in the simulator, with what happened.
 
-use super::PlanMutation;
+use super::{PlanMutation, drill};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -36,6 +36,8 @@ pub(super) struct FinalState {
     pub(super) successes: u64,
     /// The last try of the first client that could not.
     pub(super) failure: Option<Operation>,
+    /// How the store did in the [drill](super::drill), if there was one.
+    pub(super) drill: Option<Result<(), String>>,
 }
 
 impl<'a> TrialRun<'a> {
@@ -98,7 +100,11 @@ impl<'a> TrialRun<'a> {
         }
         let ended = self.advance(&mut simulation, usize::MAX)?;
         if ended == Milestone::Ended {
-            self.aftermath = Some(self.examine(&mut simulation));
+            let plan = self.plan.clone().scaled();
+            let mut aftermath = self.examine(&mut simulation);
+            // The drill destroys nodes, so it comes last.
+            aftermath.drill = drill::run(&plan, &mut simulation, self.operations());
+            self.aftermath = Some(aftermath);
         }
         Ok(ended)
     }

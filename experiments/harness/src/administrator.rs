@@ -4,7 +4,7 @@
 //! No network rule affects its messages. It repeats a request, to the same node or another, until the change has begun, so that a
 //! change is not lost because a node is down or another change is under way.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{FaultSpan, FaultTargets};
 use tidemark_core::id::NodeId;
@@ -31,6 +31,10 @@ pub struct MembershipAdmin {
     current: Option<ActiveChange>,
     /// The greatest configuration number seen; answers with a smaller one are ignored.
     members_version: u64,
+    /// The greatest number that it had seen when the previous change ended.
+    ended_at_version: u64,
+    /// The nodes that did not answer when they were last asked for the members.
+    silent: BTreeSet<NodeId>,
     /// How many answers in a row had a smaller configuration number.
     behind: usize,
     /// The index in `nodes` of the node to ask next.
@@ -71,6 +75,8 @@ impl MembershipAdmin {
             waiting: steps.into(),
             current: None,
             members_version: 0,
+            ended_at_version: 0,
+            silent: BTreeSet::new(),
             behind: 0,
             place: 0,
             asked: 0,
@@ -109,8 +115,9 @@ impl MembershipAdmin {
             self.news.extend(begun);
         }
         let current = self.current.as_mut().filter(|current| current.due <= now)?;
-        if current.open.is_some() {
+        if let Some(unanswered) = current.open {
             // The last question was not answered: try another node.
+            self.silent.insert(unanswered.node);
             self.place += 1;
             self.behind = 0;
         }
@@ -136,7 +143,13 @@ impl MembershipAdmin {
             |current: &&mut ActiveChange| current.open.is_some_and(|ask| ask.number == number);
         let current = self.current.as_mut().filter(open)?;
         let change = current.step.change;
-        let asked = current.open.take().and_then(|ask| ask.change);
+        let question = current.open.take()?;
+        let asked = question.change;
+        if answer.is_ok() {
+            self.silent.remove(&question.node);
+        } else if asked.is_none() {
+            self.silent.insert(question.node);
+        }
         current.due = now + self.retry / LOOKS_A_RETRY;
         let reply = match answer {
             Ok(reply) if reply.number >= members_version => {
@@ -164,6 +177,11 @@ impl MembershipAdmin {
         if asked.is_some() {
             current.refused.clear();
         }
+        // An earlier attempt at the same change may have been cancelled too.
+        if reply.cancelled.contains(&change.to_string()) && reply.number > self.ended_at_version {
+            self.end(now, Some("cancelled"));
+            return None;
+        }
         if !reply.change.is_empty() {
             // This change is under way, or another one that comes first.
             self.give_up(now);
@@ -173,7 +191,15 @@ impl MembershipAdmin {
             self.end(now, None);
             return None;
         }
-        let registrar = reply.registrar.parse().ok();
+        let mut registrar = reply.registrar.parse().ok();
+        // Without a failure detector, a dead registrar stays in office. Any other node can begin its replacement.
+        if let MembershipChange::Replace { old, .. } = change
+            && registrar == Some(old)
+            && self.silent.contains(&old)
+            && reply.members.contains(&question.node.to_string())
+        {
+            registrar = Some(question.node);
+        }
         let known = registrar.and_then(|id| self.nodes.iter().position(|node| *node == id));
         let Some(index) = known else {
             self.place += 1;
@@ -232,6 +258,7 @@ impl MembershipAdmin {
         else {
             return;
         };
+        self.ended_at_version = self.members_version;
         let why = failed.map(|what| match &refused[..] {
             "" => what.to_owned(),
             reason => format!("{what}: {reason}"),

@@ -8,5 +8,6 @@ pub mod administrator;
 pub mod backend;
 pub mod client;
 pub mod final_reads;
+pub mod operator;
 pub mod queue;
 pub mod run_dir;

@@ -11,6 +11,7 @@ use tidemark_core::wire::{
     ClusterFaultReply, ClusterFaultRequest, ClusterHealReply, ClusterHealRequest,
     ClusterNoteRequest, ClusterStatusReply, ClusterStatusRequest,
 };
+use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_results::record::ClusterRecord;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
@@ -32,10 +33,20 @@ pub fn heal(out: &Path) -> anyhow::Result<ClusterHealReply> {
 
 /// Begins a membership change.
 pub fn change(out: &Path, change: MembershipChange) -> anyhow::Result<ClusterChangeReply> {
-    let change = change.to_string();
-    call(out, async |mut cluster| {
-        cluster.change(ClusterChangeRequest { change }).await
-    })
+    order(out, &MembershipOrder::begin(change))
+}
+
+/// Begins a membership change, cancels it, or lets it go on without some members.
+pub fn order(out: &Path, order: &MembershipOrder) -> anyhow::Result<ClusterChangeReply> {
+    let request = ClusterChangeRequest {
+        change: match order.action {
+            OrderAction::Begin(change) => change.to_string(),
+            OrderAction::Cancel | OrderAction::Proceed => String::new(),
+        },
+        without: order.without.iter().map(ToString::to_string).collect(),
+        cancel: order.action == OrderAction::Cancel,
+    };
+    call(out, async |mut cluster| cluster.change(request).await)
 }
 
 /// Asks for the state of the cluster.

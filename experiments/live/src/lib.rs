@@ -8,4 +8,5 @@ pub mod cluster;
 pub mod control;
 pub mod interactive;
 pub mod serve;
+pub mod standalone;
 pub mod steered;

@@ -33,6 +33,7 @@ mod schedule;
 pub use cluster::{Cluster, EventSink};
 pub use load::LoadGenerator;
 pub use members::MembershipTask;
+pub use node_addresses::ask_at;
 
 use cluster::NodeLocation;
 use deploy::Hosts;

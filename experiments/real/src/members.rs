@@ -12,7 +12,7 @@ use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
 use tidemark_harness::administrator::{MembershipAdmin, MembershipRequest};
 use tidemark_plan::members::ScheduledChange;
-use tidemark_replica::partitioner::MembershipChange;
+use tidemark_replica::membership_order::MembershipOrder;
 use tokio::runtime::Handle;
 
 /// A running administrator.
@@ -50,9 +50,9 @@ impl MembershipTask {
         })
     }
 
-    /// Asks a node to begin a membership change or, without one, which nodes are members.
-    pub fn ask(&self, node: NodeId, change: Option<MembershipChange>) -> Result<RollReply, String> {
-        self.runtime.block_on(ask(&self.addresses, node, change))
+    /// Gives a node an order or, without one, asks it which nodes are members.
+    pub fn ask(&self, node: NodeId, order: Option<MembershipOrder>) -> Result<RollReply, String> {
+        self.runtime.block_on(ask(&self.addresses, node, order))
     }
 
     pub fn want(&self, step: ScheduledChange) {
@@ -94,7 +94,8 @@ impl MembershipDriver {
                 change,
             }) = next
             {
-                let answer = (self.runtime).block_on(ask(&self.addresses, node, change));
+                let order = change.map(MembershipOrder::begin);
+                let answer = (self.runtime).block_on(ask(&self.addresses, node, order));
                 let now = self.clock.elapsed();
                 next = self.administrator.answered(now, number, answer);
                 self.report_changes();

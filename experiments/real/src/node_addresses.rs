@@ -6,7 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::membership_client::MembershipClient;
-use tidemark_core::wire::{JoinRequest, LeaveRequest, ReplaceRequest, RollReply, RollRequest};
+use tidemark_core::wire::{
+    CancelRequest, JoinRequest, LeaveRequest, ProceedRequest, ReplaceRequest, RollReply,
+    RollRequest,
+};
+use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::MembershipChange;
 use tonic::transport::Endpoint;
 
@@ -36,15 +40,24 @@ impl NodeAddresses {
 /// The address to dial for each directed link.
 pub(crate) type LinkAddresses = BTreeMap<(NodeId, NodeId), String>;
 
-/// Asks a node for the members or for a change, past the proxy.
+/// Asks a node for the members or gives it an order, past the proxy.
 pub(crate) async fn ask(
     addresses: &NodeAddresses,
     node: NodeId,
-    change: Option<MembershipChange>,
+    order: Option<MembershipOrder>,
 ) -> Result<RollReply, String> {
     let address = addresses
         .of(node)
         .ok_or_else(|| format!("{node} is down"))?;
+    ask_at(address, node, order).await
+}
+
+/// Asks the node that listens at `address` for the members, or gives it an order.
+pub async fn ask_at(
+    address: SocketAddr,
+    node: NodeId,
+    order: Option<MembershipOrder>,
+) -> Result<RollReply, String> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(|error| error.to_string())?
         .connect_timeout(ANSWERED_WITHIN)
@@ -52,20 +65,24 @@ pub(crate) async fn ask(
     let channel = endpoint.connect().await;
     let channel = channel.map_err(|_| format!("{node} does not answer at {address}"))?;
     let mut members = MembershipClient::new(channel);
-    let reply = match change {
+    let without = order.iter().flat_map(|order| &order.without);
+    let without = without.map(NodeId::to_string).collect();
+    let reply = match order.map(|order| order.action) {
         None => members.roll(RollRequest {}).await,
-        Some(MembershipChange::Join(node)) => {
+        Some(OrderAction::Begin(MembershipChange::Join(node))) => {
             let node = node.to_string();
-            members.join(JoinRequest { node }).await
+            members.join(JoinRequest { node, without }).await
         }
-        Some(MembershipChange::Leave(node)) => {
+        Some(OrderAction::Begin(MembershipChange::Leave(node))) => {
             let node = node.to_string();
-            members.leave(LeaveRequest { node }).await
+            members.leave(LeaveRequest { node, without }).await
         }
-        Some(MembershipChange::Replace { old, new }) => {
+        Some(OrderAction::Begin(MembershipChange::Replace { old, new })) => {
             let (old, new) = (old.to_string(), new.to_string());
-            members.replace(ReplaceRequest { old, new }).await
+            members.replace(ReplaceRequest { old, new, without }).await
         }
+        Some(OrderAction::Cancel) => members.cancel(CancelRequest { without }).await,
+        Some(OrderAction::Proceed) => members.proceed(ProceedRequest { without }).await,
     };
     match reply {
         Ok(reply) => Ok(reply.into_inner()),

@@ -16,6 +16,12 @@ impl World {
         self.go_while(|world| world.now < until);
     }
 
+    /// See [`Simulation::take_events`](super::Simulation::take_events).
+    pub(super) fn take_events(&mut self, count: usize) {
+        let mut left = 0..count;
+        self.go_while(|_| left.next().is_some());
+    }
+
     /// See [`Simulation::read_and_write`](super::Simulation::read_and_write).
     pub(super) fn read_and_write(&mut self, client: NodeId, key: Bytes) -> Vec<Operation> {
         let mut actions = std::mem::take(&mut self.actions);
@@ -26,7 +32,7 @@ impl World {
     }
 
     /// Goes on after the end of the run. Returns the operations that end meanwhile, and drops all other events.
-    fn go_while(&mut self, goes_on: impl Fn(&Self) -> bool) -> Vec<Operation> {
+    fn go_while(&mut self, mut goes_on: impl FnMut(&Self) -> bool) -> Vec<Operation> {
         let mut operations = Vec::new();
         for _ in 0..self.options.happenings {
             let Some((at, due_event)) = goes_on(self).then(|| self.queue.pop()).flatten() else {

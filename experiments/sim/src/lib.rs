@@ -16,6 +16,7 @@ mod fault;
 mod lanes;
 mod machine;
 mod network;
+mod operator;
 mod remarks;
 mod world;
 
@@ -142,9 +143,20 @@ impl Simulation {
         machines.flat_map(Machine::damaged_copies).collect()
     }
 
+    /// The time since the start of the run.
+    #[must_use]
+    pub fn now(&self) -> Duration {
+        self.world.now
+    }
+
     /// After the end of the run, lets time pass.
     pub fn wait(&mut self, time: Duration) {
         self.world.wait(time);
+    }
+
+    /// After the end of the run, lets a few events happen. Unlike [`Self::wait`], this can stop between events of the same time.
+    pub fn take_events(&mut self, count: usize) {
+        self.world.take_events(count);
     }
 
     /// After the end of the run, has a client read a key and write it back. Returns its operations in the order in which they ended.

@@ -161,6 +161,16 @@ impl Machine {
         true
     }
 
+    /// Has the node take an input, and returns all outputs, even those that should wait for the disk. Empty if the node is down.
+    pub(super) fn apply_at_once(&mut self, now: Duration, input: Input) -> Vec<Output> {
+        let mut outputs = Vec::new();
+        if let Some(replica) = &mut self.replica {
+            let told = self.conditions.skew.apply(Now::at(EPOCH, now));
+            replica.apply(told, input, &mut outputs);
+        }
+        outputs
+    }
+
     /// Ends a batch of inputs. Returns when the disk will be done, if that gave it work.
     pub(super) fn end_batch(
         &mut self,

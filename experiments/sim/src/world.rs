@@ -492,7 +492,7 @@ pub(super) fn operation_of(input: &Input) -> OperationId {
     match input {
         Input::Message(_, message) => message.operation(),
         Input::Request(_, request) => request.operation,
-        Input::Enrol(..) | Input::Timeout => OperationId::NONE,
+        Input::Enrol(..) | Input::Order(..) | Input::Timeout => OperationId::NONE,
     }
 }
 

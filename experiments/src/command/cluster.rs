@@ -1,9 +1,13 @@
-//! `tidemark cluster up`, `fault`, `heal`, `join`, `leave`, `replace`, `status`, `down`.
+//! `tidemark cluster up`, `fault`, `heal`, `join`, `leave`, `replace`, `cancel`, `proceed`, `status`, `down`.
+
+mod members;
 
 use super::plan::PlanOverrides;
 use super::plan_name::PlanName;
+use members::{ClusterLocation, OverrideArguments};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_core::id::NodeId;
@@ -11,13 +15,16 @@ use tidemark_core::span::Span;
 use tidemark_core::wire::{
     ClusterFaultRequest, ClusterStatusReply, FailedStart, RollReply, StandingFault, StandingNode,
 };
+use tidemark_harness::operator::overview;
 use tidemark_live::cluster::UpRequest;
 use tidemark_live::interactive::node_selector::option;
+use tidemark_live::standalone::StandaloneCluster;
 use tidemark_live::{cluster, control};
 use tidemark_plan::machine::FaultKind;
+use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_stats::words::count;
-use tidemark_support::exit::ErrorClass;
+use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::program;
 use tidemark_support::terminal::print;
 
@@ -35,7 +42,12 @@ pub(super) enum Command {
     Leave(MemberArguments),
     /// Put a spare node in the place of a member that is gone for good.
     Replace(ReplaceArguments),
-    /// Show which nodes are up and which are members, their hints, the progress of a membership change, active faults, and message counts.
+    /// Take back the membership change that is under way. The members stay as they were, and no write is lost.
+    Cancel(ClusterLocation),
+    /// Let a blocked membership change go on without members that are gone for good.
+    #[command(mut_arg("without", |without| without.required(true)))]
+    Proceed(OverrideArguments),
+    /// Show which nodes are up and which are members, their hints, the progress of a membership change and what blocks it, active faults, and message counts.
     Status(StatusArguments),
     /// Stop the cluster, and wait until the run's folder is written.
     Down(ClusterFolder),
@@ -89,7 +101,7 @@ pub(super) struct MemberArguments {
     /// The node, like n4.
     node: NodeId,
     #[command(flatten)]
-    of: ClusterFolder,
+    overrides: OverrideArguments,
 }
 
 #[derive(clap::Args)]
@@ -99,16 +111,24 @@ pub(super) struct ReplaceArguments {
     /// The spare node that takes its place, like n6.
     by: NodeId,
     #[command(flatten)]
-    of: ClusterFolder,
+    overrides: OverrideArguments,
 }
 
 #[derive(clap::Args)]
 pub(super) struct StatusArguments {
     /// Print the status as JSON.
     #[arg(long)]
-    pub(super) json: bool,
+    json: bool,
     #[command(flatten)]
-    pub(super) of: ClusterFolder,
+    at: ClusterLocation,
+}
+
+impl StatusArguments {
+    /// Asks for the status of a cluster of `cluster up`, as text.
+    pub(super) fn of(of: ClusterFolder) -> Self {
+        let at = ClusterLocation { address: None, of };
+        Self { json: false, at }
+    }
 }
 
 pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
@@ -150,17 +170,31 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
                 return Ok(ErrorClass::Process.into());
             }
         }
-        Command::Join(MemberArguments { node, of }) => change(&of, MembershipChange::Join(node))?,
-        Command::Leave(MemberArguments { node, of }) => change(&of, MembershipChange::Leave(node))?,
-        Command::Replace(ReplaceArguments { node, by, of }) => {
-            change(&of, MembershipChange::Replace { old: node, new: by })?;
+        Command::Join(MemberArguments { node, overrides }) => {
+            overrides.order(OrderAction::Begin(MembershipChange::Join(node)))?;
+        }
+        Command::Leave(MemberArguments { node, overrides }) => {
+            overrides.order(OrderAction::Begin(MembershipChange::Leave(node)))?;
+        }
+        Command::Replace(ReplaceArguments {
+            node,
+            by,
+            overrides,
+        }) => {
+            let change = MembershipChange::Replace { old: node, new: by };
+            overrides.order(OrderAction::Begin(change))?;
+        }
+        Command::Cancel(at) => at.send(MembershipOrder::new(OrderAction::Cancel, []))?,
+        Command::Proceed(overrides) => overrides.order(OrderAction::Proceed)?,
+        Command::Status(status) if let Some(address) = status.at.address => {
+            print(&standalone_status(address, &status)?)?;
         }
         Command::Status(status) => {
-            let reply = control::status(&status.of.out)?;
+            let reply = control::status(&status.at.of.out)?;
             print(&if status.json {
                 serde_json::to_string_pretty(&json(&reply))? + "\n"
             } else {
-                text(&reply, &status.of.out)?
+                text(&reply, &status.at)?
             })?;
         }
         Command::Down(of) => {
@@ -187,32 +221,67 @@ fn failure(failed: &FailedStart) -> String {
     text
 }
 
-fn change(of: &ClusterFolder, change: MembershipChange) -> anyhow::Result<()> {
-    let reply = control::change(&of.out, change)?;
-    let members_config = reply.roll.unwrap_or_default();
-    print(&format!("{}\n", under_way(&members_config)))
+/// The status of nodes that were started by hand. Their processes, faults and messages are unknown.
+fn standalone_status(address: SocketAddr, arguments: &StatusArguments) -> anyhow::Result<String> {
+    let cluster = StandaloneCluster::find(address).class(ErrorClass::Cluster)?;
+    let answers = cluster.answers();
+    let roll = overview(&answers);
+    let describe = |(id, address): (&NodeId, &SocketAddr)| StandingNode {
+        name: id.to_string(),
+        address: address.to_string(),
+        moved_percent: answers.get(id).and_then(|roll| roll.moved_percent),
+        roll: answers.get(id).cloned(),
+        ..StandingNode::default()
+    };
+    let nodes: Vec<_> = cluster.addresses.iter().map(describe).collect();
+    if arguments.json {
+        let node = |node: &StandingNode| {
+            serde_json::json!({
+                "name": node.name, "address": node.address, "answers": node.roll.is_some(),
+                "part": part(node, roll.as_ref()), "moved_percent": node.moved_percent,
+                "hints": hints_json(node),
+            })
+        };
+        let nodes: Vec<_> = nodes.iter().map(node).collect();
+        let all = serde_json::json!({ "nodes": nodes, "roll": roll.as_ref().map(roll_json) });
+        return Ok(serde_json::to_string_pretty(&all)? + "\n");
+    }
+
+    let mut text = String::new();
+    for node in &nodes {
+        let state = if node.roll.is_some() {
+            "up"
+        } else {
+            "no answer"
+        };
+        let (name, address) = (&node.name, &node.address);
+        let duties = duties(node, roll.as_ref());
+        writeln!(text, "  {name:<4} {address:<15}  {state:<9}  {duties}")?;
+    }
+    if let Some(roll) = &roll {
+        writeln!(text, "\n  {}", arguments.at.progress(roll))?;
+    }
+    Ok(text)
 }
 
-fn text(status: &ClusterStatusReply, out: &Path) -> anyhow::Result<String> {
+fn text(status: &ClusterStatusReply, at: &ClusterLocation) -> anyhow::Result<String> {
+    let out = &at.of.out;
     let mut text = format!("{} · up for {}\n\n", status.plan, seconds(status.up_s));
     for node in &status.nodes {
         let process = match node.pid {
             Some(pid) => format!("process {pid}"),
             None => "down".to_owned(),
         };
-        let moved = node.moved_percent;
-        let moved = moved.map_or_else(String::new, |percent| format!(", {percent}% moved"));
-        let hints = hints(node);
-        let part = part(node, status.roll.as_ref());
+        let duties = duties(node, status.roll.as_ref());
         let (name, address, life) = (&node.name, &node.address, node.life);
         writeln!(
             text,
-            "  {name:<4} {address:<15}  start no. {life}  {process:<14}  {part}{moved}{hints}"
+            "  {name:<4} {address:<15}  start no. {life}  {process:<14}  {duties}"
         )?;
     }
     text += "\n";
     match &status.roll {
-        Some(members_config) => writeln!(text, "  {}", under_way(members_config))?,
+        Some(roll) => writeln!(text, "  {}", at.progress(roll))?,
         None if status.nodes.iter().any(|node| node.pid.is_some()) => {}
         None => text += "  no node answers, so the members are unknown\n",
     }
@@ -228,6 +297,13 @@ fn text(status: &ClusterStatusReply, out: &Path) -> anyhow::Result<String> {
         status.operations, status.messages, status.lost, status.held, status.folder
     )?;
     Ok(text)
+}
+
+/// Like `member, 40% moved, keeps 2 hints for n3`.
+fn duties(node: &StandingNode, roll: Option<&RollReply>) -> String {
+    let moved = node.moved_percent;
+    let moved = moved.map_or_else(String::new, |percent| format!(", {percent}% moved"));
+    format!("{}{moved}{}", part(node, roll), hints(node))
 }
 
 /// Like `, keeps 2 hints for n3, 1 hint for n4`.
@@ -254,23 +330,6 @@ fn part(node: &StandingNode, members_config: Option<&RollReply>) -> &'static str
     }
 }
 
-fn under_way(members_config: &RollReply) -> String {
-    let waits = match &members_config.awaited[..] {
-        [] => String::new(),
-        nodes => format!("; it waits for {}", nodes.join(", ")),
-    };
-    match &members_config.change[..] {
-        "" => format!(
-            "membership version {}: no change is under way",
-            members_config.number
-        ),
-        change => format!(
-            "membership version {}: {change} is {}{waits}",
-            members_config.number, members_config.step
-        ),
-    }
-}
-
 /// Describes a fault, and since when it is in force if `now` is known.
 fn line(fault: &StandingFault, now: Option<f64>, out: &Path) -> String {
     let since = now.map(|now| format!(" for {}", seconds(now - fault.from_s)));
@@ -292,23 +351,13 @@ fn line(fault: &StandingFault, now: Option<f64>, out: &Path) -> String {
 
 fn json(status: &ClusterStatusReply) -> serde_json::Value {
     let node = |node: &StandingNode| {
-        let hints = node
-            .roll
-            .as_ref()
-            .map(|roll| BTreeMap::from_iter(roll.hints.iter().map(|it| (&it.target, it.count))));
         serde_json::json!({
             "name": node.name, "address": node.address, "life": node.life, "pid": node.pid,
             "part": part(node, status.roll.as_ref()), "moved_percent": node.moved_percent,
-            "hints": hints,
+            "hints": hints_json(node),
         })
     };
-    let roll = status.roll.as_ref().map(|roll| {
-        serde_json::json!({
-            "number": roll.number, "members": roll.members, "change": roll.change,
-            "step": roll.step, "awaited": roll.awaited, "down": roll.down,
-            "registrar": roll.registrar,
-        })
-    });
+    let roll = status.roll.as_ref().map(roll_json);
     let fault = |fault: &StandingFault| {
         serde_json::json!({
             "name": fault.name, "kind": fault.kind, "about": fault.about,
@@ -326,6 +375,21 @@ fn json(status: &ClusterStatusReply) -> serde_json::Value {
         "messages": status.messages,
         "lost": status.lost,
         "held": status.held,
+    })
+}
+
+/// How many hints a node keeps for each other node; `None` if it did not answer.
+fn hints_json(node: &StandingNode) -> Option<BTreeMap<&String, u64>> {
+    let waiting = node.roll.as_ref()?.hints.iter();
+    Some(waiting.map(|hints| (&hints.target, hints.count)).collect())
+}
+
+fn roll_json(roll: &RollReply) -> serde_json::Value {
+    serde_json::json!({
+        "number": roll.number, "members": roll.members, "change": roll.change,
+        "step": roll.step, "awaited": roll.awaited, "down": roll.down,
+        "registrar": roll.registrar, "blocked_by": roll.blocked_by,
+        "without": roll.without, "cancelled": roll.cancelled,
     })
 }
 

@@ -347,7 +347,7 @@ async fn open(plan: &Plan, control: SocketAddr, links: &[Link]) -> anyhow::Resul
     Ok(text)
 }
 
-fn loopback(text: &str) -> anyhow::Result<SocketAddr> {
+pub(super) fn loopback(text: &str) -> anyhow::Result<SocketAddr> {
     Ok(text.parse::<LoopbackAddress>()?.0)
 }
 

@@ -239,7 +239,7 @@ impl Shell {
             ShellCommand::Fault { .. } => self.fault(line)?,
             ShellCommand::Heal => self.command(cluster::Command::Heal)?,
             ShellCommand::Status => {
-                self.command(|of| cluster::Command::Status(StatusArguments { json: false, of }))?
+                self.command(|of| cluster::Command::Status(StatusArguments::of(of)))?
             }
             ShellCommand::Quit => return Ok(NextAction::Leave),
         }

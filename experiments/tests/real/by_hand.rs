@@ -540,11 +540,7 @@ fn a_change_without_the_registrar_says_what_to_do() {
     let [n1, n2, n4] = [1, 2, 4].map(NodeId::node);
     up.fault("crash = \"n1\"", "", "").expect("n1 crashes");
     let replace = MembershipChange::Replace { old: n1, new: n4 };
-    for change in [
-        replace,
-        MembershipChange::Join(n4),
-        MembershipChange::Leave(n2),
-    ] {
+    for change in [MembershipChange::Join(n4), MembershipChange::Leave(n2)] {
         let refused = control::change(up.out(), change).expect_err("n1 is down");
         for part in [
             "n1 manages the members",
@@ -555,13 +551,19 @@ fn a_change_without_the_registrar_says_what_to_do() {
         }
     }
     control::heal(up.out()).expect("n1 starts");
-    wait("n1 may be replaced", || {
-        control::change(up.out(), replace).ok()
+    wait("n4 may join", || {
+        control::change(up.out(), MembershipChange::Join(n4)).ok()
     });
+
+    let up = Up::start(&["cluster.spares=1"]);
+    up.fault("crash = \"n1\"", "", "").expect("n1 crashes");
+    control::change(up.out(), replace).expect("another member replaces the registrar");
 
     let up = Up::start(&["cluster.spares=1", "membership.kind=swim"]);
     up.fault("crash = \"n1\"", "", "").expect("n1 crashes");
-    wait("n2 takes over", || control::change(up.out(), replace).ok());
+    wait("n2 takes over", || {
+        control::change(up.out(), MembershipChange::Join(n4)).ok()
+    });
 }
 
 /// Three nodes that all hold every key, on a network without delays.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::process::Child;
+use std::process::{Child, Command};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use tidemark_core::wire::kv_client::KvClient;
@@ -146,6 +146,93 @@ fn a_node_that_does_not_fit_is_refused() {
     }
 }
 
+/// If this fails, a node goes back to the cluster of its data folder although `--join` names another.
+#[test]
+fn a_data_folder_of_another_cluster_is_refused() {
+    let mut nodes = Nodes::new(&["storage.kind=lsm"]);
+    for (node, introducer) in [(1, 1), (2, 1), (3, 3)] {
+        nodes.start(node, introducer);
+    }
+    nodes.kill(2);
+    for (introducer, reason) in [
+        (3, "not of the cluster that --data belongs to"),
+        (2, "one that n1 founded"),
+    ] {
+        let (listen, join) = (nodes.address(2), nodes.address(introducer));
+        let said = nodes.refused(&format!(
+            "node --id n2 --plan strict --set {TIMEOUT} --set storage.kind=lsm --data n2 --listen {listen} --join {join}"
+        ));
+        assert!(said.contains(reason), "{said}");
+    }
+    nodes.start(2, 1);
+}
+
+/// If this fails, an empty node takes the place of one that still has its keys, or a dead node cannot start on another port.
+#[test]
+fn the_name_of_a_paused_node_is_not_free() {
+    let mut nodes = Nodes::new(&[]);
+    nodes.start(1, 1);
+    nodes.start(2, 1);
+    let pause = format!("kill -STOP {}", nodes.running[&2].id());
+    assert!(
+        Command::new("sh")
+            .args(["-c", &pause])
+            .status()
+            .unwrap()
+            .success()
+    );
+    let join = nodes.address(1);
+    let said = nodes.refused(&format!(
+        "node --id n2 --plan strict --set {TIMEOUT} --join {join}"
+    ));
+    assert!(said.contains("it may be paused"), "{said}");
+    nodes.kill(2);
+    nodes.ports.insert(2, reserve());
+    nodes.start(2, 1);
+}
+
+/// If this fails, nodes that were started by hand have no way past a dead registrar, or a cancelled join begins again by itself.
+#[test]
+fn an_operator_gets_past_a_dead_founder() {
+    let mut nodes = Nodes::new(&[]);
+    (1..=4).for_each(|node| nodes.start(node, 1));
+    nodes.wait_for_members(&[1, 2, 3, 4]);
+    // These writes follow n4's confirmation on its link to the registrar, which begins no change without that.
+    for key in 0..8 {
+        let put = format!("put {key} v --w 3 --address {}", nodes.address(4));
+        let (code, said) = tidemark(nodes.folder.path(), &Vec::from_iter(put.split(' ')));
+        assert_eq!(code, Some(0), "{said}");
+    }
+    nodes.kill(4);
+    let at = format!("--address {}", nodes.address(2));
+    let cluster = |nodes: &Nodes, words: &str| {
+        let line = format!("cluster {words} {at}");
+        tidemark(nodes.folder.path(), &Vec::from_iter(line.split(' '))).1
+    };
+    nodes.spawn(5, 2);
+    wait_for("n4 blocks the join", || {
+        cluster(&nodes, "status")
+            .contains("+n5 is announced; it is blocked by n4\n")
+            .then_some(())
+    });
+    nodes.wait_for_log(5, "the change +n5");
+    nodes.kill(1);
+    assert!(cluster(&nodes, "cancel").contains("the change is cancelled"));
+    nodes.wait_for_log(5, "its join was cancelled");
+
+    assert!(cluster(&nodes, "join n5").contains("add --without n1,n4"));
+    assert!(cluster(&nodes, "replace n1 n5 --without n4 --yes").contains("n1>n5"));
+    wait_for("n4 may leave", || {
+        cluster(&nodes, "leave n4 --without n4 --yes")
+            .contains("-n4 is")
+            .then_some(())
+    });
+    nodes.wait_for_members(&[2, 3, 5]);
+    for key in 0..8 {
+        assert_eq!(nodes.values(5, key), 1, "key {key}");
+    }
+}
+
 struct Nodes {
     sets: Vec<String>,
     ports: BTreeMap<u16, TcpSocket>,
@@ -179,6 +266,28 @@ impl Nodes {
 
     /// Starts a node, and waits until it says that it is a member.
     fn start(&mut self, node: u16, introducer: u16) {
+        self.spawn(node, introducer);
+        self.wait_for_log(node, "is a member");
+    }
+
+    fn wait_for_log(&self, node: u16, text: &str) {
+        let log = self.folder.path().join(format!("log.n{node}"));
+        wait_for(&format!("n{node} says {text:?}"), || {
+            fs::read_to_string(&log)
+                .unwrap()
+                .contains(text)
+                .then_some(())
+        });
+    }
+
+    /// Runs a command that must fail, and returns what it prints.
+    fn refused(&self, line: &str) -> String {
+        let (code, said) = tidemark(self.folder.path(), &Vec::from_iter(line.split(' ')));
+        assert_ne!(code, Some(0), "{said}");
+        said
+    }
+
+    fn spawn(&mut self, node: u16, introducer: u16) {
         let (name, log) = (format!("n{node}"), self.folder.path().join("log"));
         let mut command = tidemark_testing::tidemark();
         command
@@ -193,11 +302,9 @@ impl Nodes {
         if self.sets.iter().any(|set| set.ends_with("lsm")) {
             command.arg("--data").arg(self.folder.path().join(&name));
         }
-        let log = log.with_extension(&name);
-        let child = command.stdout(File::create(&log).unwrap()).spawn();
+        let log = File::create(log.with_extension(&name)).unwrap();
+        let child = command.stderr(log.try_clone().unwrap()).stdout(log).spawn();
         self.running.insert(node, child.unwrap());
-        let is_member = || fs::read_to_string(&log).unwrap().contains("is a member");
-        wait_for("the node is a member", || is_member().then_some(()));
     }
 
     fn kill(&mut self, node: u16) {

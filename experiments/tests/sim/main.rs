@@ -5,6 +5,7 @@ mod bulk_load;
 mod causes;
 mod connections;
 mod counts;
+mod dead_members;
 mod determinism;
 mod elastic;
 mod endings;

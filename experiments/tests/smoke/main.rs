@@ -4,6 +4,7 @@
 
 mod by_hand;
 mod clients;
+mod dead_member;
 mod pasted;
 mod ways_to_write;
 

@@ -145,6 +145,7 @@ impl Context<'_> {
             Bytes::from(members_config.to_bytes()),
         );
         let before = self.view.members_config().clone();
+        let was_member = before.roster.nodes().contains(&self.id);
         // Validate before writing: the next life starts with the configuration that is on disk.
         let taken = self.view.request_members(members_config).and_then(|()| {
             let written = self
@@ -167,6 +168,11 @@ impl Context<'_> {
         self.note_maintenance(MaintenanceKind::MembersChanged, id, |upkeep| {
             (upkeep.count, upkeep.key) = (number, key.unwrap_or_default());
         });
+        if was_member && !self.view.members_config().roster.nodes().contains(&id) {
+            self.note_maintenance(MaintenanceKind::LeftCluster, id, |event| {
+                event.count = number
+            });
+        }
         self.news.push_back(Notification::Enrolled);
         true
     }

@@ -1,5 +1,6 @@
 //! The inputs and outputs of a node.
 
+use crate::membership_order::MembershipOrder;
 use crate::partitioner::MembershipChange;
 use crate::request::{CallId, MembershipStatus, Refusal, Reply, Request};
 use tidemark_core::event::Event;
@@ -15,6 +16,8 @@ pub enum Input {
     Message(NodeId, Message),
     /// A request to list or change the members.
     Enrol(CallId, Option<MembershipChange>),
+    /// Like [`Input::Enrol`], for any order of an operator.
+    Order(CallId, MembershipOrder),
     /// The alarm that [`Replica::next_timeout`](crate::replica::Replica::next_timeout) asked for is due.
     Timeout,
 }
@@ -27,7 +30,7 @@ impl Input {
         match self {
             Self::Request(_, request) => request.method().may_store(),
             Self::Message(_, message) => message.method().may_store(),
-            Self::Enrol(..) | Self::Timeout => true,
+            Self::Enrol(..) | Self::Order(..) | Self::Timeout => true,
         }
     }
 }
@@ -37,7 +40,7 @@ impl Input {
 pub enum Output {
     /// A reply to the client that holds the ticket.
     Reply(CallId, Reply),
-    /// The reply to [`Input::Enrol`].
+    /// The reply to [`Input::Enrol`] or [`Input::Order`].
     Enrolled(CallId, Result<Box<MembershipStatus>, Refusal>),
     /// A message to another node.
     Send(NodeId, Message),

@@ -29,6 +29,7 @@ pub mod limits;
 pub mod local_store;
 pub mod membership;
 pub mod membership_config;
+pub mod membership_order;
 mod negative;
 pub mod notification;
 pub mod partitioner;

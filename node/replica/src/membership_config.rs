@@ -10,6 +10,9 @@
 //! while other nodes are at most two steps ahead. For any two rolls that are two steps apart, either their quorums overlap or the
 //! later configuration's keys have yet to move. So the change never makes a read miss a write.
 //!
+//! An operator can *override* a change: cancel it, or let it go on without members that block it. A change can be cancelled in any step,
+//! because writes need a quorum of the old holders until it is complete.
+//!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.8.1, §4.9. Departs from it: there, an administrator's change spreads
 //! by gossip, and a node that has not heard of it asks the wrong replicas. The joint quorums are those of Ongaro &
 //! Ousterhout, Raft, USENIX ATC 2014, §6; the three steps are those of Rae et al., Online, asynchronous schema change in
@@ -17,13 +20,14 @@
 
 use crate::partitioner::{MemberList, MembershipChange};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use tidemark_core::id::NodeId;
 
 /// The members and the change in progress. A configuration with a higher number is newer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MembershipConfig {
-    /// Counts the steps since the cluster's start.
+    /// Rises with every step. Conflicts and overrides skip numbers, so the number says nothing about the step.
     pub number: u64,
     /// The members, not counting any change in progress.
     pub roster: MemberList,
@@ -111,12 +115,65 @@ impl MembershipConfig {
         }
     }
 
+    /// The node that joins in the change under way, or replaces a member.
+    pub(crate) fn newcomer(&self) -> Option<NodeId> {
+        match self.under_way?.change {
+            MembershipChange::Join(new) | MembershipChange::Replace { new, .. } => Some(new),
+            MembershipChange::Leave(_) => None,
+        }
+    }
+
+    /// The nodes that an operator has told the change under way not to wait for.
+    pub(crate) fn without(&self) -> &BTreeSet<NodeId> {
+        &self.roster.overrides.without
+    }
+
+    /// Whether the change under way is being taken back.
+    pub(crate) fn is_cancelling(&self) -> bool {
+        let cancelled = &self.roster.overrides.cancelled;
+        self.under_way
+            .is_some_and(|pending| cancelled.contains(&pending.change))
+    }
+
+    /// The same step under a later number, in which the change does not wait for these nodes either.
+    pub(crate) fn overridden(&self, without: &BTreeSet<NodeId>) -> Self {
+        let mut next = self.clone();
+        next.number = self.number.saturating_add(OVERRIDE_LEAD);
+        next.roster.overrides.without.extend(without);
+        next.roster.overrides.offers_strays = true;
+        next
+    }
+
+    /// The configuration that takes back the change under way.
+    pub(crate) fn cancelled(&self, without: &BTreeSet<NodeId>) -> Self {
+        let mut next = self.overridden(without);
+        let Some(PendingChange { change, step }) = self.under_way else {
+            return next;
+        };
+        next.roster.overrides.cancelled.insert(change);
+        if step.reads_after() || self.is_cancelling() {
+            // Some coordinators still read from the new holders. Writes must reach those until all reads have returned to the old ones.
+            let step = ChangePhase::Announced;
+            next.under_way = Some(PendingChange { change, step });
+        } else {
+            next.end_change();
+        }
+        next
+    }
+
+    fn end_change(&mut self) {
+        self.under_way = None;
+        self.roster.overrides.without.clear();
+    }
+
     /// The configuration that announces `change`.
     #[must_use]
     pub fn begin(&self, change: MembershipChange) -> Self {
+        let mut roster = self.roster.clone();
+        roster.overrides.cancelled.remove(&change);
         Self {
             number: self.number + 1,
-            roster: self.roster.clone(),
+            roster,
             under_way: Some(PendingChange {
                 change,
                 step: ChangePhase::Announced,
@@ -130,25 +187,32 @@ impl MembershipConfig {
         let Some(PendingChange { change, step }) = self.under_way else {
             return self.clone();
         };
-        let next = step.next();
-        Self {
-            number: self.number + 1,
-            roster: match next {
-                Some(_) => self.roster.clone(),
-                None => self.coming(),
-            },
-            under_way: next.map(|step| PendingChange { change, step }),
+        let mut next = self.clone();
+        next.number += 1;
+        if self.is_cancelling() {
+            next.end_change();
+        } else if let Some(step) = step.next() {
+            next.under_way = Some(PendingChange { change, step });
+        } else {
+            next.roster = self.coming();
+            next.end_change();
         }
+        next
     }
 
     /// The configuration that replaces this one and a different one of the same number, as two registrars may make them. Whichever node
     /// meets both finds the same. `None` if there is no such conflict.
     pub(crate) fn resolve(&self, other: &Self) -> Option<Self> {
-        (self.number == other.number && self != other).then(|| Self {
-            // Coordinators that use either are then too far behind.
-            number: self.number.saturating_add(2),
-            ..std::cmp::max_by_key(self, other, |it| it.to_bytes()).clone()
-        })
+        if self.number != other.number || self == other {
+            return None;
+        }
+        let mut winner = std::cmp::max_by_key(self, other, |config| config.to_bytes()).clone();
+        // Coordinators that use either are then too far behind.
+        winner.number = self.number.saturating_add(2);
+        // An override that loses may have left writes on nodes that do not own them.
+        winner.roster.overrides.offers_strays =
+            self.roster.overrides.offers_strays || other.roster.overrides.offers_strays;
+        Some(winner)
     }
 
     /// The members once the current change completes.
@@ -176,6 +240,10 @@ impl MembershipConfig {
 /// The name of the storage record that holds the configuration.
 pub(crate) const ROLL: &[u8] = b"roll";
 
+/// By how much an override raises the number. A registrar that died may have taken one step that no other node knows of. If it returns,
+/// it must be two steps behind, so that replicas refuse its requests.
+const OVERRIDE_LEAD: u64 = 3;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -197,6 +265,38 @@ mod tests {
                 .evicted()
                 .is_empty()
         );
+    }
+
+    /// If this fails, a node that restarts after an upgrade forgets what an operator has decided.
+    #[test]
+    fn stored_overrides_are_read() {
+        let text = concat!(
+            r#"{"number":7,"roster":["+n1","+n2",{"overrides":{"without":["n2"],"cancelled":["+n3"],"offers_strays":true}}],"#,
+            r#""under_way":{"change":"+n3","step":"announced"}}"#,
+        );
+        let stored = MembershipConfig::from_bytes(text.as_bytes()).unwrap();
+        assert!(stored.is_cancelling());
+        assert_eq!(*stored.without(), [NodeId::node(2)].into());
+        assert_eq!(stored.to_bytes(), text.as_bytes());
+    }
+
+    /// If this fails, a cancelled change takes effect, or writes stop going to the new holders while some reads still go there.
+    #[test]
+    fn a_change_is_cancelled_in_any_step() {
+        let first = MembershipConfig::of(MemberList::of((1..=3).map(NodeId::node)));
+        let (join, none) = (MembershipChange::Join(NodeId::node(4)), BTreeSet::new());
+        let mut config = first.begin(join);
+        while let Some(PendingChange { step, .. }) = config.under_way {
+            let cancelled = config.cancelled(&none);
+            assert!(cancelled.number > config.next().number + 1, "{step:?}");
+            assert_eq!(cancelled.is_cancelling(), step.reads_after());
+            assert_eq!(cancelled.cancelled(&none).under_way, cancelled.under_way);
+            let ended = cancelled.next();
+            assert_eq!(ended.under_way, None, "{step:?}");
+            assert_eq!(ended.roster.nodes(), first.roster.nodes(), "{step:?}");
+            assert!(!ended.begin(join).is_cancelling(), "{step:?}");
+            config = config.next();
+        }
     }
 
     /// If this fails, nodes that followed two registrars disagree for ever.

@@ -34,6 +34,15 @@ pub struct Bug {
     pub follows: &'static [Promise],
 }
 
+/// A planted bug that only shows if a node never returns. The check of membership changes must find it.
+#[derive(Clone, Copy, Debug)]
+pub struct ChangeBug {
+    /// Its name.
+    pub name: &'static str,
+    /// A description of the wrong behaviour.
+    pub about: &'static str,
+}
+
 /// Switches a bug on in the current thread, and any other off. Without the feature, this has no effect.
 pub fn plant(bug: Option<&'static str>) {
     ON.set(bug);
@@ -58,7 +67,13 @@ thread_local! {
 fn at_start() -> Option<&'static str> {
     let name = env::var(VARIABLE).ok()?;
     let of_levels = LEVEL_BUGS.iter().map(|bug| bug.name);
-    let names: Vec<&str> = BUGS.iter().map(|bug| bug.name).chain(of_levels).collect();
+    let of_changes = CHANGE_BUGS.iter().map(|bug| bug.name);
+    let names: Vec<&str> = BUGS
+        .iter()
+        .map(|bug| bug.name)
+        .chain(of_levels)
+        .chain(of_changes)
+        .collect();
     let bug = names.iter().copied().find(|bug| *bug == name);
     Some(bug.unwrap_or_else(|| {
         let names = names.join(", ");
@@ -341,6 +356,22 @@ pub const BUGS: &[Bug] = &[
         about: "a node that was removed as dead drops its keys when it returns, without handing them over",
         breaks: Promise::KeepsAcknowledged,
         follows: &[Promise::FreshWhenQuorumsOverlap],
+    },
+];
+
+/// The planted bugs in the ways out of a membership change.
+pub const CHANGE_BUGS: &[ChangeBug] = &[
+    ChangeBug {
+        name: "change-waits-for-the-dead",
+        about: "keys are offered for ever to a new holder that is known to be dead",
+    },
+    ChangeBug {
+        name: "status-blames-the-living",
+        about: "the status names the nodes that wait for a dead one, in place of the dead one",
+    },
+    ChangeBug {
+        name: "skipped-holder-has-no-substitute",
+        about: "a key that cannot go to a dead holder is not offered to the other holders",
     },
 ];
 

@@ -15,8 +15,8 @@ use crate::input::{Input, Output};
 use crate::limits::Limits;
 use crate::local_store::LocalStore;
 use crate::membership::Membership;
+use crate::membership_order::MembershipOrder;
 use crate::notification::Notification;
-use crate::partitioner::MembershipChange;
 use crate::repair::Repair;
 use crate::replication::Replication;
 use crate::request::{MembershipStatus, Refusal, Reply, StatusCode};
@@ -247,15 +247,20 @@ impl Replica {
                     }
                 }
             },
-            Input::Enrol(call_id, Some(_)) if self.replication.has_fixed_members() => {
-                let refusal = Refusal::new(StatusCode::FailedPrecondition, FIXED);
-                context
-                    .outputs
-                    .push(Output::Enrolled(call_id, Err(refusal)));
-            }
             Input::Enrol(call_id, change) => {
-                let enrolled = request_members(&mut context, &mut self.handover, change);
-                context.outputs.push(Output::Enrolled(call_id, enrolled));
+                let order = change.map(MembershipOrder::begin);
+                let status =
+                    administer(&mut context, &mut self.handover, &*self.replication, order);
+                context.outputs.push(Output::Enrolled(call_id, status));
+            }
+            Input::Order(call_id, order) => {
+                let status = administer(
+                    &mut context,
+                    &mut self.handover,
+                    &*self.replication,
+                    Some(order),
+                );
+                context.outputs.push(Output::Enrolled(call_id, status));
             }
             Input::Timeout => {
                 context.in_flight = self.replication.in_flight();
@@ -379,17 +384,26 @@ fn selection_of(replication: &mut dyn Replication) -> Option<&mut Box<dyn Select
     replication.selection()?.as_mut()
 }
 
-/// Begins `change`, if there is one, and returns the members.
-fn request_members(
+/// Carries out an operator's order, if there is one, and returns the members.
+fn administer(
     context: &mut Context<'_>,
     handover: &mut Handover,
-    change: Option<MembershipChange>,
+    replication: &dyn Replication,
+    order: Option<MembershipOrder>,
 ) -> Result<Box<MembershipStatus>, Refusal> {
-    if let Some(change) = change {
-        let begun = handover.begin(context, change);
-        begun.map_err(|error| Refusal::new(StatusCode::FailedPrecondition, error.to_string()))?;
+    if let Some(order) = order {
+        if replication.has_fixed_members() {
+            return Err(Refusal::new(StatusCode::FailedPrecondition, FIXED));
+        }
+        let done = handover.carry_out(context, &order);
+        done.map_err(|error| Refusal::new(StatusCode::FailedPrecondition, error.to_string()))?;
     }
-    Ok(Box::new(handover.enrolled(context)))
+    let mut status = handover.status(context);
+    let missing = handover.missing_members(context);
+    status
+        .blocked_by
+        .extend(replication.blockers(context.view, &missing));
+    Ok(Box::new(status))
 }
 
 const FIXED: &str = "with this kind of replication, the members cannot change";

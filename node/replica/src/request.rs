@@ -19,6 +19,7 @@ pub use update::{
 use crate::membership_config::MembershipConfig;
 use bytes::Bytes;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tidemark_core::event::Operation;
 use tidemark_core::id::{Actor, NodeId, OperationId};
@@ -220,6 +221,8 @@ pub struct MembershipStatus {
     pub awaited: Vec<NodeId>,
     /// While keys move: the percentage of its keys that the node has processed.
     pub moved_percent: Option<u32>,
+    /// The nodes that the change needs, and that are down or have long not answered. Only the registrar knows all of them.
+    pub blocked_by: BTreeSet<NodeId>,
 }
 
 /// The result of a successful request.

@@ -177,6 +177,25 @@ impl ClusterView {
         self.belief(node) != PeerStatus::Down && !self.unreachable.contains(&node)
     }
 
+    /// Whether the change under way cannot count on a node: it is believed to be down, or an operator has said to go on without it.
+    pub(crate) fn is_absent(&self, node: NodeId) -> bool {
+        !self.is_up(node) || self.members_config.without().contains(&node)
+    }
+
+    /// Whether the change under way may give keys to others in place of an absent node. Only an operator can allow that for the node
+    /// that joins, because the change would add an empty member.
+    pub(crate) fn is_dispensable(&self, node: NodeId) -> bool {
+        let config = &self.members_config;
+        let is_down = !self.is_up(node) && config.newcomer() != Some(node);
+        let is_down = is_down && !planted!("change-waits-for-the-dead");
+        config.under_way.is_some() && (is_down || config.without().contains(&node))
+    }
+
+    /// Whether a member is no member any more once the change under way is complete.
+    pub(crate) fn is_leaving(&self, node: NodeId) -> bool {
+        self.nodes.contains(&node) && !self.coming.contains(&node)
+    }
+
     /// Whether more than half of the members are believed to be up. At most one side of a partition can find so.
     pub(crate) fn has_majority(&self) -> bool {
         let members = self.members_config.roster.nodes();
@@ -198,7 +217,7 @@ impl ClusterView {
         let replicas = n.min(takers.len());
         takers.rotate_left(replicas);
         takers.sort_by_key(|node| *node != replica);
-        takers.retain(|node| self.is_up(*node));
+        takers.retain(|node| !self.is_absent(*node));
         takers
     }
 
@@ -235,6 +254,7 @@ impl ClusterView {
         if let Some(before) = before {
             (self.before, self.recalled) = (before, PreferenceCache::default());
         }
+        self.offers_strays |= members_config.roster.overrides.offers_strays;
         self.nodes = members_config.roster.nodes().to_vec();
         let members: BTreeSet<_> = members_config.roster.nodes().iter().collect();
         let newcomers = coming.nodes().iter().filter(|node| !members.contains(node));

@@ -24,7 +24,7 @@ use tidemark_replica::config::Config;
 use tidemark_replica::durability::{BATCH, DiskAction};
 use tidemark_replica::input::{Input, Output};
 use tidemark_replica::invariants::panic_message;
-use tidemark_replica::partitioner::MembershipChange;
+use tidemark_replica::membership_order::MembershipOrder;
 use tidemark_replica::replica::Replica;
 use tidemark_replica::request::{CallId, Refusal, Reply, Request, StatusCode};
 use tidemark_replica::storage::StorageError;
@@ -368,11 +368,16 @@ impl Inbox {
     /// Asks the driver for the member list, or for a membership change.
     pub(super) fn request_members(
         &self,
-        change: Option<MembershipChange>,
+        order: Option<MembershipOrder>,
     ) -> Result<oneshot::Receiver<MembershipResult>, Refusal> {
-        self.order(OperationId::NONE, Caller::Administrator, |call_id| {
-            Input::Enrol(call_id, change)
-        })
+        self.order(
+            OperationId::NONE,
+            Caller::Administrator,
+            |call_id| match order {
+                Some(order) => Input::Order(call_id, order),
+                None => Input::Enrol(call_id, None),
+            },
+        )
     }
 
     fn order<T>(

@@ -3,19 +3,21 @@
 use super::config::Config;
 use super::request::{Reply, Request};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::time::Now;
+use tidemark_core::wire::RollReply;
 use tidemark_proto::compat::{Released, appending, known};
 use tidemark_proto::event::Event;
 use tidemark_proto::message::Message;
-use tidemark_proto::released_enum;
+use tidemark_proto::{released_enum, released_struct};
 use tidemark_replica::config::ConfigError;
 use tidemark_replica::durability::DiskAction;
 use tidemark_replica::input as open;
+use tidemark_replica::membership_config::MembershipConfig;
 use tidemark_replica::partitioner::MembershipChange;
-use tidemark_replica::request::{CallId, MembershipStatus, Refusal, RequestOptions};
+use tidemark_replica::request::{CallId, Refusal, RequestOptions};
 use tidemark_replica::storage::{CrashSurvival, Storage, StorageError};
 
 released_enum! {
@@ -42,9 +44,28 @@ released_enum! {
     #[derive(Clone, Debug, PartialEq)]
     pub enum Output = tidemark_replica::input::Output {
         Reply(first: CallId, second: Reply as converted),
-        Enrolled(first: CallId, second: Result<Box<MembershipStatus>, Refusal>),
+        Enrolled(first: CallId, second: Result<Box<Enrolled>, Refusal> as converted),
         Send(first: NodeId, second: Message as converted),
         Note(it: Event as converted),
+    }
+}
+
+released_struct! {
+    /// The members as a node knows them.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct Enrolled = tidemark_replica::request::MembershipStatus {
+        roll: MembershipConfig,
+        down: Vec<NodeId>,
+        registrar: Option<NodeId>,
+        awaited: Vec<NodeId>,
+        moved_percent: Option<u32>,
+    }
+    drops { blocked_by: BTreeSet::new(), }
+}
+
+impl From<Enrolled> for RollReply {
+    fn from(enrolled: Enrolled) -> Self {
+        enrolled.into_open().into()
     }
 }
 

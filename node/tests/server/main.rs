@@ -459,7 +459,13 @@ async fn a_refusal_that_quotes_a_long_text_arrives() {
     let mut membership = MembershipClient::new(cluster.channel(N1));
     for text in ["x", "\u{1b}", "ü"] {
         let node = text.repeat(7_000);
-        let status = membership.join(JoinRequest { node }).await.unwrap_err();
+        let status = membership
+            .join(JoinRequest {
+                node,
+                ..JoinRequest::default()
+            })
+            .await
+            .unwrap_err();
         assert_eq!(status.code(), Code::InvalidArgument, "{status}");
         assert!(
             status.message().ends_with("write it like n1, g1 or c1"),

@@ -2124,6 +2124,9 @@ pub struct MembersReply {
     /// Whether it has handed over every key that belongs to another node now and, in the last step of its leave, every hint.
     #[prost(bool, tag = "2")]
     pub moved: bool,
+    /// A node that should take keys from the sender, and is down or has long not answered.
+    #[prost(uint32, optional, tag = "3")]
+    pub blocked_by: ::core::option::Option<u32>,
 }
 /// Offers or sends keys to a node that will hold them.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5602,11 +5605,15 @@ pub mod netfuzz_server {
 pub struct JoinRequest {
     #[prost(string, tag = "1")]
     pub node: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaveRequest {
     #[prost(string, tag = "1")]
     pub node: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReplaceRequest {
@@ -5614,13 +5621,25 @@ pub struct ReplaceRequest {
     pub old: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub new: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "3")]
+    pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CancelRequest {
+    #[prost(string, repeated, tag = "1")]
+    pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProceedRequest {
+    #[prost(string, repeated, tag = "1")]
+    pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RollRequest {}
 #[derive(Eq, Hash)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RollReply {
-    /// Counts the steps of all changes since the cluster's start.
+    /// Rises with every step of a change, sometimes by more than one.
     #[prost(uint64, tag = "1")]
     pub number: u64,
     /// In the order in which they joined, without the change that is running.
@@ -5650,6 +5669,15 @@ pub struct RollReply {
     /// The partitions of a replicated log, as this node knows them.
     #[prost(message, repeated, tag = "10")]
     pub partitions: ::prost::alloc::vec::Vec<PartitionHosts>,
+    /// The nodes that the running change needs, and that are down or have long not answered. Only the registrar knows all of them.
+    #[prost(string, repeated, tag = "11")]
+    pub blocked_by: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The nodes that an operator has told the running change not to wait for.
+    #[prost(string, repeated, tag = "12")]
+    pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The changes that were cancelled and have not begun again. If `change` is among them, it is being taken back.
+    #[prost(string, repeated, tag = "13")]
+    pub cancelled: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WaitingHints {
@@ -5722,6 +5750,9 @@ pub mod membership_client {
     ///
     /// FAILED_PRECONDITION: only the registrar begins changes (the message names it), another change is running, or the change
     /// makes no sense (the message names the nodes to choose from).
+    ///
+    /// `without` names members that the change must not wait for. Writes and hints that only they hold are lost unless they return with
+    /// their data, and reads may be stale. If it names the registrar, any other member takes the request.
     #[derive(Debug, Clone)]
     pub struct MembershipClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -5868,6 +5899,50 @@ pub mod membership_client {
                 .insert(GrpcMethod::new("tidemark.v1.Membership", "Replace"));
             self.inner.unary(req, path, codec).await
         }
+        /// Takes back the running change. The members stay as they were before it.
+        pub async fn cancel(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CancelRequest>,
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Membership/Cancel",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidemark.v1.Membership", "Cancel"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lets the running change go on without members that block it.
+        pub async fn proceed(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ProceedRequest>,
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidemark.v1.Membership/Proceed",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidemark.v1.Membership", "Proceed"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Returns the members as this node knows them.
         pub async fn roll(
             &mut self,
@@ -5910,27 +5985,52 @@ pub mod membership_server {
         async fn join(
             &self,
             request: tonic::Request<super::JoinRequest>,
-        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Removes a member for good. The others take over its keys.
         async fn leave(
             &self,
             request: tonic::Request<super::LeaveRequest>,
-        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Gives a node the place of a member that is gone for good.
         async fn replace(
             &self,
             request: tonic::Request<super::ReplaceRequest>,
-        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Takes back the running change. The members stay as they were before it.
+        async fn cancel(
+            &self,
+            request: tonic::Request<super::CancelRequest>,
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Lets the running change go on without members that block it.
+        async fn proceed(
+            &self,
+            request: tonic::Request<super::ProceedRequest>,
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Returns the members as this node knows them.
         async fn roll(
             &self,
             request: tonic::Request<super::RollRequest>,
-        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::RollReply>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
     }
     /// Any node answers. Only one change runs at a time. Reads and writes continue while keys move.
     ///
     /// FAILED_PRECONDITION: only the registrar begins changes (the message names it), another change is running, or the change
     /// makes no sense (the message names the nodes to choose from).
+    ///
+    /// `without` names members that the change must not wait for. Writes and hints that only they hold are lost unless they return with
+    /// their data, and reads may be stale. If it names the registrar, any other member takes the request.
     #[derive(Debug)]
     pub struct MembershipServer<T> {
         inner: Arc<T>,
@@ -6123,6 +6223,94 @@ pub mod membership_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReplaceSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Membership/Cancel" => {
+                    #[allow(non_camel_case_types)]
+                    struct CancelSvc<T: Membership>(pub Arc<T>);
+                    impl<T: Membership> tonic::server::UnaryService<super::CancelRequest>
+                    for CancelSvc<T> {
+                        type Response = super::RollReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CancelRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Membership>::cancel(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CancelSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidemark.v1.Membership/Proceed" => {
+                    #[allow(non_camel_case_types)]
+                    struct ProceedSvc<T: Membership>(pub Arc<T>);
+                    impl<
+                        T: Membership,
+                    > tonic::server::UnaryService<super::ProceedRequest>
+                    for ProceedSvc<T> {
+                        type Response = super::RollReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ProceedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Membership>::proceed(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ProceedSvc(inner);
                         let codec = crate::codec::Codec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -6583,9 +6771,15 @@ pub struct FailedStart {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterChangeRequest {
-    /// `+n4` joins n4, `-n4` removes it, and `n4>n7` replaces n4 by n7.
+    /// `+n4` joins n4, `-n4` removes it, and `n4>n7` replaces n4 by n7. Empty: the request is about the running change.
     #[prost(string, tag = "1")]
     pub change: ::prost::alloc::string::String,
+    /// The members that the change must not wait for. `Membership` says what that risks.
+    #[prost(string, repeated, tag = "2")]
+    pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether to take back the running change.
+    #[prost(bool, tag = "3")]
+    pub cancel: bool,
 }
 #[derive(Eq, Hash)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -6808,8 +7002,8 @@ pub mod cluster_client {
             req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Cluster", "Heal"));
             self.inner.unary(req, path, codec).await
         }
-        /// Begins a membership change. INVALID_ARGUMENT: it cannot be parsed. FAILED_PRECONDITION: it cannot begin now; the
-        /// message says why.
+        /// Begins a membership change, cancels it, or lets it go on without some members. INVALID_ARGUMENT: the request cannot be
+        /// parsed. FAILED_PRECONDITION: it cannot be carried out now; the message says why.
         pub async fn change(
             &mut self,
             request: impl tonic::IntoRequest<super::ClusterChangeRequest>,
@@ -6935,8 +7129,8 @@ pub mod cluster_server {
             tonic::Response<super::ClusterHealReply>,
             tonic::Status,
         >;
-        /// Begins a membership change. INVALID_ARGUMENT: it cannot be parsed. FAILED_PRECONDITION: it cannot begin now; the
-        /// message says why.
+        /// Begins a membership change, cancels it, or lets it go on without some members. INVALID_ARGUMENT: the request cannot be
+        /// parsed. FAILED_PRECONDITION: it cannot be carried out now; the message says why.
         async fn change(
             &self,
             request: tonic::Request<super::ClusterChangeRequest>,

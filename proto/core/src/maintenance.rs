@@ -84,6 +84,8 @@ pub enum MaintenanceKind {
     RejoinBegan,
     /// It went on with a membership change without the peer, which it takes for dead, although quorums may then fail to overlap.
     PeerSkipped,
+    /// It adopted a configuration in which it is no longer a member; `count` is the configuration's number.
+    LeftCluster,
 }
 
 /// Whether a strategy may call a counter or a timing so.
@@ -97,7 +99,7 @@ pub fn is_figure_name(name: &str) -> bool {
 
 impl MaintenanceKind {
     /// All maintenance tasks.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::BelievesUp,
         Self::Suspects,
         Self::BelievesDown,
@@ -124,6 +126,7 @@ impl MaintenanceKind {
         Self::RemovalBegan,
         Self::RejoinBegan,
         Self::PeerSkipped,
+        Self::LeftCluster,
     ];
 
     /// Returns the lowest level of detail at which the maintenance task is kept. Tasks about single writes or keys need [`DetailLevel::Arrivals`].
@@ -142,6 +145,7 @@ impl MaintenanceKind {
             | Self::RemovalBegan
             | Self::RejoinBegan
             | Self::PeerSkipped
+            | Self::LeftCluster
             | Self::Elected
             | Self::Reshaped
             | Self::SnapshotSent

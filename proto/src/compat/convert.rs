@@ -103,6 +103,22 @@ impl<T: Released> Released for Box<T> {
     }
 }
 
+/// The error is not converted.
+impl<T: Released, E> Released for Result<T, E> {
+    type Open = Result<T::Open, E>;
+
+    fn into_open(self) -> Self::Open {
+        self.map(T::into_open)
+    }
+
+    fn from_open(open: Self::Open) -> Result<Self, Unreleased> {
+        match open {
+            Ok(value) => T::from_open(value).map(Ok),
+            Err(error) => Ok(Err(error)),
+        }
+    }
+}
+
 /// Only the last part of a triple is converted, as in a time, a node and what happened there.
 impl<A, B, T: Released> Released for (A, B, T) {
     type Open = (A, B, T::Open);

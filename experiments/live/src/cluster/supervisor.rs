@@ -13,10 +13,12 @@ use tidemark_core::event::{
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::wire;
 use tidemark_harness::backend::{FaultTarget as _, RunContext};
+use tidemark_harness::operator::{RoutedOrder, RoutingError, overview, route};
 use tidemark_plan::Plan;
 use tidemark_plan::machine::FaultEffect;
 use tidemark_plan::members::ScheduledChange;
 use tidemark_real::{Cluster, MembershipTask};
+use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_results::record::{ClusterRecord, RunFolder};
 use tidemark_support::program::program;
@@ -209,32 +211,31 @@ impl<'a> Supervisor<'a> {
         &mut self,
         request: &wire::ClusterChangeRequest,
     ) -> Result<wire::ClusterChangeReply, Status> {
-        let change = request.change.parse::<MembershipChange>();
-        let change = change.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let mut rolls = self.cluster.rolls();
-        rolls.retain(|id, _| id.role() == Role::Node);
-        let named = rolls
-            .values()
-            .filter_map(|members_config| members_config.registrar.parse().ok());
-        // While a failure is being detected, nodes disagree about the registrar.
-        let registrar = named.min_by_key(|id: &NodeId| !rolls.contains_key(id));
-        let registrar = registrar.ok_or_else(|| Status::unavailable("no node answers"))?;
-        if !rolls.contains_key(&registrar) {
-            return Err(Status::failed_precondition(self.without(registrar)));
+        let order = order_of(request).map_err(Status::invalid_argument)?;
+        let RoutedOrder { node, order } = match route(&self.cluster.rolls(), order) {
+            Ok(routed) => routed,
+            Err(error @ RoutingError::NoAnswer) => {
+                return Err(Status::unavailable(error.to_string()));
+            }
+            Err(error @ RoutingError::SilentRegistrar(registrar)) => {
+                let advice = self.advice_without(registrar);
+                return Err(Status::failed_precondition(format!("{error}; {advice}")));
+            }
+        };
+        let action = order.action;
+        let roll = self.changes.ask(node, Some(order));
+        let roll = roll.map_err(Status::failed_precondition)?;
+        if let OrderAction::Begin(change) = action {
+            self.changes
+                .want(ScheduledChange::new(self.now(), None, change));
         }
-        let began = self.changes.ask(registrar, Some(change));
-        let members_config = began.map_err(Status::failed_precondition)?;
-        self.changes
-            .want(ScheduledChange::new(self.now(), None, change));
-        Ok(wire::ClusterChangeReply {
-            roll: Some(members_config),
-        })
+        Ok(wire::ClusterChangeReply { roll: Some(roll) })
     }
 
-    /// Says that the registrar does not answer, and what to do about it.
-    fn without(&self, registrar: NodeId) -> String {
+    /// Says what to do about a registrar that does not answer.
+    fn advice_without(&self, registrar: NodeId) -> String {
         let heal = format!("bring {registrar} back with `{}`", self.heal);
-        let advice = match self.run.plan.membership.kind.as_str() {
+        match self.run.plan.membership.kind.as_str() {
             "fixed" => format!(
                 "no other member takes over, because membership.kind is \"fixed\"; {heal} and try again, or start the cluster with a \
                  failure detector: --set membership.kind=swim"
@@ -242,28 +243,16 @@ impl<'a> Supervisor<'a> {
             _ => format!(
                 "the next member takes over once it has detected the failure; try again then, or {heal}"
             ),
-        };
-        format!("{registrar} manages the members, but it is down or does not answer; {advice}")
+        }
     }
 
     fn status(&self) -> Result<wire::ClusterStatusReply, Status> {
         let traffic = self.cluster.traffic().map_err(internal)?;
         let answers = self.cluster.rolls();
-        let mut rolls = answers.clone();
-        rolls.retain(|id, _| id.role() == Role::Node);
-        let newest = rolls
-            .values()
-            .map(|members_config| members_config.number)
-            .max();
-        // The registrar knows which nodes it waits for.
-        let keeps = |(id, members_config): &(&NodeId, &wire::RollReply)| {
-            Some(members_config.number) == newest && members_config.registrar == id.to_string()
-        };
-        let members_config = rolls.iter().find(keeps).or_else(|| rolls.first_key_value());
         let node = |(id, life, pid): (NodeId, u32, Option<u32>)| wire::StandingNode {
-            moved_percent: rolls
-                .get(&id)
-                .and_then(|members_config| members_config.moved_percent),
+            moved_percent: (answers.get(&id))
+                .filter(|_| id.role() == Role::Node)
+                .and_then(|roll| roll.moved_percent),
             name: id.to_string(),
             address: self.up.nodes.get(&id).cloned().unwrap_or_default(),
             life,
@@ -279,7 +268,7 @@ impl<'a> Supervisor<'a> {
             messages: traffic.messages,
             lost: traffic.lost,
             held: traffic.held,
-            roll: members_config.map(|(_, members_config)| members_config.clone()),
+            roll: overview(&answers),
             operations: self.folder.operations().map_err(internal)?,
         })
     }
@@ -287,6 +276,25 @@ impl<'a> Supervisor<'a> {
     fn now(&self) -> Duration {
         self.cluster.clock().elapsed()
     }
+}
+
+/// Reads the order in a request, or says what is wrong with it.
+fn order_of(request: &wire::ClusterChangeRequest) -> Result<MembershipOrder, String> {
+    let action = match (request.change.as_str(), request.cancel) {
+        ("", true) => OrderAction::Cancel,
+        (_, true) => {
+            return Err("cancel takes back the running change; leave change empty".to_owned());
+        }
+        ("", false) if !request.without.is_empty() => OrderAction::Proceed,
+        (change, false) => {
+            let change = change.parse::<MembershipChange>();
+            OrderAction::Begin(change.map_err(|error| error.to_string())?)
+        }
+    };
+    let without = request.without.iter().map(|name| name.parse::<NodeId>());
+    let without = without.collect::<Result<_, _>>();
+    let without = without.map_err(|error| format!("without: {error}"))?;
+    Ok(MembershipOrder { action, without })
 }
 
 /// How long a node may take until it answers: one that was killed reads its log first.

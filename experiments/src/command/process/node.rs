@@ -124,7 +124,7 @@ pub(super) fn run(node: PlanNodeArguments) -> anyhow::Result<ExitCode> {
         tokio::select! {
             biased;
             served = served => served,
-            error = discovery.gossip() => Err(error).class(ErrorClass::Cluster),
+            error = discovery.gossip(|error| eprintln!("warning: {error}")) => Err(error).class(ErrorClass::Cluster),
             failed = join(&discovery, id), if node.join.is_some() => failed,
         }
     })
@@ -133,8 +133,12 @@ pub(super) fn run(node: PlanNodeArguments) -> anyhow::Result<ExitCode> {
 /// Makes a node a member, and says so. Returns only if it cannot say so.
 async fn join(discovery: &Discovery, id: NodeId) -> anyhow::Result<()> {
     let waits = |reason: &str| eprintln!("{id} waits to join: {reason}");
-    let members = discovery.join(waits).await.join(", ");
-    print(&format!("{id} is a member; the members are {members}\n"))?;
+    print(&match discovery.join(waits).await {
+        Some(members) => format!("{id} is a member; the members are {}\n", members.join(", ")),
+        None => format!(
+            "{id} is not a member, because its join was cancelled; restart it to try again\n"
+        ),
+    })?;
     std::future::pending().await
 }
 

@@ -5,6 +5,9 @@
 //! configuration that is more than one step behind, its peers refuse its requests and send it their configuration. Two nodes that both act as
 //! registrar take the same steps. The operator must not ask them to begin two changes at once, as in Dynamo §4.8.1.
 //!
+//! If more nodes are down, or a node stops answering and no failure detector says so, the change is *blocked*. The registrar then names
+//! those nodes, and waits until they return or an operator overrides the change.
+//!
 //! A ring that heals itself needs a majority of its members. It goes on without a quorum or more, if one of them is dead. If it waited
 //! for the others too, it would never heal while nodes keep dying.
 
@@ -12,7 +15,7 @@ use super::{ChangeRefusal, HandoverOptions, send_progress};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
 use crate::partitioner::MembershipChange;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
@@ -20,18 +23,30 @@ use tidemark_core::wire;
 
 /// The registrar's record of the other nodes' progress. Other nodes use it only to announce a configuration.
 pub(super) struct ChangeCoordinator {
-    /// The nodes that have confirmed the current step, and whether each has handed over all its keys.
-    taken: BTreeMap<NodeId, bool>,
+    /// The latest report of each node that has confirmed the current step.
+    taken: BTreeMap<NodeId, ProgressReport>,
+    /// When this node began to ask for these reports.
+    asking_since: Duration,
     /// When to resend the configuration to nodes that have not confirmed it; `None` if there is nothing to send.
     due: Option<Duration>,
     /// Whether a node that leaves is awaited even if it is believed to be down.
     awaits_leaver: bool,
 }
 
+/// What a node has said about the current step.
+struct ProgressReport {
+    at: Duration,
+    /// Whether it has handed over all its keys.
+    moved: bool,
+    /// A node that does not take the keys that it offers.
+    blocked_by: Option<NodeId>,
+}
+
 impl ChangeCoordinator {
     pub(super) fn new(awaits_leaver: bool) -> Self {
         Self {
             taken: BTreeMap::new(),
+            asking_since: Duration::ZERO,
             due: None,
             awaits_leaver,
         }
@@ -41,6 +56,7 @@ impl ChangeCoordinator {
     /// and by any node that has restarted.
     pub(super) fn restart(&mut self, context: &Context<'_>, took_it_first: bool) {
         self.taken.clear();
+        self.asking_since = context.now.elapsed;
         let must_announce =
             took_it_first || context.view.members_config().number > 0 && is_registrar(context);
         self.due = must_announce.then_some(context.now.elapsed);
@@ -50,6 +66,7 @@ impl ChangeCoordinator {
     pub(super) fn take_over(&mut self, context: &Context<'_>) {
         if self.due.is_none() && context.view.members_config().number > 0 && is_registrar(context) {
             self.due = Some(context.now.elapsed);
+            self.asking_since = context.now.elapsed;
         }
     }
 
@@ -60,7 +77,7 @@ impl ChangeCoordinator {
 
     /// Whether a node has handed over all its keys; `None` if it has not confirmed the configuration.
     pub(super) fn progress(&self, node: NodeId) -> Option<bool> {
-        self.taken.get(&node).copied()
+        self.taken.get(&node).map(|report| report.moved)
     }
 
     /// The members and gateways that are sent the configuration again and again, because they have not confirmed it.
@@ -80,7 +97,14 @@ impl ChangeCoordinator {
         reply: &wire::MembersReply,
     ) {
         if reply.number == context.view.members_config().number {
-            self.taken.insert(from, reply.moved);
+            let mut members = context.view.nodes().iter().copied();
+            let is_named = |node: &NodeId| reply.blocked_by == Some(node.bits().into());
+            let report = ProgressReport {
+                at: context.now.elapsed,
+                moved: reply.moved,
+                blocked_by: reply.blocked_by.and_then(|_| members.find(is_named)),
+            };
+            self.taken.insert(from, report);
         }
     }
 
@@ -91,7 +115,7 @@ impl ChangeCoordinator {
         }
         let behind: Vec<_> = participants(context)
             .into_iter()
-            .filter(|node| self.taken.get(node) != Some(&true))
+            .filter(|node| self.progress(*node) != Some(true))
             .collect();
         let is_over = context.view.members_config().under_way.is_none();
         self.due = (!behind.is_empty() || !is_over).then(|| context.now.elapsed + options.retry.0);
@@ -122,9 +146,7 @@ impl ChangeCoordinator {
     }
 
     fn has_taken(&self, node: NodeId, must_move: bool) -> bool {
-        self.taken
-            .get(&node)
-            .is_some_and(|moved| *moved || !must_move)
+        self.progress(node).is_some_and(|moved| moved || !must_move)
     }
 
     /// The nodes that the next step is still waiting for.
@@ -137,43 +159,68 @@ impl ChangeCoordinator {
         else {
             return Vec::new();
         };
-        let must_move = under_way.step.moves_data();
-        let awaited = awaited(context, self.awaits_leaver);
-        awaited
+        self.lacking(context, under_way.step.moves_data())
+    }
+
+    /// The awaited nodes that have not confirmed the configuration or, if `must_move`, not moved all their keys.
+    pub(super) fn lacking(&self, context: &Context<'_>, must_move: bool) -> Vec<NodeId> {
+        awaited(context, self.awaits_leaver)
             .filter(|node| !self.has_taken(*node, must_move))
             .collect()
     }
 
-    /// Returns the configuration that announces `change`, if it can begin now.
-    pub(super) fn begin(
+    /// Whether this node has asked another for its progress again and again, and had no answer for `patience`.
+    pub(super) fn is_silent(
         &self,
         context: &Context<'_>,
-        change: MembershipChange,
-    ) -> Result<MembershipConfig, ChangeRefusal> {
-        let next = begin(context, change)?;
-        // A node that has restarted may have forgotten a change.
-        if (next.number > 1 || context.life > 1) && !self.have_taken(context, false) {
-            return Err(ChangeRefusal::NotEverywhere);
+        node: NodeId,
+        patience: Duration,
+    ) -> bool {
+        let is_asked =
+            self.due.is_some() && node != context.id && self.progress(node) != Some(true);
+        let heard_at = self
+            .taken
+            .get(&node)
+            .map_or(self.asking_since, |report| report.at);
+        is_asked && heard_at + patience <= context.now.elapsed
+    }
+
+    /// The nodes that keep the change from its next step because they are down, or have not answered for `patience`.
+    pub(super) fn blockers(&self, context: &Context<'_>, patience: Duration) -> BTreeSet<NodeId> {
+        let mut blockers = BTreeSet::new();
+        if context.view.members_config().under_way.is_none() {
+            return blockers;
         }
-        Ok(next)
+        if first(context).is_none() {
+            blockers.extend(left_behind(context));
+        } else if self.due.is_some() && !may_go_on(context) {
+            blockers.extend(indispensable(context));
+        }
+        for node in self.lacks(context) {
+            let report = self.taken.get(&node);
+            let is_missing = !context.view.is_up(node) || self.is_silent(context, node, patience);
+            if is_missing || planted!("status-blames-the-living") {
+                blockers.insert(node);
+            } else {
+                // A node that answers is not at fault, but it may be waiting for another.
+                blockers.extend(report.and_then(|report| report.blocked_by));
+            }
+        }
+        blockers
     }
 }
 
 /// Validates `change` and returns the configuration that announces it.
-pub(super) fn begin(
+pub(super) fn announcement(
     context: &Context<'_>,
     change: MembershipChange,
 ) -> Result<MembershipConfig, ChangeRefusal> {
     let members_config = context.view.members_config();
-    if let Some(first) = first(context).filter(|first| *first != context.id) {
-        return Err(ChangeRefusal::AskRegistrar(first));
-    }
     if let Some(under_way) = members_config.under_way {
         return Err(ChangeRefusal::UnderWay(under_way.change));
     }
     let members = members_config.roster.nodes();
-    let listed: Vec<_> = members.iter().map(NodeId::to_string).collect();
-    let listed = listed.join(", ");
+    let listed = list(members);
     let refuse = |reason: String| Err(ChangeRefusal::Senseless(reason));
     let (comes, goes) = match change {
         MembershipChange::Join(node) => (Some(node), None),
@@ -186,8 +233,7 @@ pub(super) fn begin(
         ));
     }
     if let Some(node) = comes.filter(|node| !context.view.known().contains(node)) {
-        let known: Vec<_> = context.view.known().iter().map(NodeId::to_string).collect();
-        let known = known.join(", ");
+        let known = list(context.view.known());
         return refuse(format!("there is no node {node}; the nodes are {known}"));
     }
     if let Some(node) = goes.filter(|node| !members.contains(node)) {
@@ -208,6 +254,12 @@ pub(super) fn begin(
     }
 }
 
+/// Like `n1, n2`.
+pub(super) fn list<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
+    let names: Vec<_> = nodes.into_iter().map(NodeId::to_string).collect();
+    names.join(", ")
+}
+
 pub(super) fn is_registrar(context: &Context<'_>) -> bool {
     first(context) == Some(context.id)
 }
@@ -220,6 +272,7 @@ pub(super) fn first(context: &Context<'_>) -> Option<NodeId> {
     nodes
         .iter()
         .filter(up)
+        .filter(|node| !members_config.without().contains(node))
         .find(|node| !is_gone(context, **node) && Some(**node) != leaver(context))
         .copied()
 }
@@ -238,21 +291,38 @@ fn is_gone(context: &Context<'_>, node: NodeId) -> bool {
     let members_config = context.view.members_config();
     let change = members_config.under_way.map(|it| it.change);
     let is_replaced = matches!(change, Some(MembershipChange::Replace { old, .. }) if old == node);
-    is_replaced && (members_config.roster.nodes().len() > 1 || !context.view.is_up(node))
+    is_replaced && (members_config.roster.nodes().len() > 1 || context.view.is_absent(node))
 }
 
-/// The members that are skipped because they are believed to be down. A node that is being replaced does not count.
+/// The members that are skipped because they are absent. A node that is being replaced does not count.
 fn left_behind(context: &Context<'_>) -> Vec<NodeId> {
     let members = context.view.nodes().iter().copied();
     let others = members.filter(|node| *node != context.id);
     others
-        .filter(|node| !context.view.is_up(*node) && !is_gone(context, *node))
+        .filter(|node| context.view.is_absent(*node) && !is_gone(context, *node))
         .collect()
 }
 
-/// Whether a change may take a step without the members that are believed to be down.
+/// The absent members that must return, or be given up by an operator, if the change may not go on.
+fn indispensable(context: &Context<'_>) -> Vec<NodeId> {
+    let config = context.view.members_config();
+    let mut behind = left_behind(context);
+    let is_one_too_many = behind.len() == context.may_leave_behind.saturating_add(1);
+    behind.retain(|node| !config.without().contains(node));
+    // The node that joins is needed in any case. If its return is enough, the others block nothing.
+    match config.newcomer() {
+        Some(newcomer) if is_one_too_many && behind.contains(&newcomer) => vec![newcomer],
+        Some(_) | None => behind,
+    }
+}
+
+/// Whether a change may take a step without the members that are absent.
 pub(super) fn may_go_on(context: &Context<'_>) -> bool {
     let (behind, view) = (left_behind(context), &context.view);
+    let without = view.members_config().without();
+    if !without.is_empty() && behind.iter().all(|node| without.contains(node)) {
+        return true;
+    }
     let may_skip = behind.len() <= context.may_leave_behind || !view.dead.is_empty();
     may_skip && (!view.heals || view.has_majority())
 }
@@ -277,13 +347,14 @@ fn participants(context: &Context<'_>) -> Vec<NodeId> {
 }
 
 /// The nodes that must confirm before the next step. This excludes nodes believed to be down, which get the configuration when they return,
-/// and a node that is being replaced.
+/// a node that is being replaced, and those that an operator has said to go on without.
 fn awaited(context: &Context<'_>, awaits_leaver: bool) -> impl Iterator<Item = NodeId> {
     let needed = leaver(context).filter(|node| awaits_leaver && !context.view.dead.contains(node));
     let members = context.view.nodes();
     participants(context)
         .into_iter()
         .filter(|node| members.contains(node) || context.view.gateways().contains(node))
+        .filter(|node| !context.view.members_config().without().contains(node))
         .filter(move |node| {
             Some(*node) == needed || context.view.is_up(*node) && !is_gone(context, *node)
         })

@@ -146,7 +146,7 @@ fn wanted(context: &Context<'_>, registrar: &ChangeCoordinator) -> Option<Member
     let view = &context.view;
     let silent = (view.dead.iter()).filter(|node| registrar.progress(**node).is_none());
     let removal = silent.copied().find_map(|node| {
-        let mut next = coordinator::begin(context, MembershipChange::Leave(node)).ok()?;
+        let mut next = coordinator::announcement(context, MembershipChange::Leave(node)).ok()?;
         next.roster.evict(node);
         Some(next)
     });
@@ -154,7 +154,8 @@ fn wanted(context: &Context<'_>, registrar: &ChangeCoordinator) -> Option<Member
     let is_ready = |moved| moved || !view.dead.is_empty();
     let evicted = view.members_config().roster.evicted().iter();
     let mut back = evicted.filter(|node| registrar.progress(**node).is_some_and(is_ready));
-    let join = |node: &NodeId| coordinator::begin(context, MembershipChange::Join(*node)).ok();
+    let join =
+        |node: &NodeId| coordinator::announcement(context, MembershipChange::Join(*node)).ok();
     removal.or_else(|| back.find_map(join))
 }
 

@@ -1,61 +1,35 @@
 //! Elasticity: members come and go while clients read and write, and keys move with ownership.
 //!
 //! The [`MembershipConfig`] holds the current step of a change. One member, the *registrar*, begins changes and advances to the next step once
-//! the others have confirmed the current one (`registrar`). Nodes send keys to their new holders (`moving`), and drop the keys that
-//! they no longer own when the change is over (`giving_up`). A node that leaves confirms the last step once it has no hints left.
-//! With `remove_after`, the registrar also begins changes by itself (`healing`).
+//! the others have confirmed the current one (`coordinator`). Nodes send keys to their new holders (`transfer`), and drop the keys that
+//! they no longer own when the change is over (`cleanup`). A node that leaves confirms the last step once it has no hints left.
+//! With `remove_after`, the registrar also begins changes by itself (`healing`). An operator begins, cancels and unblocks them (`orders`).
 //!
 //! Reference: see [`crate::membership_config`].
 
 mod cleanup;
 mod coordinator;
 mod healing;
+mod options;
+mod orders;
+mod recipients;
 mod transfer;
+
+pub use options::HandoverOptions;
 
 use crate::context::Context;
 use crate::membership_config::{ChangePhase, MembershipConfig};
+use crate::membership_order::MembershipOrder;
 use crate::partitioner::MembershipChange;
 use crate::request::MembershipStatus;
 use cleanup::KeyCleanup;
 use coordinator::ChangeCoordinator;
 use healing::HealingState;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
-use tidemark_core::span::{Period, Span};
 use tidemark_core::wire;
 use transfer::KeyTransfer;
-
-/// How keys move when members come and go.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, default)]
-pub struct HandoverOptions {
-    /// Number of keys per batch offered to each new replica. Fewer: more messages; more: longer pauses for clients.
-    #[schemars(range(min = 1, max = 10_000))]
-    pub batch: u32,
-    /// Keys offered per second by a node, at most. Too low: membership changes take longer; too high: client requests slow down.
-    #[schemars(range(min = 1))]
-    pub rate: u32,
-    /// How long to wait for an answer before resending a message. Shorter: needless messages; longer: a lost message
-    /// holds the change up.
-    pub retry: Period,
-    /// How long a node keeps its old keys once a membership change is over. Too short: late reads find nothing; too long: wastes disk
-    /// space.
-    pub keep: Span,
-}
-
-impl Default for HandoverOptions {
-    fn default() -> Self {
-        Self {
-            batch: 100,
-            rate: 100_000,
-            retry: Period(Duration::from_millis(200)),
-            keep: Span(Duration::from_secs(1)),
-        }
-    }
-}
 
 /// A node's role in membership changes.
 pub struct Handover {
@@ -81,6 +55,8 @@ pub struct Handover {
     /// Whether keys are offered again in the last step. A write that timed out may have reached only old holders, after they had moved
     /// its key. A session that read it there needs it on the new holders.
     moves_twice: bool,
+    /// How long a node may stay silent before it counts as blocking a change.
+    patience: Duration,
 }
 
 /// The options of replication that demand more of a membership change.
@@ -89,6 +65,8 @@ pub(crate) struct QuorumFeatures {
     pub(crate) has_sessions: bool,
     /// Whether one node may stand in for several replicas, and so be a write quorum by itself.
     pub(crate) shares_fallbacks: bool,
+    /// How long a write may be in flight. A node confirms a step only once its earlier writes have ended.
+    pub(crate) request_timeout: Duration,
 }
 
 /// The component that moves keys to their new holders.
@@ -133,6 +111,7 @@ impl Handover {
     ) -> Self {
         Self {
             healing: remove_after.map(|after| HealingState::new(after, options.retry.0)),
+            patience: features.request_timeout + options.retry.0 * RETRIES_UNTIL_BLOCKED,
             options,
             may_have_reported: true,
             moves_twice: features.has_sessions,
@@ -147,13 +126,13 @@ impl Handover {
         }
     }
 
-    /// Begins a membership change.
-    pub(crate) fn begin(
+    /// Carries out an operator's order.
+    pub(crate) fn carry_out(
         &mut self,
         context: &mut Context<'_>,
-        change: MembershipChange,
+        order: &MembershipOrder,
     ) -> Result<(), ChangeRefusal> {
-        let next = self.registrar.begin(context, change)?;
+        let next = orders::next_config(context, &self.registrar, order)?;
         if !self.adopt(context, next) {
             return Err(ChangeRefusal::NotKept(context.id));
         }
@@ -162,10 +141,13 @@ impl Handover {
     }
 
     /// The members as this node knows them.
-    pub(crate) fn enrolled(&self, context: &Context<'_>) -> MembershipStatus {
+    pub(crate) fn status(&self, context: &Context<'_>) -> MembershipStatus {
         let view = &context.view;
         let down = view.nodes().iter().filter(|node| !view.is_up(**node));
+        let mut blocked_by = self.registrar.blockers(context, self.patience);
+        blocked_by.extend(self.blocking_recipient(context));
         MembershipStatus {
+            blocked_by,
             roll: view.members_config().clone(),
             down: down.copied().collect(),
             registrar: coordinator::first(context),
@@ -173,6 +155,21 @@ impl Handover {
             moved_percent: (view.members_config().under_way)
                 .and(self.moving.as_ref().map(KeyTransfer::percent)),
         }
+    }
+
+    /// The members that are absent, or that have long not answered this node as their registrar.
+    pub(crate) fn missing_members(&self, context: &Context<'_>) -> Vec<NodeId> {
+        let is_silent = |node| self.registrar.is_silent(context, node, self.patience);
+        let members = context.view.nodes().iter().copied();
+        members
+            .filter(|node| context.view.is_absent(*node) || is_silent(*node))
+            .collect()
+    }
+
+    /// A node that keeps this one from handing over its keys for the change under way.
+    fn blocking_recipient(&self, context: &Context<'_>) -> Option<NodeId> {
+        context.view.members_config().under_way?;
+        self.moving.as_ref()?.blocker(context, self.patience)
     }
 
     /// Handles a peer's message about the configuration or about moving keys.
@@ -361,9 +358,16 @@ impl Handover {
         if self.mover == TransferOwner::Strategy {
             return;
         }
-        self.moving = match context.view.members_config().under_way.map(|it| it.step) {
+        let config = context.view.members_config();
+        // A member that the change goes on without may have died with keys that it had just received.
+        let moves_twice = self.moves_twice || !config.without().is_empty();
+        if config.roster.overrides.offers_strays {
+            // The cleanup after an earlier change would drop keys unseen.
+            self.giving_up = None;
+        }
+        self.moving = match config.under_way.map(|pending| pending.step) {
             Some(ChangePhase::Moving) => Some(KeyTransfer::new(context)),
-            Some(ChangePhase::Closing) if self.moves_twice => Some(KeyTransfer::new(context)),
+            Some(ChangePhase::Closing) if moves_twice => Some(KeyTransfer::new(context)),
             Some(_) | None => None,
         };
         if context.view.members_config().under_way.is_none() {
@@ -437,8 +441,14 @@ impl Handover {
         let reply = wire::MembersReply {
             number: context.view.members_config().number,
             moved: self.is_moved(context),
+            blocked_by: self
+                .blocking_recipient(context)
+                .map(|node| node.bits().into()),
         };
-        if self.answered != Some(reply) {
+        // A blocker alone is no news: the registrar keeps asking until the keys have moved.
+        let is_known =
+            |last: wire::MembersReply| last.number == reply.number && last.moved == reply.moved;
+        if !self.answered.is_some_and(is_known) {
             self.answered = Some(reply);
             context.send(registrar, Message::MembersReply(reply));
         }
@@ -464,3 +474,5 @@ pub(crate) fn send_progress(context: &mut Context<'_>, to: NodeId) {
 
 /// How many times `retry` a step may take before nodes remind the registrar of it.
 const RETRIES_A_REMINDER: u32 = 10;
+/// How many times `retry` a node may leave a message unanswered before the status names it.
+const RETRIES_UNTIL_BLOCKED: u32 = 5;

@@ -2,10 +2,11 @@
 //! differ, receives them and acknowledges them. Because every old holder makes offers, the new one ends up with all their versions,
 //! and most data is sent only once. The next page yields to queued client requests.
 //!
-//! A ring that heals itself may complete a change without the only nodes that hold a write. So it drops no key unseen: after each change,
+//! A ring that heals itself, or an operator, may end a change without the only nodes that hold a write. Then no key is dropped unseen: after each change,
 //! a node offers its *strays*, the keys that it does not own, to all their holders, and drops each once they have all acknowledged it.
 
 use super::HandoverOptions;
+use super::recipients::{recipients, skippable};
 use crate::admission::BackgroundThrottle;
 use crate::context::Context;
 use crate::hash_ordered_map::place;
@@ -39,12 +40,16 @@ pub(super) struct KeyTransfer {
     sent: BTreeMap<NodeId, (u64, u64)>,
     /// Set if strays are handed over: those in flight, each with its digest when it was first offered.
     strays: Option<Vec<(Bytes, u64)>>,
+    /// The new holders that are not waited for: they are absent, and have left an offer unanswered.
+    skipped: BTreeSet<NodeId>,
 }
 
 /// Keys offered to one new holder.
 struct TransferBatch {
     number: u64,
     keys: Vec<Bytes>,
+    /// When the keys were first offered.
+    offered_at: Duration,
     /// When to repeat the offer if there is no reply.
     due: Duration,
 }
@@ -66,6 +71,7 @@ impl KeyTransfer {
             turn: BackgroundThrottle::default(),
             sent: BTreeMap::new(),
             strays: None,
+            skipped: BTreeSet::new(),
         }
     }
 
@@ -86,6 +92,19 @@ impl KeyTransfer {
     /// Whether all keys have been handed over.
     pub(super) fn is_over(&self) -> bool {
         self.at_end && self.on_their_way.is_empty() && self.again.is_empty()
+    }
+
+    /// A recipient of the current page that is absent, or has not acknowledged it within `patience`.
+    pub(super) fn blocker(&self, context: &Context<'_>, patience: Duration) -> Option<NodeId> {
+        // A recipient that is about to be skipped blocks nothing.
+        let mut to_skip = skippable(context);
+        to_skip.retain(|node| !self.skipped.contains(node));
+        let is_blocking = |(node, batch): &(&NodeId, &TransferBatch)| {
+            let is_overdue = batch.offered_at + patience <= context.now.elapsed;
+            !to_skip.contains(node) && (is_overdue || context.view.is_absent(**node))
+        };
+        let (node, _) = self.on_their_way.iter().find(is_blocking)?;
+        Some(*node)
     }
 
     /// The percentage of keys processed. It is estimated from the cursor, because places are spread evenly.
@@ -113,7 +132,7 @@ impl KeyTransfer {
 
     /// Queues a key that changed, in case it was already handed over.
     pub(super) fn again(&mut self, context: &mut Context<'_>, key: &Bytes) {
-        if !targets(context, key).is_empty() {
+        if !recipients(context, key, &BTreeSet::new()).is_empty() {
             self.again.insert(key.clone());
             (self.reported, self.starts_over) = (false, true);
             self.remember(context, None);
@@ -123,6 +142,7 @@ impl KeyTransfer {
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
         let now = context.now.elapsed;
         self.skip_dead(context);
+        self.bypass_absent(context, options);
         for (node, page) in &mut self.on_their_way {
             if page.due <= now {
                 page.due = now + options.retry.0;
@@ -135,6 +155,58 @@ impl KeyTransfer {
                 None => self.next_page(context, options),
             }
             self.skip_dead(context);
+        }
+    }
+
+    /// Stops waiting for absent holders that the change can do without, and offers their keys to the other holders.
+    fn bypass_absent(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
+        if self.strays.is_some() {
+            return;
+        }
+        // Every node gets one offer, because a failure detector can be wrong.
+        let now = context.now.elapsed;
+        let unanswered = self
+            .on_their_way
+            .iter()
+            .filter(|(_, batch)| batch.due <= now);
+        let unanswered: Vec<NodeId> = unanswered.map(|(node, _)| *node).collect();
+        let mut skipped = skippable(context);
+        skipped.retain(|node| self.skipped.contains(node) || unanswered.contains(node));
+        self.skipped = skipped;
+
+        for node in unanswered {
+            if context.view.is_absent(node) {
+                self.redirect(context, options, node);
+            }
+        }
+    }
+
+    /// Offers the keys of a node's batch to their current recipients, unless the node must still take all of them.
+    fn redirect(&mut self, context: &mut Context<'_>, options: &HandoverOptions, absent: NodeId) {
+        let Some(batch) = self.on_their_way.get(&absent) else {
+            return;
+        };
+        let mut batches: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
+        for key in &batch.keys {
+            for node in recipients(context, key, &self.skipped) {
+                batches.entry(node).or_default().push(key.clone());
+            }
+        }
+        let still_needed = batches.get(&absent).map_or(0, Vec::len);
+        if still_needed == batch.keys.len() {
+            return;
+        }
+        for (node, mut keys) in batches {
+            // A node has one batch in flight, so the new one includes what the old one has not delivered yet.
+            if let Some(earlier) = self.on_their_way.get(&node).filter(|_| node != absent) {
+                keys.extend(earlier.keys.iter().cloned());
+                keys.sort();
+                keys.dedup();
+            }
+            self.send_batch(context, options, node, keys);
+        }
+        if still_needed == 0 {
+            self.end_batch(context, absent);
         }
     }
 
@@ -241,7 +313,7 @@ impl KeyTransfer {
             if planted!("hand-over-loses-a-range") && place(&key) > u64::MAX / 2 {
                 continue;
             }
-            let targets = targets(context, &key);
+            let targets = recipients(context, &key, &self.skipped);
             offered += usize::from(!targets.is_empty());
             match &mut self.strays {
                 Some(_) if targets.is_empty() => {
@@ -266,16 +338,27 @@ impl KeyTransfer {
             self.behind = self.page_end.take().or(self.behind.take());
         }
         for (node, keys) in pages {
-            self.pages = self.pages.wrapping_add(1);
-            let page = TransferBatch {
-                // The configuration number prevents confusion with replies from another step.
-                number: context.view.members_config().number << 32 | u64::from(self.pages),
-                keys,
-                due: context.now.elapsed + options.retry.0,
-            };
-            offer(context, node, &page);
-            self.on_their_way.insert(node, page);
+            self.send_batch(context, options, node, keys);
         }
+    }
+
+    fn send_batch(
+        &mut self,
+        context: &mut Context<'_>,
+        options: &HandoverOptions,
+        to: NodeId,
+        keys: Vec<Bytes>,
+    ) {
+        self.pages = self.pages.wrapping_add(1);
+        let batch = TransferBatch {
+            // The configuration number prevents confusion with replies from another step.
+            number: context.view.members_config().number << 32 | u64::from(self.pages),
+            keys,
+            offered_at: context.now.elapsed,
+            due: context.now.elapsed + options.retry.0,
+        };
+        offer(context, to, &batch);
+        self.on_their_way.insert(to, batch);
     }
 }
 
@@ -343,17 +426,6 @@ fn size(moved: &wire::MoveKey) -> usize {
         version.clock.len() + version.value.as_ref().map_or(0, Bytes::len)
     };
     moved.key.len() + moved.versions.iter().map(of_version).sum::<usize>()
-}
-
-/// The nodes that gain a key in this change; empty unless this node is one of its old holders. Between changes, the holders of a stray.
-fn targets(context: &Context<'_>, key: &[u8]) -> Vec<NodeId> {
-    let (before, after) = context.view.holders(key, context.replicas);
-    if !before.contains(&context.id) {
-        let is_stray = context.view.members_config().under_way.is_none();
-        return before.into_iter().filter(|_| is_stray).collect();
-    }
-    let after = after.into_iter().flatten();
-    after.filter(|node| !before.contains(node)).collect()
 }
 
 /// The cursor that an earlier life saved for the current change.

@@ -56,7 +56,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
 ];
 
 /// The nodes that hold keys, and the history of membership changes. The history lets every node compute the same partitioner, and lets that
-/// partitioner move as few keys as it can on a change. Only the history is serialized, and the nodes that were removed as dead.
+/// partitioner move as few keys as it can on a change. The history is serialized, and what does not follow from it: evictions and overrides.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<RosterEntry>", into = "Vec<RosterEntry>")]
 pub struct MemberList {
@@ -66,6 +66,20 @@ pub struct MemberList {
     history: Vec<MembershipChange>,
     /// The nodes that were or are being removed as dead, and have not joined since.
     evicted: BTreeSet<NodeId>,
+    pub(crate) overrides: Overrides,
+}
+
+/// What operators have decided against the normal course of membership changes. It has no effect on where keys belong.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Overrides {
+    /// The nodes that the change under way does not wait for.
+    pub(crate) without: BTreeSet<NodeId>,
+    /// The changes that were cancelled, and have not begun again.
+    pub(crate) cancelled: BTreeSet<MembershipChange>,
+    /// Whether a node drops a key only once all its holders have it. The first override sets this for good: from then on, any node may
+    /// have the only copy of a write that belongs elsewhere, and that node may be away for any number of changes.
+    pub(crate) offers_strays: bool,
 }
 
 /// An element of a serialized roster.
@@ -74,6 +88,7 @@ pub struct MemberList {
 enum RosterEntry {
     Change(MembershipChange),
     Evicted { evicted: NodeId },
+    Overrides { overrides: Overrides },
 }
 
 impl MemberList {
@@ -91,6 +106,7 @@ impl MemberList {
             places: nodes.clone(),
             nodes,
             evicted: BTreeSet::new(),
+            overrides: Overrides::default(),
         }
     }
 
@@ -197,6 +213,7 @@ impl From<Vec<RosterEntry>> for MemberList {
             match entry {
                 RosterEntry::Change(change) => roster.extend([change]),
                 RosterEntry::Evicted { evicted } => roster.evict(evicted),
+                RosterEntry::Overrides { overrides } => roster.overrides = overrides,
             }
         }
         roster
@@ -208,7 +225,11 @@ impl From<MemberList> for Vec<RosterEntry> {
         let evicted = roster.evicted.into_iter();
         let evicted = evicted.map(|evicted| RosterEntry::Evicted { evicted });
         let changes = roster.history.into_iter().map(RosterEntry::Change);
-        changes.chain(evicted).collect()
+        // Without overrides, earlier releases can read the list.
+        let overrides = Some(roster.overrides)
+            .filter(|overrides| *overrides != Overrides::default())
+            .map(|overrides| RosterEntry::Overrides { overrides });
+        changes.chain(evicted).chain(overrides).collect()
     }
 }
 

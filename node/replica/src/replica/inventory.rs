@@ -2,7 +2,7 @@
 
 use super::Replica;
 use crate::request::MembershipStatus;
-use crate::versioning::{digest, operations};
+use crate::versioning::{Versions, digest, operations};
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_core::event::{Event, StoreEvent};
@@ -25,6 +25,12 @@ impl Replica {
             partitions: self.replication.partitions(),
             ..members.into()
         }
+    }
+
+    /// Joins two copies of a key, as this node's versioning does.
+    #[must_use]
+    pub fn merged(&self, one: &Versions, other: &Versions) -> Versions {
+        self.local_store.versioning.sync(one, other)
     }
 
     /// One event per stored key, and one that counts the hints. At startup, these tell the history what actually survived.

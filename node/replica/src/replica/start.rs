@@ -183,7 +183,9 @@ fn quorum_features(config: &Config) -> QuorumFeatures {
     let options = config.replication.quorums();
     QuorumFeatures {
         has_sessions: config.replication.has_sessions(),
-        shares_fallbacks: options.is_some_and(|it| it.quorums.share_fallbacks),
+        request_timeout: (options.as_ref())
+            .map_or(Duration::ZERO, |options| options.quorums.timeout.0),
+        shares_fallbacks: options.is_some_and(|options| options.quorums.share_fallbacks),
     }
 }
 
@@ -219,7 +221,7 @@ fn view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, ConfigErr
     let options = config.replication.placement_options();
     let sited = |mut view: ClusterView| {
         view.heals = config.membership.remove_after().is_some();
-        view.offers_strays = view.heals;
+        view.offers_strays |= view.heals;
         view.sites = Sites::of(options);
         view.is_by_site = ReplicasPerSite::of(options).is_some();
         view

@@ -47,6 +47,11 @@ pub trait Replication: Send {
         None
     }
 
+    /// Those of the `missing` members without which the strategy cannot move its keys, if it moves them itself.
+    fn blockers(&self, _view: &ClusterView, _missing: &[NodeId]) -> Vec<NodeId> {
+        Vec::new()
+    }
+
     /// The hosts of each partition, if the strategy chooses them itself.
     fn partitions(&self) -> Vec<PartitionHosts> {
         Vec::new()

@@ -361,6 +361,7 @@ impl From<MembershipStatus> for wire::RollReply {
     fn from(enrolled: MembershipStatus) -> Self {
         let members_config = enrolled.roll;
         let under_way = members_config.under_way;
+        let overrides = &members_config.roster.overrides;
         Self {
             number: members_config.number,
             members: names(members_config.roster.nodes()),
@@ -372,6 +373,13 @@ impl From<MembershipStatus> for wire::RollReply {
                 .map_or_else(String::new, |node| node.to_string()),
             awaited: names(&enrolled.awaited),
             moved_percent: enrolled.moved_percent,
+            blocked_by: enrolled.blocked_by.iter().map(NodeId::to_string).collect(),
+            without: overrides.without.iter().map(NodeId::to_string).collect(),
+            cancelled: overrides
+                .cancelled
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             ..Self::default()
         }
     }

@@ -19,6 +19,7 @@ use tidemark_core::wire::discovery_server::DiscoveryServer;
 use tidemark_core::wire::membership_server::{Membership, MembershipServer};
 use tidemark_core::wire::{feed_server, kv_server, membership_server, peer_server};
 use tidemark_replica::limits::Limits;
+use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::MembershipChange;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
@@ -207,8 +208,9 @@ impl Membership for MembershipService {
         &self,
         request: Request<wire::JoinRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        let node = node("node", &request.get_ref().node)?;
-        self.request_members(Some(MembershipChange::Join(node)))
+        let request = request.get_ref();
+        let change = MembershipChange::Join(node("node", &request.node)?);
+        self.order(OrderAction::Begin(change), &request.without)
             .await
     }
 
@@ -216,8 +218,9 @@ impl Membership for MembershipService {
         &self,
         request: Request<wire::LeaveRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        let node = node("node", &request.get_ref().node)?;
-        self.request_members(Some(MembershipChange::Leave(node)))
+        let request = request.get_ref();
+        let change = MembershipChange::Leave(node("node", &request.node)?);
+        self.order(OrderAction::Begin(change), &request.without)
             .await
     }
 
@@ -225,9 +228,25 @@ impl Membership for MembershipService {
         &self,
         request: Request<wire::ReplaceRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        let wire::ReplaceRequest { old, new } = request.get_ref();
+        let wire::ReplaceRequest { old, new, without } = request.get_ref();
         let (old, new) = (node("old", old)?, node("new", new)?);
-        self.request_members(Some(MembershipChange::Replace { old, new }))
+        let change = MembershipChange::Replace { old, new };
+        self.order(OrderAction::Begin(change), without).await
+    }
+
+    async fn cancel(
+        &self,
+        request: Request<wire::CancelRequest>,
+    ) -> Result<Response<wire::RollReply>, Status> {
+        self.order(OrderAction::Cancel, &request.get_ref().without)
+            .await
+    }
+
+    async fn proceed(
+        &self,
+        request: Request<wire::ProceedRequest>,
+    ) -> Result<Response<wire::RollReply>, Status> {
+        self.order(OrderAction::Proceed, &request.get_ref().without)
             .await
     }
 
@@ -240,11 +259,22 @@ impl Membership for MembershipService {
 }
 
 impl MembershipService {
+    async fn order(
+        &self,
+        action: OrderAction,
+        without: &[String],
+    ) -> Result<Response<wire::RollReply>, Status> {
+        let without = without.iter().map(|name| node("without", name));
+        let without = without.collect::<Result<_, _>>()?;
+        self.request_members(Some(MembershipOrder { action, without }))
+            .await
+    }
+
     async fn request_members(
         &self,
-        change: Option<MembershipChange>,
+        order: Option<MembershipOrder>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        match self.0.request_members(change).await {
+        match self.0.request_members(order).await {
             Ok(enrolled) => Ok(Response::new(*enrolled)),
             Err(refusal) => Err(refused(refusal)),
         }

@@ -26,7 +26,7 @@ use tidemark_core::message::Method;
 use tidemark_core::tap::OPERATION_HEADER;
 use tidemark_core::wire::RollReply;
 use tidemark_replica::limits::Limits;
-use tidemark_replica::partitioner::MembershipChange;
+use tidemark_replica::membership_order::MembershipOrder;
 use tidemark_replica::request::{Refusal, Reply, Request, StatusCode};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockWriteGuard, RwLock, oneshot};
@@ -114,12 +114,12 @@ impl RequestGate {
     /// Asks the node for the member list, or for a membership change.
     async fn request_members(
         &self,
-        change: Option<MembershipChange>,
+        order: Option<MembershipOrder>,
     ) -> Result<Box<RollReply>, Refusal> {
         let Ok(_inside) = self.gate.try_read() else {
             return Err(Refusal::new(StatusCode::Unavailable, SHUTTING_DOWN));
         };
-        let told = self.inbox.request_members(change)?.await;
+        let told = self.inbox.request_members(order)?.await;
         told.unwrap_or_else(|_| Err(Refusal::new(StatusCode::Unavailable, STOPPED)))
     }
 

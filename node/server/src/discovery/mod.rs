@@ -21,6 +21,7 @@ use tidemark_core::wire::discovery_client::DiscoveryClient;
 use tidemark_core::wire::discovery_server;
 use tidemark_core::wire::membership_client::MembershipClient;
 use tidemark_core::wire::{ExchangeReply, ExchangeRequest, JoinRequest, RollReply, RollRequest};
+use tidemark_replica::partitioner::MembershipChange;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -43,8 +44,9 @@ pub struct Discovery {
 
 impl Discovery {
     /// Exchanges addresses with the peers: with all that may lack some, and else with one after another. Ends if another process has
-    /// taken this node's name.
-    pub async fn gossip(&self) -> DiscoveryError {
+    /// taken this node's name. `warn` is told once if the introducer turns out to belong to another cluster.
+    pub async fn gossip(&self, warn: impl FnOnce(DiscoveryError)) -> DiscoveryError {
+        let mut warn = Some(warn);
         let mut informed: BTreeMap<SocketAddr, AddressBook> = BTreeMap::new();
         for round in (0..usize::MAX).cycle() {
             let book = self.book.borrow().clone();
@@ -67,6 +69,15 @@ impl Discovery {
                 }
             }
             while let Some(Ok((peer, reply))) = calls.join_next().await {
+                // The introducer may have started after this node, which could then not check it.
+                if reply.is_err()
+                    && Some(peer) == self.introducer
+                    && warn.is_some()
+                    && let Err(error) = startup::check_introducer(peer, &self.settings.origin).await
+                    && let Some(warn) = warn.take()
+                {
+                    warn(error);
+                }
                 if let Ok(Ok(theirs)) = reply.map(|it| AddressBook::read(&it.addresses))
                     && self.learn(&theirs).is_ok()
                 {
@@ -78,11 +89,13 @@ impl Discovery {
         unreachable!("the rounds repeat")
     }
 
-    /// Asks the registrar to let this node join, until it is a member. Returns the members. `waits` is told each new reason for a delay.
-    pub async fn join(&self, mut waits: impl FnMut(&str)) -> Vec<String> {
+    /// Asks the registrar to let this node join, until it is a member. Returns the members, or `None` if an operator has cancelled the
+    /// join. `waits` is told each new reason for a delay.
+    pub async fn join(&self, mut waits: impl FnMut(&str)) -> Option<Vec<String>> {
         let (mut last, mut tries) = (String::new(), 0_u32);
+        let mut begun_at = None;
         loop {
-            match self.ask_to_join().await {
+            match self.ask_to_join(&mut begun_at).await {
                 Ok(members) => return members,
                 Err(reason) if tries >= SILENT_TRIES && reason != last => {
                     waits(&reason);
@@ -94,8 +107,9 @@ impl Discovery {
         }
     }
 
-    /// Returns the members if this node is one of them, and else why it is not.
-    async fn ask_to_join(&self) -> Result<Vec<String>, String> {
+    /// Returns what [`Self::join`] does if the join has ended, and else why it has not. `begun_at` keeps the number of a configuration in
+    /// which the join was under way.
+    async fn ask_to_join(&self, begun_at: &mut Option<u64>) -> Result<Option<Vec<String>>, String> {
         let node = self.id.to_string();
         let nodes: Vec<_> = self.book.borrow().0.keys().copied().collect();
         let mut rolls = Vec::new();
@@ -111,23 +125,55 @@ impl Discovery {
             .filter(|own| own.number >= newest.number);
         if newest.members.contains(&node) {
             let behind = "it has not heard of the latest change".to_owned();
-            return own.map(|own| own.members).ok_or(behind);
+            return own.map(|own| Some(own.members)).ok_or(behind);
+        }
+        let own_join = MembershipChange::Join(self.id).to_string();
+        if newest.change == own_join {
+            begun_at.get_or_insert(newest.number);
+        }
+        let is_cancelled = |roll: &RollReply| {
+            roll.cancelled.contains(&own_join) && begun_at.is_some_and(|at| at <= roll.number)
+        };
+        if is_cancelled(&newest) {
+            return Ok(None);
         }
         let registrar = newest.registrar.parse().map_err(|_| "no member is up")?;
-        let silent = || format!("{registrar}, which manages membership, does not answer");
+        let advice = self.advice(&newest);
+        let silent = || format!("{registrar}, which manages membership, does not answer; {advice}");
         let roll = self.roll(registrar).await.ok_or_else(silent)?;
-        if !roll.change.is_empty() {
-            let needed = BTreeSet::from_iter(roll.awaited.into_iter().chain(roll.down));
-            let (change, needed) = (roll.change, Vec::from_iter(needed).join(", "));
+        if is_cancelled(&roll) {
+            return Ok(None);
+        }
+        if !roll.blocked_by.is_empty() {
+            let (change, blockers) = (roll.change, roll.blocked_by.join(", "));
             return Err(format!(
-                "the change {change} is under way and needs {needed}; if one of them has stopped, start it again"
+                "the change {change} is blocked by {blockers}; {advice}"
             ));
         }
+        if !roll.change.is_empty() {
+            return Err(format!("the change {} is under way", roll.change));
+        }
         let mut members = self.members_of(registrar).await.map_err(|_| silent())?;
-        Err(match members.join(JoinRequest { node }).await {
-            Ok(_) => "its change has begun".to_owned(),
-            Err(refusal) => refusal.message().to_owned(),
-        })
+        let without = Vec::new();
+        match members.join(JoinRequest { node, without }).await {
+            Ok(begun) => {
+                *begun_at = Some(begun.get_ref().number);
+                Err("its change has begun".to_owned())
+            }
+            Err(refusal) => Err(format!("{}; {advice}", refusal.message())),
+        }
+    }
+
+    /// The command with which an operator gets this node past a member that is gone for good.
+    fn advice(&self, roll: &RollReply) -> String {
+        let (id, address) = (self.id, self.own.address);
+        if roll.change.is_empty() {
+            format!(
+                "to join without a member, run `tidemark cluster join {id} --without NODE --address {address}`"
+            )
+        } else {
+            format!("`tidemark cluster status --address {address}` shows the ways out")
+        }
     }
 
     async fn roll(&self, node: NodeId) -> Option<RollReply> {

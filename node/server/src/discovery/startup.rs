@@ -47,6 +47,24 @@ pub enum DiscoveryError {
     /// Two processes have one name.
     #[error("another process is {0} at {1}; choose another --id")]
     NameTaken(NodeId, SocketAddr),
+    /// A process that may have this name still listens.
+    #[error(
+        "{0} was last seen at {1}, where a process still listens but does not answer; it may be paused, so end or resume it, or choose \
+         another --id"
+    )]
+    NameInDoubt(NodeId, SocketAddr),
+    /// The introducer is not of the cluster that the data folder is from.
+    #[error(
+        "--join is {0}, but the node there is not of the cluster that --data belongs to; to join it, give --data an empty folder, and to \
+         return to the folder's cluster, give --join the address of one of its nodes"
+    )]
+    OtherCluster(SocketAddr),
+    /// The node is told to found a cluster, but its data folder is from one that other nodes founded.
+    #[error(
+        "--join is this node's own address, which founds a cluster, but --data belongs to one that {0} founded; to found a new one, give \
+         --data an empty folder, and to return to the folder's cluster, give --join the address of one of its nodes"
+    )]
+    NotTheFounder(NodeId),
     /// The cluster is at its limit.
     #[error("a cluster has at most {0} nodes")]
     TooMany(usize),
@@ -81,10 +99,17 @@ impl Discovery {
         };
         let listed = options.peers.keys().copied().chain([id]);
         let listed = listed.filter(|_| introducer.is_none()).collect();
+        let knows_cluster = stored.is_some();
         let known = match (introducer, stored, &obstacle) {
             (Some(_), _, Some(obstacle)) => return Err(DiscoveryError::Closed(obstacle.clone())),
             (_, Some(stored), _) => {
                 check_plan(config, &stored.settings)?;
+                let origin = &stored.settings.origin;
+                match introducer {
+                    Some(other) if other != address => check_introducer(other, origin).await?,
+                    Some(_) => check_founder(id, origin)?,
+                    None => {}
+                }
                 Some((stored.settings.origin, stored.addresses))
             }
             (Some(introducer), None, _) if introducer != address => {
@@ -105,11 +130,19 @@ impl Discovery {
             config.nodes.clone_from(&settings.origin.nodes);
             config.gateways.clone_from(&settings.origin.gateways);
         }
-        if let Some(old) = book.0.get(&id).filter(|old| old.address != address)
-            && let Ok(reply) = exchange(old.address, ExchangeRequest::default()).await
-            && reply.node == id.to_string()
-        {
-            return Err(DiscoveryError::NameTaken(id, old.address));
+        if let Some(old) = book.0.get(&id).filter(|old| old.address != address) {
+            let asked = exchange(old.address, ExchangeRequest::default());
+            match timeout(SILENCE, asked).await {
+                Ok(Ok(reply)) if reply.node == id.to_string() => {
+                    return Err(DiscoveryError::NameTaken(id, old.address));
+                }
+                // The port of a dead process refuses connections at once, whereas that of a paused one accepts them. A node with its own
+                // data folder has a right to its name, and another program may have its old port by now.
+                Err(_) if !knows_cluster => {
+                    return Err(DiscoveryError::NameInDoubt(id, old.address));
+                }
+                Ok(_) | Err(_) => {}
+            }
         }
         let given = options.peers.iter();
         let given = given.map(|(node, &address)| (*node, Location { life: 0, address }));
@@ -164,6 +197,36 @@ async fn ask(
     Ok((theirs.origin, addresses))
 }
 
+/// Refuses an introducer that answers for another cluster than the stored one. It need not answer, because the peers are known.
+pub(super) async fn check_introducer(
+    introducer: SocketAddr,
+    origin: &ClusterOrigin,
+) -> Result<(), DiscoveryError> {
+    let is_other = match exchange(introducer, ExchangeRequest::default()).await {
+        Ok(reply) => serde_json::from_str::<SharedSettings>(&reply.settings)
+            .is_ok_and(|theirs| theirs.origin.id != origin.id),
+        // Every node of this node's cluster answers an empty request.
+        Err(status) => matches!(
+            status.code(),
+            Code::FailedPrecondition | Code::Unimplemented
+        ),
+    };
+    if is_other {
+        return Err(DiscoveryError::OtherCluster(introducer));
+    }
+    Ok(())
+}
+
+/// Refuses to found a cluster with a data folder from a cluster that this node only joined.
+fn check_founder(id: NodeId, origin: &ClusterOrigin) -> Result<(), DiscoveryError> {
+    match origin.nodes.first() {
+        Some(founder) if !origin.nodes.contains(&id) => {
+            Err(DiscoveryError::NotTheFounder(*founder))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
 /// Refuses a configuration that differs from the cluster's.
 fn check_plan(config: &Config, cluster: &SharedSettings) -> Result<(), DiscoveryError> {
     let differences = SharedSettings::of(config, None).differences(cluster);
@@ -189,3 +252,5 @@ fn obstacle(config: &Config) -> Option<String> {
 
 /// How long a node waits for its introducer.
 const WAITS: Duration = Duration::from_secs(15);
+/// After how long a port counts as silent. It is shorter than the timeout of a call, which would look like any other error.
+const SILENCE: Duration = Duration::from_millis(1_500);

@@ -263,6 +263,7 @@ fn message() -> impl Strategy<Value = Message> {
                 15 => Message::MembersReply(wire::MembersReply {
                     number: request,
                     moved: operation > 0,
+                    blocked_by: u32::try_from(request).ok(),
                 }),
                 16 => Message::Move(wire::Move {
                     request,

@@ -327,6 +327,7 @@ fn made_up() -> Vec<Message> {
         messages.push(Message::MembersReply(wire::MembersReply {
             number,
             moved: true,
+            blocked_by: Some(u32::MAX),
         }));
     }
     let hashes = |level, nodes: Vec<u32>, hashes| {

@@ -190,6 +190,7 @@ impl Detection {
                 | MaintenanceKind::RemovalBegan
                 | MaintenanceKind::RejoinBegan
                 | MaintenanceKind::PeerSkipped
+                | MaintenanceKind::LeftCluster
                 | MaintenanceKind::Elected
                 | MaintenanceKind::Reshaped
                 | MaintenanceKind::SnapshotSent

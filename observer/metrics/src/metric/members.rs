@@ -4,7 +4,7 @@
 //! hashing moves if keys are spread evenly (Karger et al., STOC 1997): a node that joins n members takes over 1 / (n + 1) of all
 //! copies, and one that leaves or is replaced had 1 / n. The first members are the nodes that held something then.
 //!
-//! A ring that heals itself begins changes that no plan lists. They end when a node first adopts their last step.
+//! A ring that heals itself begins changes that no plan lists. They end when a node first adopts a later configuration without a change.
 
 use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::{MaybeMeasured, MemberChange};
@@ -26,7 +26,7 @@ pub(crate) struct MembershipChanges {
     before: Option<(usize, BTreeSet<NodeId>)>,
     /// By the start of the change.
     moved: BTreeMap<Duration, MovedKeys>,
-    /// The changes that the ring began itself, each with the number of the configuration that completes it.
+    /// The changes that the ring began itself, each with the number of the configuration that announces it.
     unplanned: Vec<(FaultSpan, u64)>,
 }
 
@@ -45,13 +45,13 @@ impl Metric for MembershipChanges {
             Event::Fault(span) if span.is_change_of_members() => self.note_members(seen),
             Event::Upkeep(upkeep) if let Some(span) = unplanned_change(upkeep) => {
                 self.note_members(seen);
-                let last = upkeep.count.saturating_add(STEPS);
-                self.unplanned.push((span, last));
+                self.unplanned.push((span, upkeep.count));
             }
             Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::MembersChanged => {
                 let open = self.unplanned.iter_mut().rev();
-                for (span, last) in open.take_while(|(span, _)| span.targets.has_failed) {
-                    (span.until, span.targets.has_failed) = (upkeep.at, upkeep.count < *last);
+                for (span, first) in open.take_while(|(span, _)| span.targets.has_failed) {
+                    let is_complete = upkeep.count > *first && is_at_rest(upkeep);
+                    (span.until, span.targets.has_failed) = (upkeep.at, !is_complete);
                 }
             }
             Event::Stored(stored) if let Some((key, _)) = seen.holdings.current() => {
@@ -172,5 +172,13 @@ fn unplanned_change(upkeep: &MaintenanceEvent) -> Option<FaultSpan> {
     })
 }
 
-/// How many configurations follow the one that announces a change.
-const STEPS: u64 = 4;
+/// Whether no change is under way in the configuration that a node of a self-healing ring has adopted. Its number cannot tell, because
+/// a conflict between registrars skips numbers.
+fn is_at_rest(adoption: &MaintenanceEvent) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Configuration {
+        under_way: Option<serde::de::IgnoredAny>,
+    }
+    serde_json::from_slice::<Configuration>(&adoption.key)
+        .is_ok_and(|config| config.under_way.is_none())
+}

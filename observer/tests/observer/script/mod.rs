@@ -11,6 +11,7 @@
 //! - `fate 1 n1 n2 Store 1 cut`: lost by the rule `cut`. In its place, `-` means delivered, and `slow 30` delayed by 30 ms; `slow 30 45`: by 45 ms in
 //!   the end
 //! - `did 7 n1 hint-kept n3 2`: a maintenance task of n1 for n3 with its count, and optionally an operation
+//! - `adopted 7 n1 5 null`: n1 adopts a configuration with this number, and this JSON as its change under way
 //! - `led 5 n1 range:m`: n1 is elected in the partition with this label
 //! - `fault cut partition 10..20`, `fault down crash 10..20 n2`: name, kind, time and nodes
 //! - `gap n1 5..9 12`: 12 events of n1 are missing
@@ -113,6 +114,16 @@ impl Script {
                     bytes: 0,
                 }))
             }
+            ["adopted", at, node, number, under_way] => Event::Upkeep(Box::new(MaintenanceEvent {
+                at: ms(at),
+                node: read(node),
+                kind: MaintenanceKind::MembersChanged,
+                peer: Some(read(node)),
+                operation: OperationId::NONE,
+                key: format!(r#"{{"under_way":{under_way}}}"#).into(),
+                count: read(number),
+                bytes: 0,
+            })),
             ["led", at, node, ref label @ ..] => Event::Upkeep(Box::new(MaintenanceEvent {
                 at: ms(at),
                 node: read(node),

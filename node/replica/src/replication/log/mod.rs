@@ -3,6 +3,7 @@
 //!
 //! Reference: Ongaro and Ousterhout, In search of an understandable consensus algorithm, USENIX ATC 2014.
 
+mod change_goal;
 mod changes;
 mod directory;
 mod dispatch;
@@ -36,10 +37,12 @@ use super::requester::returned;
 use crate::context::Context;
 use crate::identity::NodeIdentity;
 use crate::local_store::scrubber::Scrubber;
+use crate::membership_config::ChangePhase;
 use crate::request::{CallId, Request};
 use crate::session::{TokenCodec, TokenScope};
 use crate::versioning::Versioning;
 use crate::view::ClusterView;
+use change_goal::ChangeGoal;
 use directory::PartitionDirectory;
 use dispatch::DispatchCondition;
 use group::{GroupContext, RaftGroup};
@@ -265,17 +268,22 @@ impl Replication for LogReplication {
     }
 
     fn has_moved(&self, view: &ClusterView) -> Option<bool> {
-        let (members_config, options) = (view.members_config(), &self.shared.options);
-        let members = members_config.coming();
-        let placement = Placement::new(options, members.nodes());
-        let is_new = |node: &NodeId| !members_config.roster.nodes().contains(node);
-        let has_moved = self.shared.directory.all().all(|(partition, known)| {
-            let mut newcomers = placement.order(partition).take(options.n).filter(is_new);
-            known.shape.hosts.len() <= options.n
-                && hosts(&known.shape).all(|host| members.nodes().contains(&host))
-                && newcomers.all(|node| is_host(&known.shape, node))
-        });
+        let goal = ChangeGoal::new(view, &self.shared.options);
+        let mut partitions = self.shared.directory.all();
+        let has_moved = partitions.all(|(partition, known)| goal.is_met(partition, &known.shape));
         Some(has_moved && self.founders.is_none())
+    }
+
+    fn blockers(&self, view: &ClusterView, missing: &[NodeId]) -> Vec<NodeId> {
+        let step = view.members_config().under_way.map(|pending| pending.step);
+        if step != Some(ChangePhase::Moving) {
+            return Vec::new();
+        }
+        let goal = ChangeGoal::new(view, &self.shared.options);
+        let partitions = self.shared.directory.all();
+        partitions
+            .flat_map(|(partition, known)| goal.blockers(partition, &known.shape, missing))
+            .collect()
     }
 
     fn request(&mut self, context: &mut Context<'_>, call_id: CallId, request: Request) {

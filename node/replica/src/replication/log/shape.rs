@@ -111,7 +111,13 @@ impl RaftGroup {
             }
             let silence = leader.followers.get(&node).map(|it| now - it.last_contact);
             let limit = options.reassign_after.zip(silence);
-            if limit.is_none_or(|(limit, silence)| silence < limit.0) {
+            // During a membership change, the next member takes the place of an absent one, or a host that leaves could never go.
+            let is_hosting = self
+                .raft_log
+                .shape()
+                .is_some_and(|shape| is_host(shape, node));
+            let is_passed_over = !is_hosting && context.view.is_dispensable(node);
+            if !is_passed_over && limit.is_none_or(|(limit, silence)| silence < limit.0) {
                 wanted.push(node);
             }
             asked.push(node);

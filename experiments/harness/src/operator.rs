@@ -1,0 +1,87 @@
+//! What an operator concludes from the answers of all nodes: how far a membership change is, what blocks it, and which node takes an
+//! order. It does no I/O.
+
+use std::collections::BTreeMap;
+use tidemark_core::id::{NodeId, Role};
+use tidemark_core::wire::RollReply;
+use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
+
+/// What each node and gateway says about the members. Those that did not answer are left out.
+pub type Answers = BTreeMap<NodeId, RollReply>;
+
+/// An order, and the node to send it to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoutedOrder {
+    /// The node that takes the order.
+    pub node: NodeId,
+    /// The order.
+    pub order: MembershipOrder,
+}
+
+/// Why no node can take an order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RoutingError {
+    /// No node answers, apart from those that the order excludes.
+    #[error("no node answers that could take the request")]
+    NoAnswer,
+    /// The registrar does not answer, and the order does not say to go on without it.
+    #[error("{0} manages the members, but it is down or does not answer")]
+    SilentRegistrar(NodeId),
+}
+
+/// The newest state of the members, with every node that blocks the change under way. `None` if no node answers.
+#[must_use]
+pub fn overview(answers: &Answers) -> Option<RollReply> {
+    // The registrar knows which nodes it waits for.
+    let registrar = newest(answers).find(|(node, roll)| roll.registrar == node.to_string());
+    let (_, roll) = registrar.or_else(|| newest(answers).next())?;
+    let mut overview = roll.clone();
+    if overview.change.is_empty() {
+        return Some(overview);
+    }
+
+    // Without a failure detector, nodes need a while to notice silence, and none of them watches the registrar.
+    let is_silent = |name: &&String| name.parse().is_ok_and(|node| !answers.contains_key(&node));
+    let needed = roll.awaited.iter().chain([&roll.registrar]);
+    let reported = newest(answers).flat_map(|(_, roll)| &roll.blocked_by);
+    overview.blocked_by = reported.chain(needed.filter(is_silent)).cloned().collect();
+    (overview.blocked_by).sort_by_key(|name| name.parse::<NodeId>().ok());
+    overview.blocked_by.dedup();
+    Some(overview)
+}
+
+/// Finds the node that takes an order: the registrar or, if the order does without that one, another member.
+///
+/// # Errors
+/// That node does not answer.
+pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrder, RoutingError> {
+    let overview = overview(answers).ok_or(RoutingError::NoAnswer)?;
+    if let Ok(registrar) = overview.registrar.parse::<NodeId>() {
+        if answers.contains_key(&registrar) && !order.without.contains(&registrar) {
+            let node = registrar;
+            return Ok(RoutedOrder { node, order });
+        }
+        // Cancelling gives up no write, so it needs no consent.
+        if order.action == OrderAction::Cancel {
+            order.without.insert(registrar);
+        }
+        if !order.excludes(registrar) {
+            return Err(RoutingError::SilentRegistrar(registrar));
+        }
+    }
+    let candidates = newest(answers).map(|(node, _)| node);
+    let node = candidates
+        .filter(|node| !order.excludes(*node))
+        .min_by_key(|node| !overview.members.contains(&node.to_string()))
+        .ok_or(RoutingError::NoAnswer)?;
+    Ok(RoutedOrder { node, order })
+}
+
+/// The answers of the nodes that have the newest configuration. Gateways are left out.
+fn newest(answers: &Answers) -> impl Iterator<Item = (NodeId, &RollReply)> {
+    let of_nodes = answers.iter().filter(|(node, _)| node.role() == Role::Node);
+    let number = of_nodes.clone().map(|(_, roll)| roll.number).max();
+    of_nodes
+        .filter(move |(_, roll)| Some(roll.number) == number)
+        .map(|(node, roll)| (*node, roll))
+}

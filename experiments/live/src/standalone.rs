@@ -1,0 +1,92 @@
+//! Reads and changes the members of a cluster whose nodes were started with `tidemark node`. No process supervises it, so every node is
+//! asked in turn.
+
+use anyhow::{Context as _, anyhow, ensure};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tidemark_core::id::NodeId;
+use tidemark_core::wire::discovery_client::DiscoveryClient;
+use tidemark_core::wire::{ExchangeRequest, RollReply};
+use tidemark_harness::operator::{Answers, RoutedOrder, route};
+use tidemark_real::ask_at;
+use tidemark_replica::membership_order::MembershipOrder;
+use tokio::runtime::{Builder, Runtime};
+use tonic::Code;
+use tonic::transport::Endpoint;
+
+/// The nodes of such a cluster.
+pub struct StandaloneCluster {
+    /// Where each node was last known to listen.
+    pub addresses: BTreeMap<NodeId, SocketAddr>,
+    runtime: Runtime,
+}
+
+impl StandaloneCluster {
+    /// Asks the node at `address` for the addresses of all.
+    pub fn find(address: SocketAddr) -> anyhow::Result<Self> {
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let addresses = runtime.block_on(addresses(address))?;
+        Ok(Self { addresses, runtime })
+    }
+
+    /// Asks every node for the members.
+    #[must_use]
+    pub fn answers(&self) -> Answers {
+        let answer = |(node, address): (&NodeId, &SocketAddr)| {
+            let roll = self.runtime.block_on(ask_at(*address, *node, None));
+            Some((*node, roll.ok()?))
+        };
+        self.addresses.iter().filter_map(answer).collect()
+    }
+
+    /// Sends an order to the node that takes it, and returns the members.
+    pub fn order(&self, order: MembershipOrder) -> anyhow::Result<RollReply> {
+        let RoutedOrder { node, order } = route(&self.answers(), order)?;
+        let asked = ask_at(self.addresses[&node], node, Some(order));
+        self.runtime
+            .block_on(asked)
+            .map_err(|reason| anyhow!(reason))
+    }
+}
+
+async fn addresses(address: SocketAddr) -> anyhow::Result<BTreeMap<NodeId, SocketAddr>> {
+    let silent =
+        || anyhow!("no node answers at {address}; give --address that of a node that is up");
+    let endpoint = Endpoint::from_shared(format!("http://{address}"))?
+        .connect_timeout(ANSWERED_WITHIN)
+        .timeout(ANSWERED_WITHIN);
+    let channel = endpoint.connect().await.map_err(|_| silent())?;
+    let reply = DiscoveryClient::new(channel)
+        .exchange(ExchangeRequest::default())
+        .await;
+    let reply = reply.map_err(|status| match status.code() {
+        Code::FailedPrecondition => {
+            anyhow!(
+                "--address does not work with the node at {address}: {}",
+                status.message()
+            )
+        }
+        _ => silent(),
+    })?;
+
+    let mut addresses = BTreeMap::new();
+    for entry in reply.into_inner().addresses {
+        let wrong = || {
+            format!(
+                "the node at {address} lists {:?} at {:?}",
+                entry.node, entry.address
+            )
+        };
+        let listed: SocketAddr = entry.address.parse().with_context(wrong)?;
+        ensure!(
+            listed.ip().is_loopback(),
+            "{}, which is not on loopback",
+            wrong()
+        );
+        addresses.insert(entry.node.parse().with_context(wrong)?, listed);
+    }
+    Ok(addresses)
+}
+
+const ANSWERED_WITHIN: Duration = Duration::from_secs(2);

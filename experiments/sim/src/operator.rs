@@ -1,0 +1,97 @@
+//! Lets the caller of a simulation act as an operator: switch machines off for good, ask nodes for the members, and give them orders.
+//!
+//! This works between two batches of a run, and after its end. No network rule affects the questions, and they take no time.
+
+use super::Simulation;
+use super::machine::Machine;
+use super::world::World;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use tidemark_core::id::NodeId;
+use tidemark_core::wire::RollReply;
+use tidemark_harness::operator::{Answers, RoutedOrder, route};
+use tidemark_plan::machine::FaultEffect;
+use tidemark_replica::input::{Input, Output};
+use tidemark_replica::membership_order::MembershipOrder;
+use tidemark_replica::replica::Replica;
+use tidemark_replica::request::CallId;
+use tidemark_replica::versioning::Versions;
+
+impl Simulation {
+    /// Kills a node and erases its disk. It never returns, unless a fault of the plan restarts it.
+    pub fn destroy(&mut self, node: NodeId) {
+        let index = self.world.lanes.member(node);
+        self.world.inject(index, FaultEffect::Wipe);
+    }
+
+    /// Asks every node and gateway for the members.
+    pub fn answers(&mut self) -> Answers {
+        let nodes: Vec<_> = self
+            .world
+            .machines
+            .iter()
+            .map(|machine| machine.id)
+            .collect();
+        let answer = |node| {
+            let roll = self.world.ask_at_once(node, Input::Enrol(OPERATOR, None));
+            Some((node, roll.ok()?))
+        };
+        nodes.into_iter().filter_map(answer).collect()
+    }
+
+    /// Sends an order to the node that takes it, and returns the members.
+    ///
+    /// # Errors
+    /// That node does not answer, or refuses.
+    pub fn order(&mut self, order: MembershipOrder) -> Result<RollReply, String> {
+        let routed = route(&self.answers(), order).map_err(|error| error.to_string());
+        let RoutedOrder { node, order } = routed?;
+        self.world.ask_at_once(node, Input::Order(OPERATOR, order))
+    }
+
+    /// The copies of a key on the nodes that are up. Hints are left out.
+    #[must_use]
+    pub fn copies(&self, key: &Bytes) -> BTreeMap<NodeId, Versions> {
+        let copy = |machine: &Machine| (machine.id, machine.load(key));
+        let copies = self.world.machines.iter().map(copy);
+        copies
+            .filter(|(_, versions)| !versions.is_empty())
+            .collect()
+    }
+
+    /// The versions that a replica has after it has received both copies of a key; `None` if no node is up.
+    #[must_use]
+    pub fn merged(&self, one: &Versions, other: &Versions) -> Option<Versions> {
+        let mut machines = self.world.machines.iter();
+        let replica: &Replica = machines.find_map(|machine| machine.replica.as_ref())?;
+        Some(replica.merged(one, other))
+    }
+}
+
+impl World {
+    /// Has a node answer a question about the members, ahead of its queue and without waiting for its disk.
+    fn ask_at_once(&mut self, node: NodeId, question: Input) -> Result<RollReply, String> {
+        let index = self.lanes.member(node);
+        let machine = &mut self.machines[index];
+        let silent = || format!("{node} does not answer");
+        if machine.paused.is_some() {
+            return Err(silent());
+        }
+        let mut outputs = machine.apply_at_once(self.now, question);
+        let is_answer = |output: &mut Output| matches!(output, Output::Enrolled(OPERATOR, _));
+        let answer = outputs.extract_if(.., is_answer).next();
+        self.outputs.append(&mut outputs);
+        self.dispatch_outputs(index);
+        // After an order, the node syncs and announces its new configuration with its next alarm.
+        self.arm(index, self.machines[index].next_timeout());
+        let Some(Output::Enrolled(_, answer)) = answer else {
+            return Err(silent());
+        };
+        answer
+            .map(|status| (*status).into())
+            .map_err(|refusal| refusal.message.into_owned())
+    }
+}
+
+/// The number of every call of the operator. Each is answered before the next is made.
+const OPERATOR: CallId = CallId(u64::MAX);

@@ -1,0 +1,90 @@
+//! Checks an operator's order, and finds the configuration that carries it out.
+//!
+//! Only the registrar takes orders. Without a failure detector, no member ever takes over from a dead registrar. So any node takes an
+//! order that replaces the registrar or goes on without it.
+
+use super::ChangeRefusal;
+use super::coordinator::{self, ChangeCoordinator, list};
+use crate::context::Context;
+use crate::membership_config::MembershipConfig;
+use crate::membership_order::{MembershipOrder, OrderAction};
+use crate::partitioner::MembershipChange;
+use tidemark_core::id::NodeId;
+
+/// The configuration that this node must adopt and announce for `order`.
+pub(super) fn next_config(
+    context: &Context<'_>,
+    registrar: &ChangeCoordinator,
+    order: &MembershipOrder,
+) -> Result<MembershipConfig, ChangeRefusal> {
+    let other_registrar = coordinator::first(context).filter(|first| *first != context.id);
+    if let Some(first) = other_registrar.filter(|first| !order.excludes(*first)) {
+        return Err(ChangeRefusal::AskRegistrar(first));
+    }
+    check_without(context, order)?;
+    let config = context.view.members_config();
+    match order.action {
+        OrderAction::Begin(change) if other_registrar.is_some() || !order.without.is_empty() => {
+            // An override need not wait until the last change is over everywhere: its number outdates all coordinators that are behind.
+            let next = coordinator::announcement(context, change)?;
+            Ok(next.overridden(&order.without))
+        }
+        OrderAction::Begin(change) => begin(context, registrar, order, change),
+        OrderAction::Cancel | OrderAction::Proceed if config.under_way.is_none() => {
+            refuse("no membership change is under way".to_owned())
+        }
+        OrderAction::Cancel => Ok(config.cancelled(&order.without)),
+        OrderAction::Proceed if order.without.is_empty() => {
+            refuse("name the members that the change should go on without".to_owned())
+        }
+        OrderAction::Proceed if order.without.is_subset(config.without()) => refuse(format!(
+            "the change already goes on without {}; if it is still blocked, cancel it",
+            list(&order.without)
+        )),
+        OrderAction::Proceed => Ok(config.overridden(&order.without)),
+    }
+}
+
+/// The configuration that announces `change`, once all members know that the last one is over.
+fn begin(
+    context: &Context<'_>,
+    registrar: &ChangeCoordinator,
+    order: &MembershipOrder,
+    change: MembershipChange,
+) -> Result<MembershipConfig, ChangeRefusal> {
+    let next = coordinator::announcement(context, change)?;
+    // A node that has restarted may have forgotten a change.
+    let may_follow_another = context.view.members_config().number > 0 || context.life > 1;
+    let mut behind = registrar.lacking(context, false);
+    behind.retain(|node| !order.excludes(*node));
+    if may_follow_another && !behind.is_empty() {
+        return refuse(format!(
+            "{}, or go on without a member that is gone for good; no answer has come from {}",
+            ChangeRefusal::NotEverywhere,
+            list(&behind)
+        ));
+    }
+    Ok(next)
+}
+
+/// Refuses to go on without this node, or without one that no change would wait for.
+fn check_without(context: &Context<'_>, order: &MembershipOrder) -> Result<(), ChangeRefusal> {
+    let (id, view) = (context.id, &context.view);
+    if order.without.contains(&id) {
+        return refuse(format!(
+            "{id} cannot go on without itself; send the request to another member"
+        ));
+    }
+    let takes_part = |node: &NodeId| view.nodes().contains(node) || view.gateways().contains(node);
+    match order.without.iter().find(|node| !takes_part(node)) {
+        Some(node) => refuse(format!(
+            "no change waits for {node}, because it is not a member; the members are {}",
+            list(view.nodes())
+        )),
+        None => Ok(()),
+    }
+}
+
+fn refuse<T>(reason: String) -> Result<T, ChangeRefusal> {
+    Err(ChangeRefusal::Senseless(reason))
+}
