@@ -523,7 +523,7 @@ pub struct ScanRequest {
     /// How long the node waits for them, in milliseconds. Absent: the cluster's timeout for scans.
     #[prost(uint32, optional, tag = "8")]
     pub timeout_ms: ::core::option::Option<u32>,
-    /// As for Get, but a scan without one is not recorded.
+    /// As for Get. If 0, the node records a read of each key that the reply has a context for.
     #[prost(fixed64, tag = "9")]
     pub operation: u64,
 }
