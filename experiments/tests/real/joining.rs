@@ -212,7 +212,7 @@ fn an_operator_gets_past_a_dead_founder() {
     nodes.spawn(5, 2);
     wait_for("n4 blocks the join", || {
         cluster(&nodes, "status")
-            .contains("+n5 is announced; it is blocked by n4\n")
+            .contains("+n5 is announced; it is blocked by n4 it goes on")
             .then_some(())
     });
     nodes.wait_for_log(5, "the change +n5");
