@@ -1,7 +1,7 @@
 //! The drill: a membership change with nodes that never come back.
 //!
-//! A plan's faults all end, so no run shows whether a change could wait for ever. The drill therefore follows the run. It begins one more
-//! change, and destroys one or two nodes before or during it. Then it acts as an operator who knows only what the status says:
+//! A plan's faults all end, so no run shows whether a change could wait for ever. The drill therefore follows the run. It writes some
+//! keys, begins one more change, and destroys one or two nodes before or during it. Then it acts as an operator who knows only what the status says:
 //!
 //! 1. If the change need not wait for the dead node, the operator does nothing, and the change must complete.
 //! 2. Otherwise the status must name dead nodes only. The operator cancels the change, or goes on without them, and it must end.
@@ -12,8 +12,10 @@ mod scenario;
 mod writes;
 
 use super::random::RandomChoices;
+use bytes::Bytes;
 use scenario::{Death, Scenario, possible_changes};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tidemark_core::event::Operation;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
@@ -44,14 +46,27 @@ pub(super) fn run<'a>(
     let is_at_rest = |roll: &RollReply| {
         roll.change.is_empty() && roll.down.is_empty() && roll.members == names(roster.nodes())
     };
-    let answers = simulation.answers();
-    if answers.len() < plan.members().len() || !answers.values().all(is_at_rest) {
+    let all_at_rest = |simulation: &mut Simulation| {
+        let answers = simulation.answers();
+        answers.len() == plan.members().len() && answers.values().all(is_at_rest)
+    };
+    if !all_at_rest(simulation) {
         return None;
     }
 
     let mut dice = RandomChoices::of(plan.seed, "drill");
     let scenario = Scenario::draw(plan, &roster, &mut dice)?;
-    let writes = TrackedWrites::of(plan, simulation, &roster, &scenario.victims, operations);
+    let deaf = dice.one_of(roster.nodes());
+    let written = write_again(plan, simulation, deaf, operations);
+    // A failure detector may have suspected the deaf node.
+    let comes_to_rest = (0..LOOKS).any(|_| {
+        simulation.wait(pause_of(plan));
+        all_at_rest(simulation)
+    });
+    if !comes_to_rest {
+        return None;
+    }
+    let writes = TrackedWrites::of(plan, simulation, &roster, &scenario.victims, &written);
     let mut drill = Drill {
         plan,
         simulation,
@@ -62,6 +77,38 @@ pub(super) fn run<'a>(
     };
     let result = drill.play(&scenario);
     Some(result.map_err(|failure| format!("after the run, {scenario}: {failure}")))
+}
+
+/// Writes some keys of the run once more, and returns these operations. The member `deaf` misses half of them, because a change must
+/// also keep a write that is on no more replicas than its quorum.
+fn write_again<'a>(
+    plan: &Plan,
+    simulation: &mut Simulation,
+    deaf: NodeId,
+    history: impl Iterator<Item = &'a Operation>,
+) -> Vec<Operation> {
+    let clients: BTreeMap<_, _> = history
+        .map(|operation| (&operation.key, operation.id.issuer()))
+        .collect();
+    let uses: Vec<_> = clients.into_iter().take(MOST_KEYS).collect();
+    let write = |simulation: &mut Simulation, uses: &[(&Bytes, NodeId)]| {
+        let mut operations = Vec::new();
+        for &(key, client) in uses {
+            operations.extend(simulation.read_and_write(client, key.clone()));
+        }
+        // The last write is still on its way to the replicas that its quorum did not need.
+        simulation.wait(pause_of(plan));
+        operations
+    };
+    let (everywhere, missed) = uses.split_at(uses.len().div_ceil(2));
+    let mut operations = write(simulation, everywhere);
+    operations.extend(simulation.while_deaf(deaf, |simulation| write(simulation, missed)));
+    operations
+}
+
+/// The time between two looks at the status. Each wait of the drill may last two quiet phases.
+fn pause_of(plan: &Plan) -> Duration {
+    plan.settle.0 * 2 / LOOKS
 }
 
 struct Drill<'a> {
@@ -289,9 +336,8 @@ impl Drill<'_> {
         members.filter(|node| self.dead.contains(node)).collect()
     }
 
-    /// The time between two looks at the status. Each wait of the drill may last two quiet phases.
     fn pause(&mut self) {
-        self.simulation.wait(self.plan.settle.0 * 2 / LOOKS);
+        self.simulation.wait(pause_of(self.plan));
     }
 }
 
@@ -303,5 +349,7 @@ fn names<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> Vec<String> {
 const LOOKS: u32 = 200;
 /// How many events a change gets to reach the step in which nodes die.
 const MOST_EVENTS: usize = 5_000;
+/// How many keys are written and followed.
+const MOST_KEYS: usize = 24;
 /// Every look asks every node, which is too slow in a larger cluster.
 const MOST_NODES: usize = 40;

@@ -24,6 +24,20 @@ impl Simulation {
         self.world.inject(index, FaultEffect::Wipe);
     }
 
+    /// Runs `work` while a node is frozen. The node never gets the messages that reach it meanwhile.
+    pub fn while_deaf<T>(&mut self, node: NodeId, work: impl FnOnce(&mut Self) -> T) -> T {
+        let index = self.world.lanes.member(node);
+        self.world.inject(index, FaultEffect::Pause);
+        let result = work(self);
+        if let Some(paused) = &mut self.world.machines[index].paused {
+            paused
+                .inputs
+                .retain(|(input, _)| !matches!(input, Input::Message(..)));
+        }
+        self.world.recover(index, FaultEffect::Pause);
+        result
+    }
+
     /// Asks every node and gateway for the members.
     pub fn answers(&mut self) -> Answers {
         let nodes: Vec<_> = self

@@ -24,22 +24,23 @@ struct TrackedWrite {
 }
 
 impl TrackedWrites {
-    pub(super) fn of<'a>(
+    pub(super) fn of(
         plan: &Plan,
         simulation: &Simulation,
         roster: &MemberList,
         victims: &BTreeSet<NodeId>,
-        history: impl Iterator<Item = &'a Operation>,
+        history: &[Operation],
     ) -> Self {
         let mut acknowledged: BTreeMap<&Bytes, BTreeSet<OperationId>> = BTreeMap::new();
-        for put in
-            history.filter(|put| put.kind == OperationKind::Put && put.outcome == Outcome::Ok)
+        for put in history
+            .iter()
+            .filter(|put| put.kind == OperationKind::Put && put.outcome == Outcome::Ok)
         {
             acknowledged.entry(&put.key).or_default().insert(put.id);
         }
         let placement = Placement::new(plan, roster);
         let mut writes = Vec::new();
-        for (key, acknowledged) in acknowledged.into_iter().take(MOST_KEYS) {
+        for (key, acknowledged) in acknowledged {
             // A version that another copy supersedes may disappear at any time.
             let copies = simulation.copies(key);
             let versions = merge(simulation, copies.values());
@@ -174,6 +175,3 @@ fn merge<'a>(simulation: &Simulation, copies: impl Iterator<Item = &'a Versions>
         simulation.merged(&all, copy).unwrap_or(all)
     })
 }
-
-/// How many keys are tracked.
-const MOST_KEYS: usize = 500;
