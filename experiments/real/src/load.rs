@@ -31,7 +31,7 @@ enum DriverEvent {
         at: Duration,
         attempt: u64,
         /// With its session token.
-        reply: Reply,
+        reply: Box<Reply>,
     },
     End,
 }
@@ -115,7 +115,7 @@ impl ClientDriver {
                 biased;
                 told = told.recv() => match told {
                     Some(DriverEvent::Answer { at, attempt, reply }) => {
-                        self.clients.answered(at, attempt, reply, &mut wants);
+                        self.clients.answered(at, attempt, *reply, &mut wants);
                     }
                     Some(DriverEvent::End) | None => {
                         self.clients.abandon(self.clock.elapsed(), &mut wants);
@@ -174,7 +174,7 @@ impl RequestSender {
             let _ = tell.send(DriverEvent::Answer {
                 at: clock.elapsed(),
                 attempt,
-                reply,
+                reply: Box::new(reply),
             });
         };
         let method = request.method();

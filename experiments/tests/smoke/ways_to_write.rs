@@ -12,6 +12,7 @@ use tidemark_replica::request::{
     Condition, ConditionalPut, Expiry, ListEnd, ListUpdate, MapUpdate, SetUpdate, Update,
 };
 use tidemark_testing::terminal::TestCluster;
+use tidemark_testing::wait_for;
 
 /// If this fails, the observer calls a read of a replaced value fresh, or a read of its replacement stale.
 #[test]
@@ -253,6 +254,21 @@ fn with_contexts() -> Vec<Case> {
             });
         }
     }
+    // No reply shows an expired sibling, but the context covers it.
+    cases.push(Case {
+        key: "put-after-expired-sibling".to_owned(),
+        first_write: string_with(Expiry::After(Duration::from_millis(1))),
+        write: Box::new(|client, key| {
+            wait_for("the value has expired", || {
+                (!client.get(get(key)).found).then_some(())
+            });
+            let beside = client.put(PutRequest {
+                return_siblings: true,
+                ..put(key, Bytes::new())
+            });
+            client.put(put(key, beside.context));
+        }),
+    });
     cases
 }
 

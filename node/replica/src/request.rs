@@ -232,8 +232,9 @@ pub struct Answer {
     pub versions: Vec<ReturnedVersion>,
     /// The writes whose versions are left out because they have expired or are empty collections.
     pub lapsed: Vec<OperationId>,
-    /// For a delete without a context: the writes that it superseded, and then the delete itself. Empty if the store does not say.
-    pub covered: Vec<OperationId>,
+    /// Further writes that the context covers. A delete without a context lists those that it superseded, and then itself, unless the
+    /// store does not say. In a write's reply that has crossed the network, this also has the writes of `lapsed`.
+    pub covered_writes: Vec<OperationId>,
     /// A context that covers these versions and any tombstones.
     pub context: Bytes,
     /// The context in readable form.

@@ -228,7 +228,7 @@ released_struct! {
     drops {
         session: Bytes::new(),
         is_off_replica: false,
-        covered: Vec::new(),
+        covered_writes: Vec::new(),
     }
 }
 

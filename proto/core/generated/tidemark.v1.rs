@@ -174,8 +174,9 @@ pub struct PutReply {
     /// As for Get.
     #[prost(bytes = "bytes", tag = "6")]
     pub session: ::prost::bytes::Bytes,
-    /// For a delete without a context: the operations whose versions it superseded, and then the delete itself. Empty if the
-    /// store does not say, or if it recognized the request as a retry.
+    /// Further operations whose versions `context` covers. For a delete without a context: those that it superseded, and then the
+    /// delete itself; none if the store does not say, or has recognized a retry. With `return_siblings`: the siblings that
+    /// are left out because they have expired or are empty collections.
     #[prost(fixed64, repeated, tag = "7")]
     pub covered: ::prost::alloc::vec::Vec<u64>,
 }

@@ -273,7 +273,7 @@ pub(super) fn succeeded(
             .map(|version| writer_of(&version.value).unwrap_or(version.operation));
         operation.versions = writers.chain(answer.lapsed).collect();
     } else {
-        operation.versions = answer.covered;
+        operation.versions = answer.covered_writes;
     }
     let seen = LastRead {
         context: answer.context,

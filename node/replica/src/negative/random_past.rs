@@ -105,7 +105,7 @@ impl RandomPast {
         *answer = Answer {
             versions: drawn.versions,
             lapsed: drawn.lapsed,
-            covered: Vec::new(),
+            covered_writes: Vec::new(),
             is_off_replica: answer.is_off_replica,
             context: drawn.context,
             clock: drawn.clock,

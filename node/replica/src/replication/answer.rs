@@ -45,7 +45,7 @@ pub(crate) fn answer(
     Answer {
         versions: told.collect(),
         lapsed,
-        covered: Vec::new(),
+        covered_writes: Vec::new(),
         clock: context.local_store.versioning.describe(&covered),
         context: context.local_store.versioning.seal(key, covered),
         answered,

@@ -269,7 +269,9 @@ impl From<Answer> for wire::PutReply {
         Self {
             clock: clock_to_wire(&answer.clock),
             siblings: versions_to_wire(answer.versions),
-            covered: answer.covered.into_iter().map(OperationId::bits).collect(),
+            covered: (answer.covered_writes.into_iter().chain(answer.lapsed))
+                .map(OperationId::bits)
+                .collect(),
             context: answer.context,
             answered: names(&answer.answered),
             coordinator: answer
@@ -286,7 +288,7 @@ impl From<wire::GetReply> for Answer {
         Self {
             versions: versions_from_wire(reply.versions),
             is_off_replica: reply.not_a_replica,
-            covered: Vec::new(),
+            covered_writes: Vec::new(),
             lapsed: reply
                 .lapsed
                 .into_iter()
@@ -306,7 +308,7 @@ impl From<wire::PutReply> for Answer {
         Self {
             versions: versions_from_wire(reply.siblings),
             lapsed: Vec::new(),
-            covered: reply
+            covered_writes: reply
                 .covered
                 .into_iter()
                 .map(OperationId::from_bits)
@@ -524,7 +526,7 @@ mod tests {
         let answer = Answer {
             versions: vec![version],
             lapsed: Vec::new(),
-            covered: Vec::new(),
+            covered_writes: Vec::new(),
             is_off_replica: false,
             context: Bytes::from_static(b"context"),
             clock,
@@ -534,7 +536,7 @@ mod tests {
         };
         let refusals = StatusCode::ALL.map(|code| Reply::Refused(Refusal::new(code, code.name())));
         let deleted = Answer {
-            covered: vec![OperationId::new(NodeId::client(1), 3)],
+            covered_writes: vec![OperationId::new(NodeId::client(1), 3)],
             ..answer.clone()
         };
         for reply in [Reply::Got(answer), Reply::Written(deleted)]

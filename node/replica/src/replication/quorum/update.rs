@@ -39,7 +39,7 @@ impl Coordinator {
             // The read may lack this node's earlier updates, so this update needs a new actor.
             (read, self.counters.new_actor(context))
         };
-        let seen = context.local_store.versioning.resolve(&read);
+        let mut seen = context.local_store.versioning.resolve(&read);
         if let Some(updated) = self.outcomes.get(operation) {
             if !updated.outcome.applied {
                 reply(context, &mut header, updated, &read);
@@ -70,14 +70,14 @@ impl Coordinator {
                 return Ok(());
             }
         };
-        // The flag is cleared because stamping would treat the update as a put that may be retried.
-        let seen = &if std::mem::take(&mut header.may_repeat) {
-            self.has_unsynced_update = true;
+        if header.may_repeat {
             let versioning = &context.local_store.versioning;
-            versioning.remember_update(seen, operation, context.now.wall)
-        } else {
-            seen
-        };
+            seen = versioning.remember_update(seen, operation, context.now.wall);
+            self.has_unsynced_update = true;
+            // Otherwise, stamping would treat the update as a put that may be retried.
+            header.may_repeat = false;
+        }
+        let seen = &seen;
         let written = UnstampedWrite { value, seen, read };
         let stamped = write::stamp(context, &mut self.counters, &header, written)?;
         let replying = ReplyContent::Update(Box::new(updated.clone()));

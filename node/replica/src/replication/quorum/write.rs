@@ -53,7 +53,7 @@ pub(super) struct PendingWrite {
 pub(super) enum ReplyContent {
     /// The answer to a put, or to a delete with a context.
     Write(ReturnSiblings),
-    /// The answer to a delete without a context, with the operations that its tombstone [covers](Answer::covered).
+    /// The answer to a delete without a context, with the operations that its tombstone [covers](Answer::covered_writes).
     Delete(Vec<OperationId>),
     /// The result of an update.
     Update(Box<request::UpdateResult>),
@@ -195,7 +195,7 @@ impl PendingWrite {
         let mut updated = None;
         match replying {
             ReplyContent::Write(_) => {}
-            ReplyContent::Delete(operations) => reply.covered = operations,
+            ReplyContent::Delete(operations) => reply.covered_writes = operations,
             ReplyContent::Update(result) => updated = Some(result),
         }
         let is_delete = stamped

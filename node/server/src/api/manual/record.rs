@@ -112,7 +112,7 @@ impl CallRecord {
                 let versions = answer.versions.iter();
                 operation.versions = versions.clone().map(|version| version.operation).collect();
                 operation.versions.extend(&answer.lapsed);
-                operation.versions.extend(&answer.covered);
+                operation.versions.extend(&answer.covered_writes);
                 // An empty context has no source, so the row would look like that of a delete that removes whatever it finds.
                 if self.deletes_nothing {
                     operation.versions = vec![operation.id];
