@@ -58,7 +58,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
-use tidemark_core::id::{OperationId, Role};
+use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::packed::PackedDuration;
 use writes::{AnswerVersions, KeyWrites, Write};
@@ -91,6 +91,8 @@ pub struct StalenessJudge {
     /// Whether a gap may hold a delete, which may also affect keys not seen yet.
     has_gap: bool,
     has_unknown_delete: bool,
+    /// For each client that names its own operations: the highest number of a write that a node stored, but that was not recorded.
+    last_unrecorded: FastMap<NodeId, u64>,
 }
 
 impl Default for StalenessJudge {
@@ -124,6 +126,7 @@ impl StalenessJudge {
             is_by_hand: false,
             has_gap: false,
             has_unknown_delete: false,
+            last_unrecorded: FastMap::default(),
         }
     }
 
@@ -322,8 +325,8 @@ impl StalenessJudge {
         let place = self.place(&operation.key);
         let versions = self.versions(place, &operation.versions);
         self.is_unmatched = versions.has_unmatched;
-        let is_judged = operation.purpose.is_measured() && operation.is_replica_read();
-        let verdict = is_judged.then(|| self.judge_read(place, operation, &versions));
+        let needs_verdict = operation.purpose.is_measured() && operation.is_replica_read();
+        let verdict = needs_verdict.then(|| self.judge_read(place, operation, &versions));
         if versions.has_unmatched {
             self.guarantees = SessionGuarantees::default();
             self.missed.clear();
@@ -340,7 +343,8 @@ impl StalenessJudge {
             place,
             is_write: false,
             read_at: Some(PackedDuration::of(operation.returned)),
-            has_forgotten: versions.has_forgotten || versions.has_unmatched,
+            has_forgotten: versions.has_forgotten,
+            has_unmatched: versions.has_unmatched,
             versions: versions.indices,
         };
         self.remember(operation.id, answer);

@@ -13,6 +13,8 @@ pub(super) struct ReturnedVersions {
     pub(super) is_write: bool,
     /// Whether some versions in it were already forgotten.
     pub(super) has_forgotten: bool,
+    /// Whether it had a version whose write is not in the history.
+    pub(super) has_unmatched: bool,
     /// When the latest read behind it returned: this operation, or the one that its context comes from.
     pub(super) read_at: Option<PackedDuration>,
     /// A write's own version comes first.

@@ -24,7 +24,7 @@ impl StalenessJudge {
                 WriteContext::Forgotten(WriteIndices::new())
             }
             // A context of another key is unknown too: the store accepts it, and it may cover versions of this key by chance.
-            (Some(_), None) => WriteContext::Unknown,
+            (Some(_), None) => WriteContext::Unknown(WriteIndices::new()),
         };
         let read_at = match source_answer {
             Some(answer) => answer.read_at,
@@ -40,6 +40,7 @@ impl StalenessJudge {
             place,
             is_write: true,
             has_forgotten,
+            has_unmatched: false,
             read_at,
             versions: smallvec![index],
         };
@@ -61,7 +62,8 @@ impl StalenessJudge {
         };
         let index = answer.versions[0];
         listed.indices.retain(|version| *version != index);
-        answer.has_forgotten |= listed.has_forgotten || listed.has_unmatched;
+        answer.has_forgotten |= listed.has_forgotten;
+        answer.has_unmatched = listed.has_unmatched;
         // The context of the reply covers the write itself, and the versions that the reply lists.
         answer.versions.extend_from_slice(&listed.indices);
 
@@ -70,15 +72,23 @@ impl StalenessJudge {
             has_forgotten: answer.has_forgotten,
         };
         let writes = &mut self.keys[place as usize].1;
-        if operation.context_from == Some(operation.id) {
+        let is_update = operation.context_from == Some(operation.id);
+        if is_update {
             writes.resolve_update(index, &found, operation);
             answer.read_at = Some(PackedDuration::of(operation.returned));
             writes.date_context(index, answer.read_at);
         }
         // A store that keeps one value orders a delete like a put, whatever the delete had found.
-        if self.view == ConflictModel::Siblings && lists_what_it_deleted(operation) {
-            writes.resolve_delete(index, &found, operation.attempts);
+        let is_resolved_delete =
+            self.view == ConflictModel::Siblings && lists_what_it_deleted(operation);
+        if is_resolved_delete {
+            // The reply is that of the last attempt, and an earlier one may have found other versions.
+            let is_exact = operation.attempts <= 1 && !found.has_forgotten && !listed.has_unmatched;
+            writes.resolve_delete(index, &found, is_exact);
             self.forgotten += u64::from(listed.has_forgotten);
+        }
+        if listed.has_unmatched && (is_update || is_resolved_delete) {
+            writes.note_unknown_ancestor(index);
         }
         writes.end(index, operation.returned, operation.outcome);
         self.has_unknown_delete |= writes.expect_late_delete(index, operation);
@@ -96,6 +106,8 @@ impl StalenessJudge {
         let is_forgotten = |version: &u32| writes.get(*version).is_none();
         if answer.has_forgotten || versions.iter().any(is_forgotten) {
             WriteContext::Forgotten(versions)
+        } else if answer.has_unmatched {
+            WriteContext::Unknown(versions)
         } else {
             WriteContext::Known(versions)
         }

@@ -15,7 +15,7 @@ pub enum WriteStatus {
     Failed,
     /// It may or may not have taken effect.
     Unknown,
-    /// It may have been a write of the key, but is beyond the horizon or in a gap.
+    /// It may have been a write of the key, but is beyond the horizon, in a gap, or was not recorded.
     Forgotten,
     /// No such write has been seen.
     Nothing,
@@ -32,7 +32,7 @@ impl StalenessJudge {
                 write.map_or(WriteStatus::Forgotten, |write| write.known())
             }
             Some(_) => WriteStatus::Nothing,
-            None if self.is_forgotten(id) => WriteStatus::Forgotten,
+            None if self.is_forgotten(id) || self.may_be_unrecorded(id) => WriteStatus::Forgotten,
             None => WriteStatus::Nothing,
         }
     }

@@ -56,9 +56,20 @@ impl StalenessJudge {
             && matches!(stored.method, Method::Put | Method::Delete | Method::Store)
             && stored.versions.contains(&write)
             && self.is_absent(write);
-        if is_unrecorded && let Some(place) = self.places.get(&stored.key) {
+        if !is_unrecorded {
+            return;
+        }
+        let last = self.last_unrecorded.entry(write.issuer()).or_default();
+        *last = write.sequence().max(*last);
+        if let Some(place) = self.places.get(&stored.key) {
             self.keys[*place as usize].1.unrecorded = Some(write);
         }
+    }
+
+    /// Whether this may be a write that a node has stored although the history lacks it.
+    pub(super) fn may_be_unrecorded(&self, write: OperationId) -> bool {
+        let last = self.last_unrecorded.get(&write.issuer());
+        last.is_some_and(|last| write.sequence() <= *last)
     }
 
     /// A stored write of this key that is still absent from the history. Its start may be reported after a node has stored it.

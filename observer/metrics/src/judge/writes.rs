@@ -90,8 +90,9 @@ pub(super) enum WriteContext {
     Known(WriteIndices),
     /// Its context covers these versions, and further ones that are beyond the horizon or in a gap.
     Forgotten(WriteIndices),
-    /// No recorded answer for its key has its context, so it may supersede any earlier write, or none.
-    Unknown,
+    /// Its context covers these versions, and perhaps any earlier write: it comes from no recorded answer for its key, or from one with
+    /// a version whose write is not in the history.
+    Unknown(WriteIndices),
 }
 
 pub(super) struct Write {
@@ -110,7 +111,7 @@ pub(super) struct Write {
     is_late: bool,
     /// Whether `ancestors` has all earlier writes only because the true ones are forgotten.
     has_assumed_ancestors: bool,
-    /// Whether its context is [unknown](WriteContext::Unknown).
+    /// Whether its context is [unknown](WriteContext::Unknown), or it found a version whose write is not in the history.
     has_unknown_context: bool,
     /// When the read behind its context returned.
     read_at: Option<PackedDuration>,
@@ -187,13 +188,13 @@ impl KeyWrites {
             WriteContext::Known(versions) | WriteContext::Forgotten(versions) => {
                 self.doubt(versions)
             }
-            WriteContext::Unknown => index,
+            WriteContext::Unknown(_) => index,
         };
         let mut ancestors = match context {
-            WriteContext::Absent | WriteContext::ReadByStore | WriteContext::Unknown => {
-                Ranges::default()
+            WriteContext::Absent | WriteContext::ReadByStore => Ranges::default(),
+            WriteContext::Known(versions) | WriteContext::Unknown(versions) => {
+                self.ancestors(versions)
             }
-            WriteContext::Known(versions) => self.ancestors(versions),
             // Doubt counts in the store's favour. The ancestors of a delete make reads stale, so it gets only the certain ones. Those of
             // a put excuse reads, so it gets all that are possible.
             WriteContext::Forgotten(versions) if is_delete => doubt::only(versions),
@@ -233,7 +234,7 @@ impl KeyWrites {
             read_at: None,
             is_late: false,
             has_assumed_ancestors: !is_delete && matches!(context, WriteContext::Forgotten(_)),
-            has_unknown_context: matches!(context, WriteContext::Unknown),
+            has_unknown_context: matches!(context, WriteContext::Unknown(_)),
             follows_reads,
             read_apart: (!apart.is_empty()).then(|| Box::new(apart)),
         });

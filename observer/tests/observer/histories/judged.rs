@@ -301,6 +301,22 @@ fn a_context_of_unknown_origin_leaves_open_only_the_reads_that_depend_on_it() {
     );
 }
 
+#[test]
+fn a_write_that_replaces_an_unknown_version_may_have_replaced_any_other() {
+    check(
+        "c1.1 put x 0..10
+         c1.2 put x 0..10
+         c2.1 get x 20..21 -> c1.1 c9.9         : unmatched
+         c2.2 put x 30..40 from c2.1
+         c3.1 get x 50..51 -> c2.2              : unmatched # c9.9 may have replaced c1.2
+         c3.2 get x 50..51 -> c1.2 c2.2         : age 10, single fresh, multi fresh
+         c1.3 put y 0..10
+         c2.3 put y 30..40 from c2.3 -> c9.8
+         c3.3 get y 50..51 -> c2.3              : unmatched
+         c3.4 get y 50..51 -> c1.3 c2.3         : age 10, single fresh, multi fresh",
+    );
+}
+
 /// If this fails, a write is taken to supersede siblings that its coordinator never saw.
 #[test]
 fn an_update_that_found_nothing_or_did_not_apply_supersedes_nothing_more() {

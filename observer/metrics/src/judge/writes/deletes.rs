@@ -29,12 +29,13 @@ impl KeyWrites {
         self.deletes.push_back(delete);
     }
 
-    /// Records the versions that a delete without a context found, according to its reply. Call it before [`KeyWrites::end`].
+    /// Records the versions that a delete without a context found, according to its reply. Unless that list `is_exact`, the delete
+    /// stays blind. Call it before [`KeyWrites::end`].
     pub(in crate::judge) fn resolve_delete(
         &mut self,
         index: u32,
         found: &AnswerVersions<'_>,
-        attempts: u32,
+        is_exact: bool,
     ) {
         let is_open = self
             .get(index)
@@ -51,8 +52,7 @@ impl KeyWrites {
         let doubt = self.doubt(found.versions);
         self.has_known_delete = true;
 
-        // The reply is that of the last attempt. An earlier one may have found other versions, so a retried delete stays blind.
-        if attempts <= 1 && !found.has_forgotten {
+        if is_exact {
             let delete = &mut self.deletes[place];
             self.open_blind_deletes -= u32::from(delete.is_blind);
             delete.is_blind = false;

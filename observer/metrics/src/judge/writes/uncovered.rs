@@ -89,10 +89,10 @@ impl KeyWrites {
 
         // Starting here keeps the search short, however many writes of the key were deleted before.
         let first = self.first_possible_successor(*oldest);
-        let covered = self.covered_by_answer(returned);
+        let in_answer = self.covered_by_answer(returned);
         let kept = self.kept.range(first..).map(|(index, _)| *index);
-        let kept = kept.filter(|index| !covered.contains(*index));
-        let recent = covered.gaps(first.max(self.past.base), self.next_index());
+        let kept = kept.filter(|index| !in_answer.contains(*index));
+        let recent = in_answer.gaps(first.max(self.past.base), self.next_index());
         let excused = kept
             .chain(recent)
             .filter(|index| uncovered.covered.contains(*index));

@@ -29,6 +29,16 @@ impl KeyWrites {
             })
     }
 
+    /// Records that a write superseded a version whose write is not in the history, and which may itself have superseded any earlier
+    /// one. Call it before [`KeyWrites::end`].
+    pub(in crate::judge) fn note_unknown_ancestor(&mut self, index: u32) {
+        let next = self.next_index();
+        if let Some(write) = self.get_mut(index) {
+            write.doubt = write.doubt.max(next);
+            write.has_unknown_context = true;
+        }
+    }
+
     /// Whether a write with a context of unknown origin matters for this key.
     pub(in crate::judge) fn has_unknown_context(&self) -> bool {
         self.view == ConflictModel::Siblings && self.unknown_context.is_some()
