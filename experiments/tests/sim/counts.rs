@@ -173,3 +173,22 @@ fn a_sweep_counts_the_runs_in_which_nothing_happened() {
     }
     assert!(bench.figure("lossy", "messages_touched during faults") > 0.0);
 }
+
+/// If this fails, a sweep takes the share of stale reads over a part of the reads, and does not say so.
+#[test]
+fn a_sweep_says_that_reads_were_not_judged() {
+    // Only a delete that is retried leaves open what it has removed.
+    let bench = Workbench::with_plan(
+        "duration = '4s'
+        fault = []
+        workload = { kind = 'uniform', keys = 3, reads = 0.5, deletes = 0.2, value_bytes = 40 }
+        client = { rate = 200, update = 'blind', timeout = '80ms' }
+        network = [{ links = 'clients', loss = 0.1 }, { links = 'all', latency = { exponential = '10ms' } }]
+        [vary]
+        'client.retries' = [0, 2]",
+    );
+    let said = bench.says("run plan.toml", 0);
+    assert!(said.contains("Some reads were not judged"), "{said}");
+    assert_eq!(bench.figure("retries = 0", "unjudged_reads"), 0.0);
+    assert!(bench.figure("retries = 2", "unjudged_reads") > 0.0);
+}

@@ -9,11 +9,16 @@ use crate::overlay::errors::errors as prediction_errors;
 use crate::words::about;
 use tidemark_metrics::figure::Unit;
 use tidemark_metrics::oracle::Verdict;
+use tidemark_stats::words::number;
 
 /// Which cells meet the goals, and what each case does. A sweep of choices or of back-ends has its own sentences.
 pub fn headline(figures: &SweepFigures) -> Vec<String> {
     if let Some(choices) = ChoiceTable::of(figures) {
-        return choices.headline();
+        return choices
+            .headline()
+            .into_iter()
+            .chain(unjudged_reads(figures))
+            .collect();
     }
     let mut sentences = match figures.facts.by_backend {
         true => backends(figures),
@@ -25,7 +30,23 @@ pub fn headline(figures: &SweepFigures) -> Vec<String> {
         let names: Vec<_> = missing.iter().map(label).collect();
         sentences.push(format!("No cell has a value for {}.", listed(&names)));
     }
+    sentences.extend(unjudged_reads(figures));
     sentences
+}
+
+/// Warns that the share of stale reads leaves some reads out, and names the cell with the most.
+fn unjudged_reads(figures: &SweepFigures) -> Option<String> {
+    let cells = figures.facts.cells.iter().enumerate();
+    let means = cells
+        .filter_map(|(index, cell)| Some((figures.figure(index, "unjudged_reads")?.value?, cell)));
+    let (mean, cell) = means.max_by(|(one, _), (other, _)| one.total_cmp(other))?;
+    (mean > 0.0).then(|| {
+        format!(
+            "Some reads were not judged, because the history does not show what a write replaced: up to {} per run, in “{}”.",
+            number(mean),
+            cell.label
+        )
+    })
 }
 
 fn goals(figures: &SweepFigures) -> Option<String> {

@@ -130,6 +130,7 @@ pub(crate) const OTHERS: &[FigureDefinition<'static>] = &[
         "writes overwritten by clients that had not seen them",
         Unit::Share,
     ),
+    asked("unjudged_reads", "reads that could not be judged", Unit::Count),
     asked("hints_kept", "hints kept", Unit::Count),
     asked("hints_delivered", "hints delivered", Unit::Count),
     asked("hints_dropped", "hints dropped", Unit::Count),

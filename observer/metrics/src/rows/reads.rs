@@ -16,12 +16,23 @@ impl Rows {
             let broken = guarantee.sessions_broken as f64;
             self.value(&format!("{name}_sessions_broken"), Some(broken), sessions);
         }
+        self.unjudged(figures);
         self.lifecycle(&figures.lifecycle);
         self.atomicity(figures);
         self.causes(figures);
         self.gaps(figures);
         self.clocks(figures);
         self.divergence(figures);
+    }
+
+    fn unjudged(&mut self, figures: &Figures) {
+        let count = figures
+            .unjudged_reads
+            .as_ref()
+            .map_or(0, |reads| reads.count);
+        // `metrics.json` leaves the count out if it is 0. So do the releases that did not count, which also do not describe the store.
+        let value = figures.store.is_some().then_some(count as f64);
+        self.value("unjudged_reads", value, figures.whole.stale.of + count);
     }
 
     fn atomicity(&mut self, figures: &Figures) {
