@@ -117,6 +117,9 @@ fn quorum_sizes(plan: &Plan) -> Option<QuorumSizes> {
         read,
         write,
         any_quorum_serves_reads,
+        asked_node_coordinates: quorums.coordinator == CoordinatorPolicy::Any
+            && !quorums.forward_writes
+            && !quorums.relay_writes,
     })
 }
 

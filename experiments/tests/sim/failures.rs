@@ -144,6 +144,11 @@ fn overload_is_not_blamed_on_a_fault_elsewhere() {
             assert_eq!(found, [expected], "{fault}, {events}");
         }
     }
+    // n1 coordinates, so it needs no link between the other two replicas.
+    for events in ["events='faults'", "events='none'"] {
+        let found = reasons("partition = { groups = [['n2'], ['n3']] }", &[events]);
+        assert_eq!(found, ["likely answer too slow"], "{events}");
+    }
     // n3 is a replica, but n1 and n2 are a quorum without it.
     for fault in faults_of("n3") {
         assert_eq!(reasons(&fault, &[]), ["answer too slow"], "{fault}");

@@ -74,6 +74,8 @@ pub(super) struct OperationScope<'a> {
     cluster: &'a Evidence,
     asked: NodeId,
     nodes: Vec<NodeId>,
+    /// Whether all its messages between nodes went to or from the asked node. Links between other nodes are then of no concern.
+    is_coordinated_by_asked: bool,
     /// Whether `nodes` has every node, for lack of better knowledge.
     is_whole_cluster: bool,
     period: Period,
@@ -90,6 +92,17 @@ impl<'a> OperationScope<'a> {
             .replicas_of(&operation.key)
             .filter(|_| !attempt.is_scan);
         let is_whole_cluster = replicas.is_none();
+        // Only a replica coordinates an update, and the history shows some updates as deletes without a context.
+        let may_be_update = match operation.kind {
+            OperationKind::Get => false,
+            OperationKind::Put => operation.context_from == Some(operation.id),
+            OperationKind::Delete => operation.context_from.is_none(),
+        };
+        let is_coordinated_by_asked = (cluster.layout.quorums)
+            .is_some_and(|quorums| quorums.asked_node_coordinates)
+            && replicas
+                .as_ref()
+                .is_some_and(|replicas| !may_be_update || replicas.contains(&operation.asked));
         let mut nodes = match replicas {
             Some(replicas) => sufficient_replicas(cluster, operation, attempt, &replicas, period)
                 .unwrap_or(replicas),
@@ -102,6 +115,7 @@ impl<'a> OperationScope<'a> {
             cluster,
             asked: operation.asked,
             nodes,
+            is_coordinated_by_asked,
             is_whole_cluster,
             period,
         }
@@ -126,9 +140,12 @@ impl<'a> OperationScope<'a> {
             let cut = faults.find(is_unplaced).filter(|_| self.is_whole_cluster)?;
             Some(cut.name.clone())
         };
-        let cut = self
-            .cluster
-            .cut_between(&self.nodes, &self.nodes, self.period);
+        let senders = if self.is_coordinated_by_asked {
+            std::slice::from_ref(&self.asked)
+        } else {
+            &self.nodes
+        };
+        let cut = self.cluster.cut_between(senders, &self.nodes, self.period);
         Some(likely(FailureCause::NoQuorum, Some(cut.or_else(anywhere)?)))
     }
 
@@ -175,7 +192,9 @@ impl<'a> OperationScope<'a> {
 
     fn links(&self) -> impl Iterator<Item = [NodeId; 2]> {
         let nodes = self.nodes.iter().enumerate();
-        nodes.flat_map(|(index, one)| self.nodes[..index].iter().map(move |other| [*one, *other]))
+        let links = nodes
+            .flat_map(|(index, one)| self.nodes[..index].iter().map(move |other| [*one, *other]));
+        links.filter(|link| !self.is_coordinated_by_asked || link.contains(&self.asked))
     }
 }
 

@@ -37,6 +37,8 @@ pub struct QuorumSizes {
     pub write: usize,
     /// Whether the node that a client asks sends a read to every replica itself, so that any quorum of them will do.
     pub any_quorum_serves_reads: bool,
+    /// Whether the node that a client asks talks to the replicas itself, for every request but an update.
+    pub asked_node_coordinates: bool,
 }
 
 impl QuorumSizes {
