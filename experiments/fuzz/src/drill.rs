@@ -74,6 +74,7 @@ pub(super) fn run<'a>(
         roster,
         writes,
         dead: BTreeSet::new(),
+        has_overridden: false,
     };
     let result = drill.play(&scenario);
     Some(result.map_err(|failure| format!("after the run, {scenario}: {failure}")))
@@ -119,6 +120,8 @@ struct Drill<'a> {
     roster: MemberList,
     writes: TrackedWrites,
     dead: BTreeSet<NodeId>,
+    /// Whether the operator has cancelled a change, or gone on without a member.
+    has_overridden: bool,
 }
 
 /// What the operator does about a change that dead nodes block.
@@ -160,6 +163,9 @@ impl Drill<'_> {
             ])
         };
         self.finish(change, response)?;
+        if !self.has_overridden {
+            self.writes.forget_those_that_died();
+        }
         if completes_alone {
             self.writes
                 .check_quorums(self.plan, self.simulation, &self.roster)?;
@@ -221,6 +227,7 @@ impl Drill<'_> {
         for look in 0..LOOKS {
             let mut without = self.dead_members();
             without.retain(|_| look >= LOOKS / 20);
+            self.has_overridden |= !without.is_empty();
             let order = MembershipOrder::new(OrderAction::Begin(change), without);
             match self.simulation.order(order) {
                 Ok(_) => return Ok(()),
@@ -253,7 +260,9 @@ impl Drill<'_> {
             }
             if let Some(order) = self.way_out(&roll, response) {
                 let is_cancel = order.action == OrderAction::Cancel;
-                is_cancelled |= self.simulation.order(order).is_ok() && is_cancel;
+                let is_taken = self.simulation.order(order).is_ok();
+                self.has_overridden |= is_taken;
+                is_cancelled |= is_taken && is_cancel;
             }
             self.pause();
         }

@@ -38,6 +38,8 @@ impl TrackedWrites {
         {
             acknowledged.entry(&put.key).or_default().insert(put.id);
         }
+        // Without clocks, the copy that arrives last wins, even if a stale replica hands it over.
+        acknowledged.retain(|_, _| plan.versioning.kind != "vote");
         let placement = Placement::new(plan, roster);
         let mut writes = Vec::new();
         for (key, acknowledged) in acknowledged {
@@ -74,6 +76,12 @@ impl TrackedWrites {
                 write.died_with.insert(node);
             }
         }
+    }
+
+    /// Stops following the writes that had moved to the dead nodes altogether. A change that was never blocked rightly drops the old copies.
+    pub(super) fn forget_those_that_died(&mut self) {
+        self.0
+            .retain(|write| write.died_with.len() < write.replicas);
     }
 
     /// Checks that each write is on a replica of its key or, without a `roster`, on any node.

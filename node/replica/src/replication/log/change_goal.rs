@@ -26,8 +26,9 @@ impl<'a> ChangeGoal<'a> {
     /// Whether the change need not wait for a partition any longer.
     pub(super) fn is_met(&self, partition: u64, shape: &LogShape) -> bool {
         let without = self.view.members_config().without();
-        if lacks_majority(shape, |host| without.contains(&host)) {
-            // Its hosts cannot change until one of those returns. That is no reason to wait, unless a node would leave with its copy.
+        if self.may_be_a_majority(without.len()) {
+            // A partition that has lost its majority cannot change, and without a leader nobody learns its latest hosts. The others go
+            // on moving after the change. So only a node that would leave with its copy is a reason to wait.
             return hosts(shape).all(|host| without.contains(&host) || !self.view.is_leaving(host));
         }
         shape.hosts.len() <= self.n
@@ -46,8 +47,9 @@ impl<'a> ChangeGoal<'a> {
             return Vec::new();
         }
         let is_absent = |node: &NodeId| missing.contains(node);
-        if lacks_majority(shape, |host| is_absent(&host)) {
-            return hosts(shape).filter(is_absent).collect();
+        let lost = self.lost_majority(shape, missing);
+        if !lost.is_empty() {
+            return lost;
         }
         if let Some(newcomer) = self.missing_newcomer(partition, shape).filter(is_absent) {
             return vec![newcomer];
@@ -65,6 +67,29 @@ impl<'a> ChangeGoal<'a> {
             .collect()
     }
 
+    /// The `missing` members that an operator has yet to give up, if they are enough to stop a partition.
+    pub(super) fn undecided(&self, missing: &[NodeId]) -> Vec<NodeId> {
+        let without = self.view.members_config().without();
+        let mut undecided = missing.to_vec();
+        undecided.retain(|node| self.may_be_a_majority(missing.len()) && !without.contains(node));
+        undecided
+    }
+
+    /// The `missing` hosts of a partition, if the others cannot commit entries now, or once it is down to N hosts.
+    pub(super) fn lost_majority(&self, shape: &LogShape, missing: &[NodeId]) -> Vec<NodeId> {
+        let gone: Vec<_> = hosts(shape).filter(|host| missing.contains(host)).collect();
+        if 2 * gone.len() >= shape.hosts.len().min(self.n) {
+            gone
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Whether N hosts have no majority left if this many are gone.
+    fn may_be_a_majority(&self, gone: usize) -> bool {
+        2 * gone >= self.n
+    }
+
     /// The node that joins, if it should host a partition and does not yet.
     fn missing_newcomer(&self, partition: u64, shape: &LogShape) -> Option<NodeId> {
         let newcomer = self.view.members_config().newcomer()?;
@@ -73,10 +98,4 @@ impl<'a> ChangeGoal<'a> {
             preferred.any(|node| node == newcomer) && !self.view.is_dispensable(newcomer);
         (is_wanted && !is_host(shape, newcomer)).then_some(newcomer)
     }
-}
-
-/// Whether the hosts that are not gone are too few to commit an entry.
-fn lacks_majority(shape: &LogShape, is_gone: impl Fn(NodeId) -> bool) -> bool {
-    let gone = hosts(shape).filter(|host| is_gone(*host)).count();
-    gone > 0 && 2 * gone >= shape.hosts.len()
 }

@@ -280,10 +280,19 @@ impl Replication for LogReplication {
             return Vec::new();
         }
         let goal = ChangeGoal::new(view, &self.shared.options);
-        let partitions = self.shared.directory.all();
-        partitions
-            .flat_map(|(partition, known)| goal.blockers(partition, &known.shape, missing))
-            .collect()
+        let mut blockers = goal.undecided(missing);
+        for (partition, known) in self.shared.directory.all() {
+            blockers.extend(goal.blockers(partition, &known.shape, missing));
+            // A host may have died just after it was added. Only the other hosts then know of it, from an entry that never commits.
+            let latest = self
+                .groups
+                .get(&partition)
+                .and_then(|group| group.raft_log.shape());
+            if let Some(latest) = latest.filter(|_| !goal.is_met(partition, &known.shape)) {
+                blockers.extend(goal.lost_majority(latest, missing));
+            }
+        }
+        blockers
     }
 
     fn request(&mut self, context: &mut Context<'_>, call_id: CallId, request: Request) {
