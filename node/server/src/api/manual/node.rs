@@ -10,7 +10,6 @@
 use super::context_mark::{mark, mark_reply};
 use super::record::{CallRecord, ValueForm};
 use crate::Reporter;
-use crate::api::front::request;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tidemark_core::event::{Event, VantagePoint};
@@ -80,9 +79,16 @@ impl NodeRecorder {
             if entry.answer.context.is_empty() {
                 continue;
             }
-            let needs = Default::default();
-            let mut read = request(entry.key.clone(), RequestKind::Get { needs });
-            read.operation = self.next_operation();
+            let mut read = Request {
+                operation: self.next_operation(),
+                key: entry.key.clone(),
+                timeout: None,
+                may_repeat: false,
+                call: RequestKind::Get {
+                    needs: Default::default(),
+                },
+                options: Default::default(),
+            };
             let mut record = CallRecord::begin(
                 &mut read,
                 self.reporter.id,
