@@ -200,7 +200,7 @@ fn a_duplicated_increment_counts_once_whichever_replica_answers_first() {
 /// applies an update again.
 #[test]
 fn with_retries_a_late_copy_of_an_update_is_not_applied_after_a_restart() {
-    let late_copies = "network=[{ links = 'peers', methods = ['Forward'], duplicate = 1, latency = { exponential = '100ms' } }]";
+    let late_copies = "network=[{ links = 'peers', methods = ['Forward'], duplicate = 1 }, { links = 'peers', methods = ['Forward'], latency = { exponential = '100ms' } }]";
     let restarts = |kind: &str| {
         let restart = |step: u32| {
             format!(
