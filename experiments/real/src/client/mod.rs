@@ -101,10 +101,7 @@ impl ClientProgram {
         nodes: Vec<ServerAddress>,
         folder: &Path,
     ) -> anyhow::Result<Arc<Self>> {
-        // A folder without `__init__.py` is used only if no package of that name is installed.
-        let library = folder.join("python");
-        fs::create_dir_all(library.join("tidemark"))?;
-        fs::write(library.join("tidemark/client.py"), LIBRARY)?;
+        let library = install_python_library(folder)?;
         let before = env::var_os("PYTHONPATH").filter(|it| !it.is_empty());
         let path = env::join_paths(before.iter().flat_map(env::split_paths).chain([library]))?;
         let surroundings = ProcessEnvironment {
@@ -258,6 +255,21 @@ impl ProgramState {
     }
 }
 
+/// Writes the module `tidemark.client` below `folder`, unless it is there, and returns its entry for `PYTHONPATH`.
+fn install_python_library(folder: &Path) -> anyhow::Result<PathBuf> {
+    // Python uses a folder without `__init__.py` only if no package of that name is installed.
+    let library = folder.join("python");
+    fs::create_dir_all(library.join("tidemark"))?;
+
+    // The programs of a run share the file, and start one after the other. Writing it again would empty it for a moment, while an
+    // earlier program may be importing it.
+    let module = library.join("tidemark/client.py");
+    if !module.exists() {
+        fs::write(&module, LIBRARY).with_context(|| module.display().to_string())?;
+    }
+    Ok(library)
+}
+
 /// Says what programs have added to latency; `None` if they were not pinged.
 fn overhead<'a>(programs: impl IntoIterator<Item = &'a Arc<ClientProgram>>) -> Option<String> {
     let pings = programs.into_iter().flat_map(|it| it.state().pings.clone());
@@ -378,3 +390,24 @@ const PING_EVERY: Duration = Duration::from_millis(200);
 const LONGEST_QUOTE: usize = 200;
 /// How many different errors are counted.
 const MOST_ERRORS: usize = 1_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::UNIX_EPOCH;
+    use tidemark_support::scratch::ScratchFolder;
+
+    /// If this fails, a client program may import an empty library while the next one starts.
+    #[test]
+    fn the_python_library_is_written_only_once() {
+        let folder = ScratchFolder::new().unwrap();
+        let library = install_python_library(folder.path()).unwrap();
+        let module = library.join("tidemark/client.py");
+        assert_eq!(fs::read_to_string(&module).unwrap(), LIBRARY);
+
+        let file = fs::File::options().write(true).open(&module).unwrap();
+        file.set_modified(UNIX_EPOCH).unwrap();
+        install_python_library(folder.path()).unwrap();
+        assert_eq!(file.metadata().unwrap().modified().unwrap(), UNIX_EPOCH);
+    }
+}
