@@ -315,10 +315,10 @@ impl MonitoredCluster for AttachedServers {
         &self.0.survey
     }
 
-    fn beat(&self, number: u64) -> BoxFuture<Result<u64, Refusal>> {
+    fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>> {
         let key = self.0.own(BEAT.as_bytes());
         self.pass((0, CallKind::Beat, BEATEN_WITHIN), |shared| async move {
-            shared.all[0].0.write(&key, beat(number)).await.map(|()| 1)
+            shared.all[0].0.write(&key, beat(number)).await
         })
     }
 
@@ -333,6 +333,7 @@ impl MonitoredCluster for AttachedServers {
                     identity,
                     number: number.map(|(number, _)| number),
                     began,
+                    answered: None,
                 })
             },
         )

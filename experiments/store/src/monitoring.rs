@@ -16,9 +16,8 @@ use tidemark_replica::request::{Refusal, StatusCode};
 /// A primary and its replicas, which have been checked. Servers are numbered as in the survey.
 pub trait MonitoredCluster: Send + Sync {
     fn survey(&self) -> &ClusterSurvey;
-    /// Writes the heartbeat with this number to the primary, or gives the number to the application's next writes. Returns how
-    /// many writes have that number.
-    fn beat(&self, number: u64) -> BoxFuture<Result<u64, Refusal>>;
+    /// Writes the heartbeat with this number to the primary, or gives the number to the application's next writes.
+    fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>>;
     /// Finds the last of these that a server has.
     fn look(&self, server: usize, clock: Clock) -> BoxFuture<Result<HeartbeatRead, Refusal>>;
     /// Asks a server again. Nothing is written while the primary says that it is a replica.
@@ -136,6 +135,9 @@ pub struct HeartbeatRead {
     pub number: Option<u64>,
     /// When the read began.
     pub began: Duration,
+    /// When the answer arrived, if the server may have made it at any time until then. That holds for a position, which a frozen server
+    /// reports only after it has caught up. It is `None` for a read of the heartbeat, which shows what a reader gets who begins then.
+    pub answered: Option<Duration>,
 }
 
 /// Which connection to use.

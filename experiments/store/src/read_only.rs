@@ -93,14 +93,16 @@ impl PollerShared {
 }
 
 impl PollerState {
-    /// Follows what the primary has committed since its last write that is followed. Returns how many writes that is, if any.
-    fn on_poll(&mut self, number: u64, now: PositionReading) -> Option<u64> {
+    /// Follows what the primary has committed since its last write that is followed. Returns `false` if that is nothing.
+    ///
+    /// It all counts as one write, however many the store has counted. Redis counts each element of a command and Postgres each
+    /// subtransaction, so by their counts one large command would outweigh all others.
+    fn on_poll(&mut self, number: u64, now: PositionReading) -> bool {
         let before = self.last.get_or_insert_with(|| now.clone());
         let gain = now.position.beyond(&before.position);
         if gain.is_empty() || now.commits.is_some() && now.commits == before.commits {
-            return None;
+            return false;
         }
-        let commits = now.commits.zip(before.commits);
         *before = now;
         while let Some(oldest) = self.writes.first_entry()
             && oldest.get().seen.elapsed() > KEPT_FOR
@@ -113,7 +115,7 @@ impl PollerState {
         }
         let seen = Clock::start();
         self.writes.insert(number, ObservedWrite { gain, seen });
-        Some(commits.map_or(1, |(now, before)| now.saturating_sub(before).max(1)))
+        true
     }
 
     /// The number of the last write up to which a server has all.
@@ -147,7 +149,7 @@ impl MonitoredCluster for ReadOnlyCluster {
     }
 
     /// Goes on from the last call, so that no write is left out. Call it again at once, or the next writes are seen late.
-    fn beat(&self, number: u64) -> BoxFuture<Result<u64, Refusal>> {
+    fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
             loop {
@@ -156,8 +158,8 @@ impl MonitoredCluster for ReadOnlyCluster {
                     .poll()
                     .await
                     .inspect_err(|_| shared.state().last = None)?;
-                if let Some(writes) = shared.state().on_poll(number, now) {
-                    return Ok(writes);
+                if shared.state().on_poll(number, now) {
+                    return Ok(());
                 }
             }
         })
@@ -176,6 +178,7 @@ impl MonitoredCluster for ReadOnlyCluster {
                 identity: reading.identity,
                 number,
                 began,
+                answered: Some(clock.elapsed()),
             })
         }))
     }
@@ -216,19 +219,22 @@ mod tests {
         }
     }
 
-    /// If this fails, the later writes of a burst are left out or count as one, or a checkpoint counts as a write.
+    /// If this fails, the later writes of a burst are left out, or a checkpoint counts as a write.
     #[test]
     fn every_commit_is_followed() {
         let mut state = PollerState::default();
         let polls = [
-            (100, 5, None),
-            (110, 6, Some(1)),
-            (210, 16, Some(10)),
-            (300, 16, None),
-            (310, 0, Some(1)),
+            (100, 5, false),
+            (110, 6, true),
+            (210, 16, true),
+            (300, 16, false),
+            (310, 0, true),
         ];
-        for (number, (last, commits, writes)) in (0..).zip(polls) {
-            assert_eq!(state.on_poll(number, reading(last, Some(commits))), writes);
+        for (number, (last, commits, is_followed)) in (0..).zip(polls) {
+            assert_eq!(
+                state.on_poll(number, reading(last, Some(commits))),
+                is_followed
+            );
         }
         assert_eq!(state.applied(1, &reading(209, None)).unwrap(), Some(1));
     }

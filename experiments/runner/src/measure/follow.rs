@@ -280,12 +280,12 @@ impl FollowerState {
                 sleep(period.mul_f64(0.5 + share)).await;
             }
             let begun = self.clock.elapsed();
-            let Ok(writes) = self.store.beat(number).await else {
+            if self.store.beat(number).await.is_err() {
                 if is_read_only {
                     sleep(AFTER_FAILURE).await;
                 }
                 continue;
-            };
+            }
             let acknowledged = self.clock.elapsed();
             // The application may write long after the wait for that began.
             let made = if is_read_only { acknowledged } else { begun };
@@ -294,7 +294,6 @@ impl FollowerState {
                 self.beats.send_modify(|beats| {
                     beats.push(Heartbeat {
                         number,
-                        writes,
                         made,
                         acknowledged,
                     })
@@ -446,7 +445,7 @@ fn on_read(trails: &mut Vec<ReplicaLagTracker>, beats: &[Heartbeat], sight: &Hea
     let own = trails
         .iter_mut()
         .filter(|trail| trail.facts.identity == sight.identity);
-    own.for_each(|trail| trail.on_read(beats, sight.number, sight.began));
+    own.for_each(|trail| trail.on_read(beats, sight.number, sight.began, sight.answered));
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

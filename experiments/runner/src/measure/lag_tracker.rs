@@ -12,8 +12,6 @@ use tidemark_store::ServerStatus;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Heartbeat {
     pub(super) number: u64,
-    /// How many writes it stands for. The application may commit many between two polls.
-    pub(super) writes: u64,
     /// When it was sent, or when the application's write was seen.
     pub(super) made: Duration,
     pub(super) acknowledged: Duration,
@@ -35,6 +33,8 @@ pub(super) struct ReplicaLagTracker {
     has_gone_back: bool,
     /// When the last read began that it answered.
     read: Duration,
+    /// The shortest time that it has taken to tell its position.
+    fastest_answer: Option<Duration>,
     /// Whether a read has failed since.
     has_failed: bool,
     /// When it last showed a new heartbeat.
@@ -78,14 +78,21 @@ impl ReplicaLagTracker {
         self.has_failed
     }
 
-    /// Notes that a read that began at this time has found this heartbeat.
-    pub(super) fn on_read(&mut self, beats: &[Heartbeat], number: Option<u64>, began: Duration) {
+    /// Notes that a read that began at this time has found this heartbeat. `answered` is as in [`tidemark_store::HeartbeatRead`].
+    pub(super) fn on_read(
+        &mut self,
+        beats: &[Heartbeat],
+        number: Option<u64>,
+        began: Duration,
+        answered: Option<Duration>,
+    ) {
+        let shown_at = answered.map_or(began, |answered| self.time_of_answer(began, answered));
         while let Some(beat) = self
             .awaited(beats)
             .filter(|beat| Some(beat.number) <= number)
         {
             let [at_least, at_most] =
-                [self.read, began].map(|at| at.saturating_sub(beat.acknowledged));
+                [self.read, shown_at].map(|at| at.saturating_sub(beat.acknowledged));
             if self.has_failed
                 && at_most.saturating_sub(at_least) > (at_most / 10).max(CLOSE_ENOUGH)
             {
@@ -104,6 +111,14 @@ impl ReplicaLagTracker {
             (self.shown, self.advanced) = (number, began);
         }
         (self.read, self.has_failed) = (began, false);
+    }
+
+    /// About when the server made an answer. The usual round trip is no lag, but a longer one may be spent waiting for a frozen server.
+    fn time_of_answer(&mut self, began: Duration, answered: Duration) -> Duration {
+        let round_trip = answered.saturating_sub(began);
+        let usual = self.fastest_answer.unwrap_or_default();
+        self.fastest_answer = Some(self.fastest_answer.unwrap_or(round_trip).min(round_trip));
+        began + round_trip.saturating_sub(usual + CLOSE_ENOUGH)
     }
 
     pub(super) fn failed(&mut self) {
@@ -211,22 +226,16 @@ impl ReplicaLagTracker {
         }
         let later = self.next - beats.len();
         self.times.truncate(self.times.len().saturating_sub(later));
-        let each = self.times.iter().rev().zip(beats.iter().rev());
-        let mut times: Vec<_> = each
-            .filter_map(|(time, beat)| Some(((*time)?, beat.writes as f64)))
-            .collect();
-        times.sort_by(|one, other| one.0.ms.total_cmp(&other.0.ms));
-        let mut total = 0.0;
-        for (_, writes) in &mut times {
-            total += *writes;
-            *writes = total;
-        }
+        let latest = self.times.iter().rev().take(beats.len());
+        let mut times: Vec<LagTime> = latest.flatten().copied().collect();
+        times.sort_by(|one, other| one.ms.total_cmp(&other.ms));
         let quantile = |share: f64| {
-            let index = times.partition_point(|(_, so_far)| *so_far < total * share);
+            let rank = (share * times.len() as f64).ceil() as usize;
+            let index = rank.clamp(1, times.len()) - 1;
             LagTime {
-                ms: times[index].0.ms,
+                ms: times[index].ms,
                 // Any of those may belong further up.
-                is_lower_bound: times[..=index].iter().any(|(time, _)| time.is_lower_bound),
+                is_lower_bound: times[..=index].iter().any(|time| time.is_lower_bound),
             }
         };
         let lag = (!times.is_empty()).then(|| Lag {
@@ -280,7 +289,6 @@ mod tests {
     fn beats() -> Vec<Heartbeat> {
         let beat = |number| Heartbeat {
             number,
-            writes: 1,
             made: ms(900 + 100 * number),
             acknowledged: ms(900 + 100 * number),
         };
@@ -302,7 +310,7 @@ mod tests {
         while let (Some(beat), None) = (trail.awaited(&beats), &trouble) {
             now = now.max(beat.acknowledged);
             match replica(now) {
-                Ok(number) => trail.on_read(&beats, number, now),
+                Ok(number) => trail.on_read(&beats, number, now, None),
                 Err(()) => trail.failed(),
             }
             now += Duration::from_micros(100);
@@ -343,16 +351,20 @@ mod tests {
         }
     }
 
-    /// If this fails, a few single writes hide the many of a burst.
+    /// If this fails, a frozen replica has no lag, or the round trip to a distant one counts as lag.
     #[test]
-    fn a_burst_counts_with_all_its_writes() {
-        let mut beats = beats()[..3].to_vec();
-        beats[2].writes = 10;
+    fn a_slow_answer_counts_from_when_it_was_made() {
+        let beats = &beats()[..16];
         let mut trail = ReplicaLagTracker::default();
-        for (number, at) in [(1, 1_000), (2, 1_100), (3, 1_500)] {
-            trail.on_read(&beats, Some(number), ms(at));
-        }
-        assert_eq!(trail.end(&beats).0.unwrap().p50, time(ms(300), false));
+        let round_trip = ms(80);
+        trail.on_read(beats, None, ms(500), Some(ms(500) + round_trip));
+        trail.on_read(beats, Some(1), ms(1_000), Some(ms(1_000) + round_trip));
+        assert_eq!(trail.clone().end(&beats[..1]).0.unwrap().max.ms, 0.0);
+
+        // The replica freezes with a question open, and answers it 1.5 s later with all writes of that time.
+        trail.on_read(beats, Some(16), ms(1_100), Some(ms(2_600) + round_trip));
+        let lag = trail.end(beats).0.unwrap();
+        assert_eq!([lag.p50.ms, lag.max.ms], [695.0, 1_495.0]);
     }
 
     /// If this fails, a replica whose link is silent is said to filter writes, or the reverse.
@@ -365,9 +377,9 @@ mod tests {
                 lag: Some(ms(0)),
                 ..ServerStatus::default()
             };
-            trail.on_read(&beats, Some(11), ms(2_000));
+            trail.on_read(&beats, Some(11), ms(2_000), None);
             trail.on_status(facts, None, ms(moved));
-            trail.on_read(&beats, Some(11), ms(30_000));
+            trail.on_read(&beats, Some(11), ms(30_000), None);
             let patience = WaitLimit {
                 at_most: ms(4_000),
                 is_asked_for: true,
