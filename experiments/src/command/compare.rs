@@ -29,6 +29,13 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
+    for warning in arguments
+        .fail_on
+        .iter()
+        .filter_map(RegressionLimit::warning)
+    {
+        eprintln!("tidemark: {}", escaped(&warning));
+    }
     let compared =
         Comparison::with_verdict(&arguments.results, &arguments.report, &arguments.fail_on);
     let (comparison, verdict) = compared.class(ErrorClass::File)?;

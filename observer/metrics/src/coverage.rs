@@ -3,7 +3,10 @@
 //! A node is *meant to serve* once it has been asked several times outside partitions and machine faults. If it then serves no reads or no
 //! writes, or nothing for a while after its last restart, it is listed without chances.
 
+mod hidden_losses;
+mod read_evidence;
 pub(crate) mod run;
+mod timeouts;
 
 use crate::replica_contents::restarted;
 use std::collections::BTreeMap;
@@ -23,7 +26,10 @@ pub fn of_events(events: &[Event]) -> Coverage {
         counter.observe(event);
         if let Event::Returned(operation) = event {
             let next = keys.len();
-            counter.on_return(operation, Some(*keys.entry(&operation.key).or_insert(next)));
+            let key = *keys.entry(&operation.key).or_insert(next);
+            counter.count_request(operation, Some(key));
+            counter.count_checked_write(operation, key);
+            counter.note_write(operation, key);
         }
     }
     let mut coverage = counter.coverage(|_| true);
@@ -108,10 +114,10 @@ impl ChanceCounter {
         tally.add(Chance::Event, None, |_, _| true);
     }
 
-    /// `key` is a number for the operation's key.
-    fn on_return(&mut self, operation: &Operation, key: Option<usize>) {
+    /// Counts the chances that an operation gives by itself. `key` is a number for its key.
+    fn count_request(&mut self, operation: &Operation, key: Option<usize>) {
         let is_read = operation.kind == OperationKind::Get;
-        let is_written = !is_read && operation.outcome == Outcome::Ok;
+        let is_written = is_acknowledged_write(operation);
         let before = key.and_then(|key| *grown(&mut self.keys, key));
         if operation.purpose != Purpose::Preload && operation.attempts > 0 {
             self.note_service(operation);
@@ -139,27 +145,33 @@ impl ChanceCounter {
                 }
             }
         }
-        let Some(newest) = key.map(|key| &mut self.keys[key]) else {
-            return;
-        };
-        let stays =
-            is_written && (self.keeps_siblings || operation.key.starts_with(SET_PREFIX.as_bytes()));
-        if let Some(write) = newest
-            .as_mut()
-            .filter(|it| stays || operation.versions.contains(&it.id))
+    }
+
+    /// Counts the newest write of a key as checked if this operation has found it, or is a write that cannot hide its loss.
+    fn count_checked_write(&mut self, operation: &Operation, key: usize) {
+        let hides_no_loss = is_acknowledged_write(operation)
+            && (self.keeps_siblings || operation.key.starts_with(SET_PREFIX.as_bytes()));
+        if let Some(write) = &mut self.keys[key]
+            && (hides_no_loss || operation.versions.contains(&write.id))
         {
             self.tally.read_back(write, operation.invoked);
             write.found = write.found.max(Some(operation.invoked));
         }
-        if is_written {
-            *newest = Some(NewestWrite {
-                id: operation.id,
-                node: operation.asked,
-                acknowledged: operation.returned,
-                first: before.map_or(operation.returned, |it| it.first),
-                found: None,
-            });
+    }
+
+    /// Makes an acknowledged write the newest of its key.
+    fn note_write(&mut self, operation: &Operation, key: usize) {
+        if !is_acknowledged_write(operation) {
+            return;
         }
+        let first = self.keys[key].map_or(operation.returned, |before| before.first);
+        self.keys[key] = Some(NewestWrite {
+            id: operation.id,
+            node: operation.asked,
+            acknowledged: operation.returned,
+            first,
+            found: None,
+        });
     }
 
     fn note_service(&mut self, operation: &Operation) {
@@ -316,8 +328,18 @@ impl Service {
     }
 }
 
+fn is_acknowledged_write(operation: &Operation) -> bool {
+    operation.kind != OperationKind::Get && operation.outcome == Outcome::Ok
+}
+
 fn destroys_data(span: &FaultSpan) -> bool {
-    ["crash", "power_loss", "wipe", "bit_rot"].contains(&&*span.kind)
+    can_destroy_data(&span.kind)
+}
+
+/// True if a fault of this kind can destroy data that a node already has.
+#[must_use]
+pub fn can_destroy_data(fault_kind: &str) -> bool {
+    ["crash", "power_loss", "wipe", "bit_rot"].contains(&fault_kind)
 }
 
 const SEVERAL: u64 = 5;

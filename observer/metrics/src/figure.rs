@@ -180,6 +180,20 @@ impl<'a> FigureDefinition<'a> {
         self.percentile
     }
 
+    /// The same figure at another percentile. Only a sweep can compute it, from the histograms of its runs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn at_percentile(self, percentile: f64) -> Option<Self> {
+        let Aggregation::Quantile(distribution, _) = self.over_seeds else {
+            return None;
+        };
+        Some(Self {
+            over_seeds: Aggregation::Quantile(distribution, percentile),
+            percentile: Some(percentile),
+            ..self
+        })
+    }
+
     /// Whether it is a whole number in every run, and no mean or ratio.
     #[doc(hidden)]
     #[must_use]

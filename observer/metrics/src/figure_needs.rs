@@ -1,9 +1,22 @@
-//! What a figure needs of a run: the chances that put a bound on it to the test, and the events that it is computed from.
+//! What a goal on a figure depends on: the chances that put it to the test, the observations and events that the figure is computed from,
+//! and which of its values are the bad ones.
 
-use crate::figure::FigureDefinition;
+use crate::figure::extended::STATISTICS;
+use crate::figure::{DURING, FigureDefinition};
 use crate::metric::DEFINITIONS;
 use tidemark_core::event::DetailLevel;
-use tidemark_verdict::Chance;
+use tidemark_verdict::{Chance, Coverage, MissingObservations, ObservationKind};
+
+/// A figure that tells whether a run had a certain flaw at all.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FlawIndicator {
+    /// The figure's name, such as `stale`.
+    pub figure: String,
+    /// Its value in a run without the flaw.
+    pub flawless_value: f64,
+    /// Says that there was no such flaw, like `no read was stale`.
+    pub absence: &'static str,
+}
 
 #[doc(hidden)]
 impl FigureDefinition<'_> {
@@ -17,24 +30,151 @@ impl FigureDefinition<'_> {
     /// The level of `events` without which Tidemark's own nodes give it no value.
     pub fn detail(&self) -> DetailLevel {
         // A distribution is listed by its mean.
-        let is_own = |it: &FigureDefinition<'_>| {
+        let is_own = |figure: &FigureDefinition<'_>| {
             self.name
-                .starts_with(it.name.split("_mean").next().unwrap_or_default())
+                .starts_with(figure.name.split("_mean").next().unwrap_or_default())
         };
         let plain = DEFINITIONS
             .iter()
-            .find(|it| it.figures.iter().any(is_own))
-            .map(|it| it.needs);
+            .find(|metric| metric.figures.iter().any(is_own))
+            .map(|metric| metric.needs);
         self.look_up(DETAILS).or(plain).unwrap_or(DetailLevel::None)
     }
 
+    /// The observations of a run or a cell that this figure lacks.
+    pub fn missing_observations(&self, coverage: &Coverage) -> Vec<MissingObservations> {
+        let mut all = coverage.all_missing();
+        all.retain(|missing| {
+            let is_in_phase = match (self.phase(), &missing.phases) {
+                (Some(phase), Some(phases)) => phases.iter().any(|name| name == phase),
+                (None, _) | (_, None) => true,
+            };
+            let is_at_site = match (self.site(), &missing.site) {
+                (Some(own), Some(site)) => own == site,
+                (None, _) | (_, None) => true,
+            };
+            self.is_computed_from(missing.kind) && is_in_phase && is_at_site
+        });
+        all
+    }
+
+    /// For a figure that measures the size of a flaw, such as t-staleness: the figure that tells whether the flaw occurred.
+    pub fn flaw_indicator(&self) -> Option<FlawIndicator> {
+        let (distribution, _) = self.split_statistic().unwrap_or((self.name, ""));
+        let is = |stems: &str| starts_with_any(self.name, stems);
+        let guarantee = (distribution.strip_suffix("_t")).or(distribution.strip_suffix("_k"));
+        let (figure, flawless_value, absence) = match guarantee {
+            Some(name) => (format!("{name}_broken"), 0.0, "no read broke the guarantee"),
+            None if is("t_staleness_ k_staleness_ inconsistency_window_ cause_") => {
+                ("stale".to_owned(), 0.0, "no read was stale")
+            }
+            None if is("outage_")
+                || distribution.ends_with("_failed")
+                || distribution.ends_with("_unknown") =>
+            {
+                ("availability".to_owned(), 1.0, "no operation failed")
+            }
+            None => match distribution {
+                "lost_latency" => ("writes_lost".to_owned(), 0.0, "no write was lost"),
+                "sibling_lifetime" => ("siblings".to_owned(), 0.0, "no read had siblings"),
+                "gamma" | "delta" => (
+                    "keys_linearizable".to_owned(),
+                    1.0,
+                    "every key was linearizable",
+                ),
+                "false_positive" => (
+                    "false_positives_per_minute".to_owned(),
+                    0.0,
+                    "no running node was declared down",
+                ),
+                "content_divergence" | "order_divergence" => {
+                    (format!("{distribution}_open"), 0.0, "no replicas diverged")
+                }
+                _ => return None,
+            },
+        };
+        let phase = self.phase().map(|phase| format!("{DURING}{phase}"));
+        Some(FlawIndicator {
+            figure: figure + &phase.unwrap_or_default(),
+            flawless_value,
+            absence,
+        })
+    }
+
+    /// For a figure of a distribution: the name of another statistic of it, such as `max`, in the same phase and at the same site.
+    pub fn with_statistic(&self, statistic: &str) -> Option<String> {
+        let (distribution, rest) = self.split_statistic()?;
+        Some(format!("{distribution}_{statistic}{rest}"))
+    }
+
+    /// `Some(true)` if users want the figure high, like availability, and `Some(false)` if they want it low. `None` if that depends.
+    pub fn is_better_when_higher(&self) -> Option<bool> {
+        let name = self.name.split(' ').next().unwrap_or_default();
+        if name.contains("availab") || starts_with_any(name, BETTER_WHEN_HIGHER) {
+            return Some(true);
+        }
+        let is_flaw = self.is_wrong || self.flaw_indicator().is_some() || name.ends_with("_broken");
+        (is_flaw || starts_with_any(name, BETTER_WHEN_LOWER)).then_some(false)
+    }
+
+    /// Splits `t_staleness_p99_ms during cut` into `t_staleness` and `_ms during cut`. `None` unless it is a figure of a distribution.
+    fn split_statistic(&self) -> Option<(&str, &str)> {
+        let bare_name = self.name.split(' ').next().unwrap_or_default();
+        let without_unit = bare_name.strip_suffix("_ms").unwrap_or(bare_name);
+        let (distribution, statistic) = without_unit.rsplit_once('_')?;
+        let is_statistic = STATISTICS.iter().any(|(name, ..)| *name == statistic);
+        is_statistic.then(|| (distribution, &self.name[without_unit.len()..]))
+    }
+
+    fn is_computed_from(&self, kind: ObservationKind) -> bool {
+        let is = |stems: &str| starts_with_any(self.name, stems);
+        let chance = self.look_up(CHANCES);
+        match kind {
+            ObservationKind::Any => true,
+            ObservationKind::Request => is(
+                "availability reads_available writes_available goodput outage_ failures_ latency_",
+            ),
+            ObservationKind::ReadLatency => is("latency_get_ok_"),
+            ObservationKind::WriteLatency => is("latency_put_ok_"),
+            ObservationKind::DeleteLatency => is("latency_delete_ok_"),
+            ObservationKind::Outage => is("outage_"),
+            ObservationKind::ReadFreshness => chance == Some(Chance::ReadAfterWrite),
+            ObservationKind::Arrival => is("fresh_at_ visible_"),
+            ObservationKind::WriteSurvival => chance == Some(Chance::ReadBackWrite),
+            ObservationKind::LastRead => is("writes_lost lost_increments"),
+            ObservationKind::FinalContents => {
+                matches!(chance, Some(Chance::ReadBackWrite | Chance::StoredKey))
+            }
+            ObservationKind::ConvergenceAfterLoad => is("converged_after_heal"),
+            ObservationKind::ConvergenceAfterPartition => is("converged_after_partition"),
+            ObservationKind::InconsistencyWindow => is("inconsistency_ stable_"),
+            ObservationKind::ContentDivergence => is("content_divergence_") && !self.is_total(),
+            ObservationKind::OrderDivergence => is("order_divergence_") && !self.is_total(),
+            ObservationKind::ReplicationLag(replica) => is(&format!("replication_lag_{replica}_")),
+            ObservationKind::CrashDetection => {
+                is("time_to_detect_") && !is("time_to_detect_first_")
+            }
+        }
+    }
+
     fn look_up<T: Copy>(&self, table: &[(T, &str)]) -> Option<T> {
-        let has_it = |stems: &str| stems.split(' ').any(|stem| self.name.starts_with(stem));
-        Some(table.iter().find(|it| has_it(it.1))?.0)
+        let mut rows = table.iter();
+        let (value, _) = rows.find(|(_, stems)| starts_with_any(self.name, stems))?;
+        Some(*value)
     }
 }
 
-/// By the beginnings of names. The first match counts.
+/// True if the name begins with one of these stems, which spaces separate.
+fn starts_with_any(name: &str, stems: &str) -> bool {
+    stems.split(' ').any(|stem| name.starts_with(stem))
+}
+
+const BETTER_WHEN_HIGHER: &str = "goodput served_load fresh_ k_regular_ delta_regular_ keys_linearizable keys_two_atomic phi \
+     crashes_detected load_balance key_balance";
+const BETTER_WHEN_LOWER: &str = "stale latency_ lost_ writes_lost overwritten_unseen failures_ visible_ remote_ replication_lag_ \
+     converged_ keys_diverged time_to_ false_ gamma_positive siblings messages_per_operation bytes_";
+
+/// The kind of chance for each figure, by the beginning of its name. The first match counts.
 const CHANCES: &[(Chance, &str)] = &[
     (
         Chance::Request,
@@ -64,10 +204,11 @@ const CHANCES: &[(Chance, &str)] = &[
     ),
     (
         Chance::ReadBackWrite,
-        "lost_writes lost_with_storage overwritten_unseen",
+        "lost_writes lost_with_storage overwritten_unseen lost_keys",
     ),
 ];
 
+/// The events that figures need, in the same form.
 const DETAILS: &[(DetailLevel, &str)] = &[
     (
         DetailLevel::Faults,

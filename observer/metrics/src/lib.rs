@@ -11,7 +11,7 @@ pub mod compat;
 pub mod coverage;
 pub mod estimate;
 pub mod figure;
-mod figure_needs;
+pub mod figure_needs;
 pub mod figures;
 pub mod hlog;
 pub mod judge;

@@ -8,8 +8,8 @@
 //! A goal is met if the whole interval satisfies it, and missed if the whole interval violates it. Otherwise, or with too few
 //! observations, the run cannot tell; a longer run or more seeds could.
 //!
-//! Nobody plans the failures in a measurement of a running store, and they hide what it is about. There, a goal for a share is met only
-//! if it would be met whatever the failed operations had returned. If more than 1% failed, only goals for availability can be met.
+//! This module looks at the figure alone. The verdict on a goal also takes into account what the figure could not observe, and whether the
+//! run had chances to miss the goal.
 
 use crate::estimate::Estimate;
 use crate::figure::{FigureDefinition, Unit};
@@ -122,6 +122,12 @@ impl Oracle {
             (false, Some((_, f64::INFINITY)), None) if is_within(high, low) => Verdict::Unknown,
             (false, ..) => Verdict::Fails,
         }
+    }
+
+    /// True for a bound of "never" or "always".
+    #[doc(hidden)]
+    pub fn forbids_exceptions(&self) -> bool {
+        self.at_most == Some(0.0) || self.at_least == Some(1.0)
     }
 
     /// Whether there are too few observations to judge a goal.

@@ -120,6 +120,13 @@ impl ReplicaContents {
         held.map_or(&[], |held| &held.versions)
     }
 
+    /// The versions that the other nodes hold of that key.
+    pub(crate) fn versions_elsewhere(&self, node: NodeId) -> impl Iterator<Item = OperationId> {
+        let states = self.current().into_iter().flat_map(|(_, key)| &key.held);
+        let others = states.filter(move |state| state.node != node);
+        others.flat_map(|state| state.versions.iter().copied())
+    }
+
     /// Versions lost in a restart: no other node held them or a version that supersedes them, and they have not come back.
     pub(crate) fn gone(&self, key: &Bytes) -> &[OperationId] {
         let place = self.places.get(key);

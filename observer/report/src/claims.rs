@@ -1,64 +1,81 @@
 //! Turns figures into a verdict: a claim for each goal, each replica of a measurement and each pair of back-ends.
 
-use crate::replicas::{MeasuredServers, ProblemKind};
+use crate::goals::{self, DataSource, GoalRuns};
+use crate::replicas::{FEWEST_WRITES, MeasuredServers, ProblemKind};
 use crate::{coverage, losses};
-use tidemark_core::event::{DetailLevel, MachineChange};
+use std::collections::BTreeMap;
+use tidemark_core::event::MachineChange;
 use tidemark_metrics::figure::{DURING, FigureDefinition};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::oracles::is_incomplete;
 use tidemark_metrics::oracle::{self, Oracle, OracleResult, PromiseCheck};
-use tidemark_stats::words::count;
 use tidemark_sweep::choice::ChoiceTable;
-use tidemark_sweep::words::{estimate, expected};
-use tidemark_sweep::{SweepFigures, parity};
+use tidemark_sweep::words::expected;
+use tidemark_sweep::{RunSummary, SweepFigures, parity};
 use tidemark_verdict::{
-    Chance, Chances, Claim, ClaimKind, ClaimSource, Coverage, Incident, NotJudgedReason,
-    ReasonKind, Status, Verdict,
+    Chances, Claim, ClaimKind, ClaimSource, Incident, ReasonKind, Status, Verdict,
 };
 
 /// The verdict that follows from the figures of a run alone.
 #[must_use]
 pub fn of_figures(figures: &Figures) -> Verdict {
-    of_run(
-        coverage::begin(Some(figures), coverage::incidents(figures), &[]),
-        &mut figures.oracles.clone(),
-        &losses::sentences(&figures.loss_episodes),
-    )
+    let blank = coverage::begin(Some(figures), coverage::incidents(figures), &[]);
+    of_run(blank, &mut figures.clone(), "")
 }
 
-/// Judges the goals of a run. Those that are not judged become unknown in `oracles` too.
-/// `losses` are the sentences that name its lost writes.
-pub fn of_run<'a>(
+/// Judges the goals of a run, and stores their results in `figures` too. `histograms` is the text of its `histograms.hlog`; without it, a
+/// percentile with missing observations is judged more cautiously.
+pub fn of_run(verdict: Verdict, figures: &mut Figures, histograms: &str) -> Verdict {
+    let mut runs = BTreeMap::new();
+    if figures.oracles.iter().any(|checked| checked.oracle.goal) {
+        // A single run is judged in its own time, whatever its time scale.
+        let summary = RunSummary::of_run(figures, histograms, 1.0);
+        runs.extend(summary.ok().map(|summary| (figures.run.seed, summary)));
+    }
+    let data = GoalRuns {
+        runs: &runs,
+        source: DataSource::of(figures),
+    };
+    let losses = losses::sentences(&figures.loss_episodes);
+    of_goals(verdict, &mut figures.oracles, data, &losses)
+}
+
+/// Adds a claim for each goal among `oracles`, and makes their verdicts agree with it. `losses` are the sentences that name lost writes.
+pub(crate) fn of_goals<'a>(
     mut verdict: Verdict,
     oracles: impl IntoIterator<Item = &'a mut OracleResult>,
+    data: GoalRuns,
     losses: &[String],
 ) -> Verdict {
     let unrecovered = verdict.incidents().filter_map(unrecovered);
-    let unrecovered = unrecovered.min_by_key(|it| !matches!(it.status, Status::Broken { .. }));
+    let unrecovered =
+        unrecovered.min_by_key(|claim| !matches!(claim.status, Status::Broken { .. }));
     if let Some(claim) = unrecovered {
         verdict.judge(ClaimSource::Promise, claim);
     }
-    for checked in oracles.into_iter().filter(|it| it.oracle.goal) {
-        let mut claim = goal(checked, &verdict.coverage);
-        if let ("lost_writes", Status::Broken { evidence }) =
-            (&*checked.oracle.metric, &mut claim.status)
+    for checked in oracles.into_iter().filter(|checked| checked.oracle.goal) {
+        let mut status = goals::status(checked, &verdict.coverage, data);
+        if let Status::Broken { evidence } = &mut status
+            && checked.oracle.metric == "lost_writes"
         {
-            evidence.extend(losses.iter().map(|it| format!("\n{it}")));
+            evidence.extend(losses.iter().map(|sentence| format!("\n{sentence}")));
         }
-        if matches!(
-            verdict.judge(ClaimSource::Goal, claim),
-            Status::NotJudged(_)
-        ) {
-            checked.verdict = oracle::Verdict::Unknown;
-        }
+        let claim = goal_claim(&checked.oracle, status);
+        checked.verdict = match verdict.judge(ClaimSource::Goal, claim) {
+            Status::Held { .. } => oracle::Verdict::Holds,
+            Status::Broken { .. } => oracle::Verdict::Fails,
+            Status::NotJudged(_) => oracle::Verdict::Unknown,
+        };
     }
     verdict
 }
 
-/// Judges a sweep whose cells begin with these verdicts, and had these losses. In a sweep of choices, one choice that meets all goals is enough.
+/// Judges a sweep. `parts`, `samples` and `losses` have the blank verdict, the runs and the lost writes of each cell, as far as they are
+/// known. In a sweep of choices, one choice that meets all goals is enough.
 pub fn of_sweep(
     figures: &mut SweepFigures,
     parts: Vec<Verdict>,
+    samples: &[BTreeMap<u64, RunSummary>],
     losses: &[Vec<String>],
 ) -> Verdict {
     let is_cut_short = parts
@@ -73,11 +90,13 @@ pub fn of_sweep(
         };
         let own = figures.oracles.iter_mut().filter(is_own);
         let losses = losses.get(index).map(Vec::as_slice).unwrap_or_default();
-        let part = of_run(
-            parts.next().unwrap_or_else(coverage::of_estimates),
-            own,
-            losses,
-        );
+        let no_runs = BTreeMap::new();
+        let data = GoalRuns {
+            runs: samples.get(index).unwrap_or(&no_runs),
+            source: DataSource::Seeds,
+        };
+        let blank = parts.next().unwrap_or_else(coverage::of_estimates);
+        let part = of_goals(blank, own, data, losses);
         verdict.include(if cells.len() > 1 { &cell.label } else { "" }, part);
     }
     if let Some(claim) = ChoiceTable::of(figures).as_ref().and_then(any_choice) {
@@ -91,7 +110,10 @@ pub fn of_sweep(
             }
             oracle::Verdict::Fails => Status::broken(said),
             oracle::Verdict::Unknown => {
-                Status::not_judged(ReasonKind::TooUncertain, said, MORE_DATA)
+                // Four times the seeds halve every interval.
+                let seeds = (4 * figures.facts.seeds.len() as u64).max(MIN_PARITY_SEEDS);
+                let remedy = goals::more_seeds("it", Some(seeds));
+                Status::not_judged(ReasonKind::TooUncertain, said, remedy)
             }
         };
         // An idle fault or a busy machine is part of what the back-ends are compared in.
@@ -115,7 +137,7 @@ pub fn of_measurement(verdict: &mut Verdict, figures: Option<&Figures>, servers:
         Some((ProblemKind::Idle, cause)) => Status::not_judged(
             ReasonKind::NoOpportunity,
             cause,
-            "measure for longer, or while the application writes",
+            servers.longer_measurement(2 * FEWEST_WRITES) + ", while the application writes",
         ),
         Some((ProblemKind::Ambiguous, cause)) => Status::not_judged(
             ReasonKind::TooUncertain,
@@ -133,8 +155,10 @@ pub fn of_measurement(verdict: &mut Verdict, figures: Option<&Figures>, servers:
         None if servers.wait_ms().is_none() => Status::not_judged(
             ReasonKind::TooUncertain,
             "too few writes could be followed to tell the lag of every replica",
-            "measure for longer",
+            servers.longer_measurement(2 * FEWEST_WRITES),
         ),
+        // A server that is alone was read itself, and no claim about replicas applies.
+        None if !servers.has_replica() => return,
         None => Status::held("", servers.chances()),
     };
     verdict.judge(
@@ -230,121 +254,15 @@ fn unrecovered(incident: &Incident) -> Option<Claim> {
     ))
 }
 
-/// The chances of a goal or a limit on a figure that rests on so many observations.
-#[must_use]
-pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chances {
-    let kind = FigureDefinition::named(metric)
-        .map(|it| it.chance())
-        .unwrap_or_default();
-    let mut chances = coverage.of(kind);
-    let is_of_site = FigureDefinition::named(metric).is_some_and(|it| it.site().is_some());
-    let is_general = kind == Chance::Event || is_of_site || !coverage.chances.contains_key(&kind);
-    if is_general && chances.count > 0 && observations > 0 {
-        (chances.count, chances.unit) = (observations, "observations".to_owned());
-        chances
-            .faults
-            .values_mut()
-            .for_each(|it| *it = observations.min(*it));
-    }
-    if let Some(loss) = coverage
-        .hidden_loss
-        .clone()
-        .filter(|_| kind == Chance::ReadBackWrite && chances.count > 0)
-    {
-        chances.withdraw(None, loss);
-    }
-    if let Some(obstacle) = FigureDefinition::named(metric).and_then(|it| omission(it, coverage)) {
-        chances.withdraw(None, obstacle);
-    }
-    chances
-}
-
 /// A goal whose run has not ended yet.
 #[must_use]
 pub fn pending(goal: &Oracle) -> Claim {
-    let status = Status::NotJudged(Incident::CutShort.obstacle());
-    Claim::new(
-        expected(goal),
-        property(&goal.metric, is_never(goal)),
-        status,
-    )
+    goal_claim(goal, Status::NotJudged(Incident::CutShort.obstacle()))
 }
 
-/// The level of `events` that a figure needs, as a plan says it.
-#[must_use]
-pub fn events_setting(level: DetailLevel) -> String {
-    format!("events = \"{level:?}\"").to_lowercase()
-}
-
-/// What is left out concerns the whole run, not each phase.
-fn omission(figure: FigureDefinition<'_>, coverage: &Coverage) -> Option<NotJudgedReason> {
-    coverage
-        .omission(figure.name, figure.percentile())
-        .filter(|_| figure.phase().is_none())
-}
-
-fn no_value(figure: Option<FigureDefinition<'_>>, coverage: &Coverage) -> Status {
-    let needs_final_reads =
-        figure.is_some_and(|it| matches!(it.chance(), Chance::ReadBackWrite | Chance::StoredKey));
-    if let Some(obstacle) = coverage
-        .hidden_loss
-        .clone()
-        .filter(|_| needs_final_reads)
-        .or_else(|| omission(figure?, coverage))
-    {
-        return Status::NotJudged(obstacle);
-    }
-    let detail = figure
-        .map(|it| it.detail())
-        .filter(|it| *it > DetailLevel::None);
-    let events = detail.map_or_else(String::new, |it| {
-        format!(", and at least {}", events_setting(it))
-    });
-    let remedy =
-        format!("check that the plan has the operations and the phase that it needs{events}");
-    Status::not_judged(ReasonKind::NoOpportunity, "the figure has no value", remedy)
-}
-
-fn goal(checked: &OracleResult, coverage: &Coverage) -> Claim {
-    let OracleResult {
-        oracle, measured, ..
-    } = checked;
-    let uncertain = |cause| Status::not_judged(ReasonKind::TooUncertain, cause, MORE_DATA);
-    let shown = estimate(measured);
-    let figure = FigureDefinition::named(&oracle.metric);
-    let status = match checked.verdict {
-        oracle::Verdict::Holds => {
-            let others = figure.and_then(|it| coverage.other_phases.get(it.phase()?));
-            let others = others
-                .into_iter()
-                .flatten()
-                .map(|it| format!("; without the phase “{it}”"));
-            Status::held(
-                shown + &String::from_iter(others.take(3)),
-                chances_of(&oracle.metric, measured.count, coverage),
-            )
-        }
-        oracle::Verdict::Fails => Status::broken(shown),
-        oracle::Verdict::Unknown if measured.value.is_none() => no_value(figure, coverage),
-        oracle::Verdict::Unknown if oracle.is_thin(measured) => uncertain(format!(
-            "there are only {} observations",
-            count(measured.count)
-        )),
-        oracle::Verdict::Unknown if oracle.judge(measured) == oracle::Verdict::Holds => {
-            let cause = format!("too many operations failed; the others gave {shown}");
-            Status::not_judged(ReasonKind::FailedOperations, cause, "mend what fails")
-        }
-        oracle::Verdict::Unknown => uncertain(format!("the interval includes the goal: {shown}")),
-    };
-    Claim::new(
-        expected(oracle),
-        property(&oracle.metric, is_never(oracle)),
-        status,
-    )
-}
-
-fn is_never(oracle: &Oracle) -> bool {
-    oracle.at_most == Some(0.0) || oracle.at_least == Some(1.0)
+fn goal_claim(goal: &Oracle, status: Status) -> Claim {
+    let kind = property(&goal.metric, goal.forbids_exceptions());
+    Claim::new(expected(goal), kind, status)
 }
 
 fn any_choice(choices: &ChoiceTable<'_>) -> Option<Claim> {
@@ -385,4 +303,4 @@ const ANOMALIES: [&str; 10] = [
     "false_not_found",
     "duplicates",
 ];
-const MORE_DATA: &str = "run for longer, or with more seeds";
+const MIN_PARITY_SEEDS: u64 = 10;

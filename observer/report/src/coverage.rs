@@ -1,6 +1,7 @@
-//! Begins the verdict on a run: its incidents, and the chances that are left once faults without a known effect are taken out.
+//! Begins the verdict on a run: its incidents, the observations that its figures lack, and the chances that are left once untested faults
+//! are taken out.
 
-mod omissions;
+mod missing;
 
 use tidemark_core::event::Milestone;
 use tidemark_metrics::figures::{Figures, MaybeMeasured, Value};
@@ -20,7 +21,7 @@ pub fn incidents(figures: &Figures) -> Vec<Incident> {
     let of_service = figures.service_incidents.iter();
     all.extend(
         of_service
-            .filter(|it| is_whole || !matches!(it, Incident::OpenOperations { .. }))
+            .filter(|incident| is_whole || !matches!(incident, Incident::OpenOperations { .. }))
             .cloned(),
     );
     if is_unanswered {
@@ -30,7 +31,7 @@ pub fn incidents(figures: &Figures) -> Vec<Incident> {
             .of(Chance::Request)
             .nodes
             .into_iter()
-            .filter(|it| it.1 == 0);
+            .filter(|(_, requests)| *requests == 0);
         all.extend(silent.map(|(node, _)| Incident::SilentNode { node }));
     }
     all.extend(late_messages(figures).map(Incident::Overload));
@@ -47,51 +48,40 @@ pub fn incidents(figures: &Figures) -> Vec<Incident> {
 /// A verdict without claims. `planned` are the names of the faults that were asked for.
 #[must_use]
 pub fn begin(figures: Option<&Figures>, incidents: Vec<Incident>, planned: &[String]) -> Verdict {
-    let counted = figures.and_then(|it| it.coverage.clone());
+    let counted = figures.and_then(|figures| figures.coverage.clone());
     let mut coverage = counted.unwrap_or_else(|| Coverage::uniform(Chances::new(1, "runs")));
-    let faults = figures.map_or(&[][..], |it| &it.faults);
-    let untested = |fault: &str, cause: &str, remedy| {
-        NotJudgedReason::new(
-            ReasonKind::IdleFault,
-            format!("the fault “{fault}” {cause}"),
-            remedy,
-        )
-    };
+    let faults = figures.map_or(&[][..], |figures| &figures.faults);
+    let changes = figures.map_or(&[][..], |figures| &figures.member_changes);
     coverage.change(|chances| {
         for fault in faults {
             chances.faults.entry(fault.name.clone()).or_insert(1);
             if fault.vacuous != MaybeMeasured::Known(false) {
-                let obstacle = untested(
-                    &fault.name,
-                    "is not known to have hit anything",
-                    "set events = \"faults\"",
-                );
-                chances.withdraw(Some(&fault.name), obstacle);
+                let cause = "is not known to have hit anything";
+                withdraw_fault(chances, &fault.name, cause, "set events = \"faults\"");
             }
         }
-        for fault in planned
-            .iter()
-            .filter(|name| faults.iter().all(|it| it.name != **name))
-        {
-            let remedy =
-                "run the plan on `sim` or `real`, with the fault before the end of the load";
-            chances.withdraw(Some(fault), untested(fault, "never began", remedy));
+        for name in planned {
+            if faults.iter().all(|fault| fault.name != *name) {
+                let remedy =
+                    "run the plan on `sim` or `real`, with the fault before the end of the load";
+                withdraw_fault(chances, name, "never began", remedy);
+            }
         }
+        // The new members take over only at the end of a change, and that is the step that may lose something.
+        for change in changes {
+            if !change.is_complete && planned.contains(&change.name) {
+                let remedy = "raise `duration` or `handover.rate` until the change completes";
+                withdraw_fault(chances, &change.name, "did not complete", remedy);
+            }
+        }
+        // The first incident is the gravest, so it is applied last and its reason stays.
         for incident in incidents.iter().rev() {
-            match incident {
-                Incident::IdleFault { fault }
-                | Incident::IneffectiveFault { fault, .. }
-                | Incident::FailedFault { fault, .. } => {
-                    chances.withdraw(Some(fault), incident.obstacle());
-                }
-                Incident::NoAnswers => chances.withdraw(None, incident.obstacle()),
-                Incident::SilentNode { node } => _ = chances.nodes.insert(node.clone(), 0),
-                _ => {}
-            }
+            withdraw_for_incident(chances, incident);
         }
     });
     if let Some(figures) = figures {
-        omissions::note(figures, &mut coverage);
+        withdraw_faults_without_writes(figures, &mut coverage);
+        coverage.missing.extend(missing::of_figures(figures));
     }
     Verdict::new(incidents).covering(coverage)
 }
@@ -99,6 +89,46 @@ pub fn begin(figures: Option<&Figures>, incidents: Vec<Incident>, planned: &[Str
 /// The same for a result of which only estimates are known.
 pub(crate) fn of_estimates() -> Verdict {
     begin(None, Vec::new(), &[])
+}
+
+fn withdraw_fault(chances: &mut Chances, fault: &str, cause: &str, remedy: &str) {
+    let cause = format!("the fault “{fault}” {cause}");
+    let reason = NotJudgedReason::new(ReasonKind::IdleFault, cause, remedy);
+    chances.withdraw(Some(fault), reason);
+}
+
+fn withdraw_for_incident(chances: &mut Chances, incident: &Incident) {
+    match incident {
+        Incident::IdleFault { fault }
+        | Incident::IneffectiveFault { fault, .. }
+        | Incident::FailedFault { fault, .. } => chances.withdraw(Some(fault), incident.obstacle()),
+        Incident::NoAnswers => chances.withdraw(None, incident.obstacle()),
+        Incident::SilentNode { node } => {
+            chances.nodes.insert(node.clone(), 0);
+        }
+        _ => {}
+    }
+}
+
+/// A fault that can only hold new writes back does not test freshness if clients have stopped writing before it begins.
+fn withdraw_faults_without_writes(figures: &Figures, coverage: &mut Coverage) {
+    let Some(chances) = coverage.chances.get_mut(&Chance::ReadAfterWrite) else {
+        return;
+    };
+    for fault in &figures.faults {
+        let mut later_phases = (figures.phases.iter()).filter(|phase| phase.until_s > fault.from_s);
+        let met_a_write = later_phases.any(|phase| phase.writes_available.of > 0);
+        let has_chances = chances.faults.get(&fault.name) > Some(&0);
+        if has_chances && !met_a_write && !missing::threatens_old_writes(fault, figures) {
+            let cause = "met no write that it could have kept from a replica";
+            withdraw_fault(
+                chances,
+                &fault.name,
+                cause,
+                "let clients write during the fault",
+            );
+        }
+    }
 }
 
 fn late_messages(figures: &Figures) -> Option<Overload> {

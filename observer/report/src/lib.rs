@@ -9,6 +9,7 @@ mod compat;
 pub mod coverage;
 pub mod explain;
 pub mod failures;
+pub mod goals;
 pub mod losses;
 pub mod pages;
 pub mod plot;

@@ -24,7 +24,7 @@ pub struct PlanSummary {
 impl PlanSummary {
     /// What follows from the figures alone.
     pub fn of(figures: &SweepFigures) -> Self {
-        let verdict = claims::of_sweep(&mut figures.clone(), Vec::new(), &[]);
+        let verdict = claims::of_sweep(&mut figures.clone(), Vec::new(), &[], &[]);
         Self {
             verdict,
             ..Self::default()

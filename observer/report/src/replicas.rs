@@ -4,6 +4,7 @@ mod goal;
 
 pub use goal::{FEWEST_WRITES, LagGoal};
 
+use crate::goals::longer_measurement;
 use crate::table::{Table, marked};
 use serde::{Deserialize, Serialize};
 use tidemark_stats::words::{count, counted, milliseconds, none, number, seconds};
@@ -29,6 +30,9 @@ pub struct MeasuredServers {
     pub primary_troubles: Vec<ReplicaProblem>,
     #[serde(default)]
     pub goals: Vec<LagGoal>,
+    /// For how long writes were followed, in seconds; 0 in the results of earlier releases.
+    #[serde(default)]
+    pub length_s: f64,
 }
 
 /// A server, and what the measurement has asked of it. Servers behind one address have the same counts.
@@ -73,7 +77,7 @@ pub struct Replica {
 /// The time from the acknowledgement of a write to the start of the first read that returned it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Lag {
-    /// How many writes were followed. Writes that one poll has found count once here, and each in the percentiles.
+    /// How many writes were followed. In a read-only measurement, these are positions: all writes that one poll has found count as one.
     pub writes: u64,
     pub p50: LagTime,
     pub p99: LagTime,
@@ -162,6 +166,25 @@ impl MeasuredServers {
         is_known.then_some(lag.p99.ms + self.poll_ms.unwrap_or(0.0))
     }
 
+    /// True unless every primary was alone, and so was read itself.
+    pub(crate) fn has_replica(&self) -> bool {
+        // Several servers may answer at the primary's own address.
+        let is_primary = |replica: &Replica| {
+            (self.primaries.iter()).any(|primary| primary.address == replica.server.address)
+        };
+        self.replicas.len() > self.primaries.len() || !self.replicas.iter().all(is_primary)
+    }
+
+    /// The instruction to measure for long enough to follow this many writes to every replica.
+    pub(crate) fn longer_measurement(&self, writes: u64) -> String {
+        let followed = self
+            .replicas
+            .iter()
+            .map(|replica| replica.lag.as_ref().map_or(0, |lag| lag.writes));
+        let factor = writes as f64 / followed.min().unwrap_or(0).max(1) as f64;
+        longer_measurement(factor.max(2.0) * self.length_s)
+    }
+
     /// Why no wait is known, each with the name of its server.
     pub fn troubles(&self) -> impl Iterator<Item = (ProblemKind, String)> {
         let replicas = self.replicas.iter().filter_map(|replica| {
@@ -207,10 +230,13 @@ impl MeasuredServers {
             Some(0.0) => format!(
                 "There is no need to wait after a write: {who} showed 99% of the writes at once."
             ),
+            Some(ms) if self.poll_ms.is_some() => format!(
+                "Wait {} after a write: by then, {who} had applied 99% of the primary's positions.",
+                time(ms)
+            ),
             Some(ms) => format!(
-                "Wait {} after a write: by then, {who} {} 99% of the writes.",
-                time(ms),
-                if self.poll_ms.is_some() { "had applied" } else { "showed" }
+                "Wait {} after a write: by then, {who} showed 99% of the writes.",
+                time(ms)
             ),
         };
         let cause = (!is_alone && p99.ms > 0.0)
@@ -301,7 +327,7 @@ impl MeasuredServers {
         let read_only = self.poll_ms.zip(followed).into_iter().flat_map(|(ms, writes)| {
             let (writes, ms) = (count(writes), time(ms));
             [
-                format!("It followed the application's writes through {writes} positions. A lag may be {ms} too short; the wait includes that."),
+                format!("It followed the application's writes through {writes} positions, each of which counts once. A lag may be {ms} too short; the wait includes that."),
                 UNSEEN.to_owned(),
             ]
         });

@@ -15,6 +15,7 @@ mod contrast;
 mod course;
 mod cumulative;
 mod finding;
+pub mod goal;
 mod headline;
 mod leading;
 mod oracles;

@@ -1,8 +1,9 @@
 //! Checks each oracle of a sweep against the figures of its cell.
 
+use crate::goal::pass_without_interval;
 use crate::{RunsByCell, SweepFigures};
 use tidemark_metrics::figure::{FigureDefinition, Unit};
-use tidemark_metrics::oracle::OracleResult;
+use tidemark_metrics::oracle::{OracleResult, Verdict};
 
 /// Theory and scripted plans often give an exact figure, which no interval could confirm. So if all runs have the same value, it decides
 /// an oracle, and a goal whose bound is this very value.
@@ -36,7 +37,14 @@ pub(crate) fn check(figures: &SweepFigures, samples: &RunsByCell) -> Vec<OracleR
                 None => found,
             })
         });
-        oracle.check(found)
+        let mut checked = oracle.check(found);
+        let passes_anyway = |cell: usize| {
+            pass_without_interval(oracle, &checked.measured, &samples[cell]).is_some()
+        };
+        if oracle.goal && checked.verdict == Verdict::Unknown && cell.is_some_and(passes_anyway) {
+            checked.verdict = Verdict::Holds;
+        }
+        checked
     });
     checked.collect()
 }
@@ -45,7 +53,7 @@ pub(crate) fn check(figures: &SweepFigures, samples: &RunsByCell) -> Vec<OracleR
 mod tests {
     use super::*;
     use crate::sweeps;
-    use tidemark_metrics::oracle::{Oracle, Verdict};
+    use tidemark_metrics::oracle::Oracle;
 
     #[test]
     fn each_oracle_meets_the_figures_of_its_own_cell() {

@@ -237,7 +237,7 @@ fn is_erratic(figure: &FigureDefinition<'_>, runs: &[&RunSummary]) -> bool {
 }
 
 /// So many runs include one of a kind that makes up a tenth of all, in 95% of the tries.
-const ENOUGH_RUNS: usize = 30;
+pub(super) const ENOUGH_RUNS: usize = 30;
 
 /// The share of all values that are at most this time, with all seeds and without each of them.
 fn share_up_to(seeds: &[&CumulativeBuckets], time: u64) -> Replicates {

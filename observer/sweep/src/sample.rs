@@ -112,6 +112,13 @@ impl RunSummary {
         }
     }
 
+    /// The measured time in seconds; 0 if it is not known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn length_s(&self) -> f64 {
+        self.length_s
+    }
+
     pub(super) fn replication(&self) -> &str {
         &self.replication
     }

@@ -1,6 +1,7 @@
-//! What a run has put to the test: its chances of every kind.
+//! What a run has put to the test: its chances of every kind, and the observations that its figures lack.
 
 use crate::chances::Chances;
+use crate::missing::{MissingObservations, MissingValue, ObservationKind};
 use crate::reason::{NotJudgedReason, ReasonKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,21 +44,25 @@ impl Chance {
     ];
 }
 
-/// The chances of a run, or of all runs of a cell.
+/// The chances and the missing observations of a run, or of all runs of a cell.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Coverage {
     /// The results of earlier releases have only [`Chance::Event`], which then stands for all kinds.
     pub chances: BTreeMap<Chance, Chances>,
-    /// Why writes may be lost although none is counted as lost.
-    pub hidden_loss: Option<NotJudgedReason>,
+    /// The observations that figures lack. Read them with [`Self::all_missing`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<MissingObservations>,
     /// For each fault, its phases that have another name than the fault.
     pub other_phases: BTreeMap<String, BTreeSet<String>>,
+    /// Only in the results of earlier releases: why writes may be lost although none is counted as lost.
+    hidden_loss: Option<NotJudgedReason>,
+    /// Only in the results of earlier releases, in place of `missing`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     omissions: Vec<Omission>,
 }
 
-/// Observations that some figures leave out, and that might have broken a bound on them.
+/// Missing outages or latencies, as earlier releases stored them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Omission {
     /// How the names of those figures begin.
@@ -95,7 +100,7 @@ impl Coverage {
             let cause = format!(
                 "no acknowledged write from before the fault “{fault}” was found after it, and a later write hides a loss"
             );
-            let remedy = "begin the fault after some writes, and use more keys, or workload.kind=set on another store";
+            let remedy = "begin the fault after some writes, and use more keys than the load can write again";
             let obstacle = NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
             chances
                 .obstacles
@@ -105,33 +110,44 @@ impl Coverage {
         chances
     }
 
-    /// Notes that the figures whose names begin like this leave out a share of their observations.
-    pub fn omit(
-        &mut self,
-        stems: &[&str],
-        share: (u64, u64),
-        cause: impl Into<String>,
-        remedy: &str,
-    ) {
-        let stems = stems.iter().map(|it| (*it).to_owned()).collect();
-        self.omissions.push(Omission {
-            stems,
-            share,
-            obstacle: NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy),
-        });
+    /// The observations that figures lack, also those that an earlier release has stored.
+    #[must_use]
+    pub fn all_missing(&self) -> Vec<MissingObservations> {
+        let mut all = self.missing.clone();
+        let uncounted = |kind, reason: &NotJudgedReason| {
+            MissingObservations::uncounted(kind, &reason.cause, &reason.remedy)
+                .because(reason.reason)
+        };
+        if let Some(reason) = &self.hidden_loss {
+            all.push(uncounted(ObservationKind::WriteSurvival, reason));
+        }
+        for omission in &self.omissions {
+            if omission.stems == ["outage_"] {
+                all.push(uncounted(ObservationKind::Outage, &omission.obstacle));
+                continue;
+            }
+            // The count is of all operations together, so any of them may be of either kind.
+            let (count, _) = omission.share;
+            for kind in [
+                ObservationKind::ReadLatency,
+                ObservationKind::WriteLatency,
+                ObservationKind::DeleteLatency,
+            ] {
+                let mut missing = uncounted(kind, &omission.obstacle).in_phases(Vec::new());
+                missing.count = Some(count);
+                all.push(missing);
+            }
+        }
+        all
     }
 
-    /// Why a figure may be better than what happened. A percentile can do without the observations above it.
-    #[must_use]
-    pub fn omission(&self, figure: &str, percentile: Option<f64>) -> Option<NotJudgedReason> {
-        let matters = |it: &&Omission| {
-            it.stems.iter().any(|stem| figure.starts_with(stem))
-                && it.share.0 as f64 > (1.0 - percentile.unwrap_or(1.0)) * it.share.1 as f64
-        };
-        self.omissions
-            .iter()
-            .find(matters)
-            .map(|it| it.obstacle.clone())
+    /// Converts the times of a run that was stretched by this factor back to the plan's time, in which sweeps report figures.
+    pub fn undo_time_scale(&mut self, time_scale: f64) {
+        for missing in &mut self.missing {
+            if let MissingValue::AtLeast(time) = &mut missing.value {
+                *time = time.div_f64(time_scale);
+            }
+        }
     }
 
     /// Changes the chances of every kind.
@@ -139,13 +155,12 @@ impl Coverage {
         self.chances.values_mut().for_each(change);
     }
 
-    /// Adds the chances of another seed. A sign of a hidden loss stays, whatever the other seeds show.
+    /// Adds the chances and the missing observations of another seed.
     pub fn add(&mut self, more: &Self) {
         for (kind, chances) in &more.chances {
             self.chances.entry(*kind).or_default().add(chances);
         }
-        self.hidden_loss = self.hidden_loss.take().or_else(|| more.hidden_loss.clone());
-        self.omissions.extend(more.omissions.clone());
+        self.missing.extend(more.all_missing());
         for (fault, phases) in &more.other_phases {
             self.other_phases
                 .entry(fault.clone())

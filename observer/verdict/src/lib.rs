@@ -1,12 +1,14 @@
 //! The verdict of a judging command: which claims held, which were broken, and which were not judged.
 //!
 //! A command begins a [`Verdict`] with the [`Incident`]s of its run, and adds every [`Claim`] that applies. The exit code, the lines in
-//! the terminal, the report and JSON all come from that one list. A claim holds only with the [`Chances`] that it had to break.
+//! the terminal, the report and JSON all come from that one list. A claim holds only with the [`Chances`] that it had to break,
+//! and only if no [`MissingObservations`] could break it.
 
 mod chances;
 mod claim;
 mod coverage;
 mod incident;
+mod missing;
 mod reason;
 mod render;
 mod verdict;
@@ -15,5 +17,6 @@ pub use chances::Chances;
 pub use claim::{Claim, ClaimKind, Status};
 pub use coverage::{Chance, Coverage};
 pub use incident::{Incident, Overload};
+pub use missing::{MissingObservations, MissingValue, ObservationKind};
 pub use reason::{NotJudgedReason, ReasonKind};
 pub use verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};

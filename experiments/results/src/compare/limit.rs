@@ -4,11 +4,14 @@
 use super::Comparison;
 use std::fmt;
 use std::str::FromStr;
+use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure;
 use tidemark_metrics::figure::Unit;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_plan::{MetricName, change};
 use tidemark_report::claims::property;
+use tidemark_report::goals::{MissingEvidence, more_seeds};
+use tidemark_sweep::goal::seeds_to_narrow;
 use tidemark_sweep::precision::Tolerance;
 use tidemark_sweep::{Difference, words};
 use tidemark_verdict::{Chances, Claim, NotJudgedReason, ReasonKind, Status};
@@ -29,6 +32,14 @@ enum LimitKind {
     Difference(f64),
     /// A multiple of the first result's figure.
     Ratio(f64),
+}
+
+/// What one of two compared results shows about the limited figure.
+pub(super) struct Side<'a> {
+    /// The figure's value; 0 if it has none.
+    pub(super) value: f64,
+    pub(super) chances: Chances,
+    pub(super) missing: MissingEvidence<'a>,
 }
 
 /// A limit beside the change that was measured.
@@ -64,28 +75,141 @@ impl RegressionLimit {
         })
     }
 
-    /// The limit as a claim about this change, or about one that is not known.
-    pub(super) fn claim(&self, change: Result<(&Difference, Chances), NotJudgedReason>) -> Claim {
-        let status = change.map_or_else(Status::NotJudged, |(change, chances)| {
-            let told = self.describe(change);
-            match self.judge(change) {
-                Verdict::Holds => Status::held(told, chances),
-                Verdict::Fails => Status::broken(told),
-                Verdict::Unknown if change.difference.value.is_none() => {
-                    Status::NotJudged(no_value())
+    /// Says that the limit probably points the wrong way, if only an improvement or too small a worsening would break it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        let figure = figure::FigureDefinition::named(&self.figure)?;
+        if figure.is_better_when_higher()? != self.is_upper {
+            return None;
+        }
+        let (name, size) = self.text.split_once(['>', '<'])?;
+        let size = size.trim().trim_start_matches(['+', '-', '−']);
+        let (worse, sign) = if self.is_upper {
+            ("falls", "< -")
+        } else {
+            ("rises", "> +")
+        };
+        Some(format!(
+            "--fail-on '{}' names the change that fails, so it passes however far the figure {worse}; you may mean '{} {sign}{size}'",
+            self.text,
+            name.trim()
+        ))
+    }
+
+    /// The limit as a claim that could not be judged.
+    pub(super) fn unjudged_claim(&self, reason: NotJudgedReason) -> Claim {
+        self.claim_with(Status::NotJudged(reason))
+    }
+
+    /// The limit as a claim about the change from the first result to another.
+    pub(super) fn claim(&self, change: &Difference, first: &Side<'_>, other: &Side<'_>) -> Claim {
+        if self.cannot_be_broken() {
+            let cause = "no change of the figure could break this limit";
+            let remedy = "set a tighter limit";
+            return self.unjudged_claim(NotJudgedReason::new(
+                ReasonKind::NoOpportunity,
+                cause,
+                remedy,
+            ));
+        }
+        let described = self.describe(change);
+        self.claim_with(match self.judge(change) {
+            Verdict::Fails => Status::broken(described),
+            Verdict::Holds => {
+                // Both results need their chances.
+                let mut chances = match first.chances.gap() {
+                    Some(_) => first.chances.clone(),
+                    None => other.chances.clone(),
+                };
+                if let Some(reason) = self.doubt(change, first, other) {
+                    chances.withdraw(None, reason);
                 }
-                Verdict::Unknown => {
-                    let cause = format!("the change may be on either side of the limit: {told}");
-                    Status::not_judged(ReasonKind::TooUncertain, cause, "run both with more seeds")
-                }
+                Status::held(described, chances)
             }
-        });
+            Verdict::Unknown if change.difference.value.is_none() => {
+                Status::NotJudged(other.missing.first_reason().unwrap_or_else(no_value))
+            }
+            Verdict::Unknown => {
+                let cause = format!("the change may be on either side of the limit: {described}");
+                let (estimate, bound) = self.compared(change);
+                let remedy = more_seeds("both", seeds_to_narrow(estimate, bound));
+                Status::not_judged(ReasonKind::TooUncertain, cause, remedy)
+            }
+        })
+    }
+
+    fn claim_with(&self, status: Status) -> Claim {
         Claim::new(&self.text, property(&self.figure, false), status)
     }
 
+    /// True if the bound lies at or beyond the largest change that the figure can have.
+    fn cannot_be_broken(&self) -> bool {
+        let figure = figure::FigureDefinition::named(&self.figure);
+        let (lowest, highest) = figure.map_or(Unit::Count, |figure| figure.unit).bounds();
+        match self.bound {
+            LimitKind::Difference(bound) if self.is_upper => bound >= highest - lowest,
+            LimitKind::Difference(bound) => bound <= lowest - highest,
+            LimitKind::Ratio(bound) => !self.is_upper && bound <= 0.0 && lowest == 0.0,
+        }
+    }
+
+    /// Why a limit that the observed figures keep may be broken all the same. `None` if the missing observations cannot break it.
+    fn doubt(
+        &self,
+        change: &Difference,
+        first: &Side<'_>,
+        other: &Side<'_>,
+    ) -> Option<NotJudgedReason> {
+        // If both results are the same runs, they also lack the same observations.
+        let difference = &change.difference;
+        let is_same = [difference.low, difference.high] == [Some(0.0); 2]
+            && first.missing.count().is_some()
+            && first.missing.count() == other.missing.count();
+        // Move each figure as far towards the limit as its missing observations allow.
+        let (first_shift, other_shift) = if self.is_upper {
+            (
+                -first.missing.possible_fall(),
+                other.missing.possible_rise(),
+            )
+        } else {
+            (
+                first.missing.possible_rise(),
+                -other.missing.possible_fall(),
+            )
+        };
+        if is_same || first_shift == 0.0 && other_shift == 0.0 {
+            return None;
+        }
+
+        let mut worst = change.clone();
+        map_ends(&mut worst.difference, |end| end + other_shift - first_shift);
+        if let Some(ratio) = &mut worst.ratio {
+            let factor = |side: &Side<'_>, shift: f64| (1.0 + shift / side.value).max(0.0);
+            map_ends(ratio, |end| {
+                end * factor(other, other_shift) / factor(first, first_shift)
+            });
+        }
+        if self.judge(&worst) == Verdict::Holds {
+            return None;
+        }
+        let side = if other_shift == 0.0 { first } else { other };
+        side.missing.first_reason()
+    }
+
+    /// The estimate that the bound applies to, and that bound.
+    fn compared<'a>(&self, change: &'a Difference) -> (&'a Estimate, f64) {
+        match (self.bound, &change.ratio) {
+            (LimitKind::Difference(bound), _) => (&change.difference, bound),
+            (LimitKind::Ratio(bound), Some(ratio)) => (ratio, bound),
+            // One of the two figures is 0, so there is no ratio: any change exceeds any percentage.
+            (LimitKind::Ratio(_), None) => (&change.difference, 0.0),
+        }
+    }
+
     fn describe(&self, change: &Difference) -> String {
-        let about =
-            figure::FigureDefinition::named(&self.figure).map_or_else(String::new, |it| it.about());
+        let about = figure::FigureDefinition::named(&self.figure)
+            .map_or_else(String::new, |figure| figure.about());
         match self.bound {
             LimitKind::Difference(_) => {
                 format!("{about} {}", words::difference(&change.difference))
@@ -96,16 +220,12 @@ impl RegressionLimit {
 
     /// A change fails if its whole 95% interval is beyond the limit, and passes if none of it is.
     fn judge(&self, change: &Difference) -> Verdict {
-        let (change, bound) = match (self.bound, &change.ratio) {
-            (LimitKind::Difference(bound), _) => (&change.difference, bound),
-            (LimitKind::Ratio(bound), Some(ratio)) => (ratio, bound),
-            // Both figures are 0. No number of runs could show more.
-            (LimitKind::Ratio(_), None) if change.difference.value == Some(0.0) => {
-                return Verdict::Holds;
-            }
-            // One of the two figures is 0, so there is no ratio: any change exceeds any percentage.
-            (LimitKind::Ratio(_), None) => (&change.difference, 0.0),
-        };
+        // Both figures are 0. No number of runs could show more.
+        let is_relative = matches!(self.bound, LimitKind::Ratio(_));
+        if is_relative && change.ratio.is_none() && change.difference.value == Some(0.0) {
+            return Verdict::Holds;
+        }
+        let (change, bound) = self.compared(change);
         let Some((low, high)) = change.low.zip(change.high) else {
             return Verdict::Unknown;
         };
@@ -114,10 +234,12 @@ impl RegressionLimit {
         } else {
             (-high, -low, -bound)
         };
-        match () {
-            () if best > bound => Verdict::Fails,
-            () if worst <= bound => Verdict::Holds,
-            () => Verdict::Unknown,
+        if best > bound {
+            Verdict::Fails
+        } else if worst <= bound {
+            Verdict::Holds
+        } else {
+            Verdict::Unknown
         }
     }
 }
@@ -173,6 +295,13 @@ impl fmt::Display for LimitResult<'_> {
     }
 }
 
+/// Changes the value of an estimate and both ends of its interval.
+fn map_ends(estimate: &mut Estimate, change: impl Fn(f64) -> f64) {
+    for end in [&mut estimate.value, &mut estimate.low, &mut estimate.high] {
+        *end = end.map(&change);
+    }
+}
+
 /// Why a limit is not judged on a figure that a result lacks.
 pub(super) fn no_value() -> NotJudgedReason {
     let remedy =
@@ -190,7 +319,6 @@ const LIKE: &str = "write a limit like 'stale > +1pt', 'latency_get_ok_p99_ms > 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tidemark_metrics::estimate::Estimate;
 
     /// If this fails, CI fails by chance, or lets a regression pass.
     #[test]
@@ -240,6 +368,27 @@ mod tests {
             limit.judge(&change(unsure.clone(), unsure)),
             Verdict::Unknown
         );
+    }
+
+    /// If this fails, a limit that lets every regression pass gets no warning, or a sound one gets one.
+    #[test]
+    fn a_limit_that_points_the_wrong_way_is_warned_of() {
+        for (text, meant) in [
+            ("availability > -1pt", Some("'availability < -1pt'")),
+            ("goodput > +10%", Some("'goodput < -10%'")),
+            ("read latency p99 < +10%", Some("'read latency p99 > +10%'")),
+            ("lost_writes < +1pt", Some("'lost_writes > +1pt'")),
+            ("availability < -1pt", None),
+            ("stale > +1pt", None),
+            // This one demands an improvement.
+            ("stale > -50%", None),
+            ("hints_delivered < -10%", None),
+        ] {
+            let warning = text.parse::<RegressionLimit>().unwrap().warning();
+            assert_eq!(warning.is_some(), meant.is_some(), "{text}");
+            let warning = warning.unwrap_or_default();
+            assert!(warning.ends_with(meant.unwrap_or_default()), "{warning}");
+        }
     }
 
     #[test]

@@ -1,9 +1,12 @@
 //! The verdict of a comparison: a claim for every limit, every cell and every result but the first.
 
-use super::limit::no_value;
+use super::limit::{Side, no_value};
 use super::{Comparison, RegressionLimit, StoredResult};
-use tidemark_report::claims::chances_of;
-use tidemark_verdict::{ClaimSource, NotJudgedReason, ReasonKind, Verdict};
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::FigureDefinition;
+use tidemark_report::goals::{MissingEvidence, chances_of};
+use tidemark_sweep::SweepFigures;
+use tidemark_verdict::{Claim, ClaimSource, NotJudgedReason, ReasonKind, Verdict};
 
 /// `names` are the cells that all results have; the only one has no name.
 pub(super) fn of(
@@ -13,26 +16,20 @@ pub(super) fn of(
     limits: &[RegressionLimit],
 ) -> Verdict {
     let mut verdict = Verdict::default();
-    for (stored, label) in all.iter().zip(&comparison.labels).skip(1) {
+    for (index, (stored, label)) in all.iter().zip(&comparison.labels).enumerate().skip(1) {
         let mut part = Verdict::default();
-        for (name, cell) in names.iter().zip(&comparison.cells) {
-            let [own, first] = [stored, &all[0]].map(|it| it.verdict_of(name));
-            let others = first
+        for (name, figures) in names.iter().zip(&comparison.cells) {
+            // An incident in either result could explain a change.
+            let own = stored.verdict_of(name);
+            let first = all[0].verdict_of(name);
+            let only_in_first = first
                 .incidents()
-                .filter(|it| own.incidents().all(|own| own != *it));
-            let mut judged = Verdict::new(own.incidents().chain(others).cloned());
+                .filter(|incident| own.incidents().all(|known| known != *incident));
+            let mut judged = Verdict::new(own.incidents().chain(only_in_first).cloned());
             for limit in limits {
-                let mut changes = cell.differences.iter();
-                let change =
-                    changes.find(|it| it.difference.metric == *limit.figure() && it.case == *label);
-                // Both results need their chances.
-                let [own, first] =
-                    [own, first].map(|it| chances_of(limit.figure(), 0, &it.coverage));
-                let chances = if first.gap().is_some() { first } else { own };
-                judged.judge(
-                    ClaimSource::Limit,
-                    limit.claim(change.map(|it| (it, chances)).ok_or_else(no_value)),
-                );
+                let claim = limit_claim(limit, all, index, name, figures);
+                let claim = claim.unwrap_or_else(|| limit.unjudged_claim(no_value()));
+                judged.judge(ClaimSource::Limit, claim);
             }
             part.include(name, judged);
         }
@@ -44,13 +41,33 @@ pub(super) fn of(
                 "run it in all of them",
             );
             for limit in limits {
-                judged.judge(ClaimSource::Limit, limit.claim(Err(obstacle.clone())));
+                judged.judge(ClaimSource::Limit, limit.unjudged_claim(obstacle.clone()));
             }
             part.include(name, judged);
         }
         verdict.include(label, part);
     }
     verdict
+}
+
+/// The claim of a limit on the result with this index, in one cell. `None` if the comparison lacks the limit's figure.
+fn limit_claim(
+    limit: &RegressionLimit,
+    all: &[StoredResult],
+    index: usize,
+    cell: &str,
+    figures: &SweepFigures,
+) -> Option<Claim> {
+    let name = limit.figure();
+    // The results are the cases of the comparison's only axis.
+    let label = &figures.facts.cells[index].label;
+    let mut changes = figures.differences.iter();
+    let change =
+        changes.find(|change| change.difference.metric == *name && change.case == *label)?;
+    let figure = FigureDefinition::named(name)?;
+    let first = all[0].side(cell, figure, figures.figure(0, name)?);
+    let other = all[index].side(cell, figure, figures.figure(index, name)?);
+    Some(limit.claim(change, &first, &other))
 }
 
 /// The cells of two sweeps that are not compared. A result with a single cell was run for that cell alone.
@@ -69,7 +86,28 @@ fn lone_cells<'a>(
 
 impl StoredResult {
     fn verdict_of(&self, cell: &str) -> &Verdict {
+        &self.verdicts[self.index_of(cell)]
+    }
+
+    /// What this result shows about a figure in one cell. `measured` is the figure's value there.
+    fn side<'a>(
+        &'a self,
+        cell: &str,
+        figure: FigureDefinition<'a>,
+        measured: &'a Estimate,
+    ) -> Side<'a> {
+        let coverage = &self.verdict_of(cell).coverage;
+        let (_, runs) = &self.cells[self.index_of(cell)];
+        Side {
+            value: measured.value.unwrap_or_default(),
+            chances: chances_of(figure.name, 0, coverage),
+            missing: MissingEvidence::of(figure, measured, coverage, runs),
+        }
+    }
+
+    /// The only cell of a result stands for any name.
+    fn index_of(&self, cell: &str) -> usize {
         let index = self.cells.iter().position(|(name, _)| name == cell);
-        &self.verdicts[index.unwrap_or_default()]
+        index.unwrap_or_default()
     }
 }

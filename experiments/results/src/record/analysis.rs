@@ -14,6 +14,7 @@ use tidemark_core::event::{Event, Operation};
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::FILES;
 use tidemark_metrics::figures::Figures;
+use tidemark_metrics::hlog;
 use tidemark_metrics::observe::{RunFacts, RunResults, observe_files};
 use tidemark_metrics::rows::rows;
 use tidemark_plan::workload::ObjectKind;
@@ -73,7 +74,9 @@ impl RunFolder {
         if record.history == HistoryRetention::Kept && !computed.has_recordings {
             self.write_recordings(record)?;
         }
-        let verdict = self.judge(record, &mut figures)?;
+        let histograms = files.iter().find(|(name, _)| name == hlog::FILE);
+        let histograms = histograms.map_or("", |(_, text)| text);
+        let verdict = self.judge(record, &mut figures, histograms)?;
         self.write_verdict(&with_pending_promises(verdict.clone(), Some(&record.plan)))?;
         self.write_json("metrics.json", &figures)?;
         self.write_csv("summary.csv", rows(&figures))?;

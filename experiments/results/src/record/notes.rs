@@ -6,7 +6,7 @@ use tidemark_core::event::DetailLevel;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_plan::{Plan, advice, conditions};
-use tidemark_report::claims::events_setting;
+use tidemark_report::goals::events_setting;
 use tidemark_stats::words::number;
 use tidemark_store::system::OWN;
 use tidemark_sweep::choice::ChoiceTable;

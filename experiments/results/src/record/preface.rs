@@ -9,7 +9,7 @@ use tidemark_report::{claims, failures, losses};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
 
 impl SweepFolder {
-    /// Goals that are not judged become unknown in `figures`.
+    /// The goals in `figures` get the results that the verdict gives them.
     pub fn preface(
         &self,
         record: &SweepManifest,
@@ -20,7 +20,8 @@ impl SweepFolder {
         let losses = cells.map(|cell| self.first_losses(&record.sweep, &cell.slug));
         let losses: Vec<_> = losses.collect::<anyhow::Result<_>>()?;
         let has_goals = record.sweep.oracles.iter().any(|it| it.goal);
-        let verdict = claims::of_sweep(figures, self.blank_verdicts(record, has_goals)?, &losses);
+        let blank_verdicts = self.blank_verdicts(record, has_goals)?;
+        let verdict = claims::of_sweep(figures, blank_verdicts, samples, &losses);
         let plans = self.plans(&record.sweep)?;
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
         let mut notes = Vec::new();

@@ -2,22 +2,29 @@
 
 use super::RunFolder;
 use crate::prediction::ignored_rule;
+use std::collections::BTreeSet;
 use std::mem::discriminant;
+use tidemark_core::span::Span;
 use tidemark_harness::run_dir::{INCIDENTS, RunManifest};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::oracle::Oracle;
+use tidemark_network::{Network, RuleSpec};
 use tidemark_plan::{Plan, text};
-use tidemark_report::{claims, coverage, losses};
+use tidemark_report::{claims, coverage};
 use tidemark_store::system::OWN;
 use tidemark_sweep::overlay::PREDICT;
-use tidemark_verdict::{ClaimSource, Coverage, Incident, Overload, Verdict};
+use tidemark_verdict::{
+    ClaimSource, Coverage, Incident, MissingObservations, ObservationKind, Overload, Verdict,
+};
 
 impl RunFolder {
-    /// Judges the goals of a run, or the completeness of a measurement. Goals that are not judged become unknown in `figures`.
+    /// Judges the goals of a run, or the completeness of a measurement. The goals in `figures` get the same results.
+    /// `histograms` is the text of its `histograms.hlog`.
     pub(super) fn judge(
         &self,
         record: &RunManifest,
         figures: &mut Figures,
+        histograms: &str,
     ) -> anyhow::Result<Verdict> {
         let mut incidents = self.deaths(record)?;
         incidents.extend(
@@ -30,9 +37,8 @@ impl RunFolder {
         let mut shown = coverage::incidents(figures);
         shown.retain(|it| overload.is_none() || !is_overload(it));
         incidents.extend(overload.into_iter().chain(shown));
-        let losses = losses::sentences(&figures.loss_episodes);
         let begun = begin(figures, incidents, &record.plan);
-        let mut verdict = claims::of_run(begun, &mut figures.oracles, &losses);
+        let mut verdict = claims::of_run(begun, figures, histograms);
         if let Some(servers) = self.servers()? {
             claims::of_measurement(&mut verdict, Some(figures), &servers);
         }
@@ -67,24 +73,28 @@ impl RunFolder {
         self.write_verdict(&verdict)
     }
 
-    /// The incidents and the chances of a run, as last computed, in a verdict without claims.
+    /// The incidents and the chances of a run, as last computed, in a verdict without claims. Its times are the plan's, as in a sweep.
     pub fn blank_verdict(&self, record: &RunManifest) -> anyhow::Result<Verdict> {
-        Ok(match record.manifest.format {
+        let mut verdict = match record.manifest.format {
             _ if record.backend == PREDICT => {
                 let mut verdict = coverage::begin(None, Vec::new(), &text::faults(&record.plan));
                 if let Some(rule) = ignored_rule(&record.plan) {
-                    verdict.coverage.omit(
-                        &[""],
-                        (1, 1),
-                        format!("the prediction leaves out a part of the plan: {rule}"),
-                        "use --backend sim",
-                    );
+                    verdict
+                        .coverage
+                        .missing
+                        .push(MissingObservations::uncounted(
+                            ObservationKind::Any,
+                            format!("the prediction leaves out a part of the plan: {rule}"),
+                            "use --backend sim",
+                        ));
                 }
                 verdict
             }
             0 => coverage::begin(self.figures().ok().as_ref(), self.incidents()?, &[]),
             _ => begin(&self.figures()?, self.incidents()?, &record.plan),
-        })
+        };
+        verdict.coverage.undo_time_scale(record.plan.time_scale);
+        Ok(verdict)
     }
 
     /// The incidents of a run, as last computed. Results without a verdict have those that their figures show.
@@ -108,24 +118,68 @@ impl RunFolder {
     }
 }
 
-/// Begins the verdict on a run. Other stores have their syncs counted, but for Tidemark's own nodes the plan must tell.
-fn begin(figures: &Figures, incidents: Vec<Incident>, plan: &Plan) -> Verdict {
+/// Begins the verdict on a run, with what only its plan can tell.
+fn begin(figures: &Figures, mut incidents: Vec<Incident>, plan: &Plan) -> Verdict {
+    // The control cell of a sweep has a fault like `loss = 0`. It asks for nothing to happen, so it needs no evidence that something did.
+    let controls = faults_without_effect(plan);
+    incidents.retain(
+        |incident| !matches!(incident, Incident::IdleFault { fault } if controls.contains(fault)),
+    );
     let mut verdict = coverage::begin(Some(figures), incidents, &text::faults(plan));
-    let has_writes = figures.whole.writes_available.of > 0;
-    let idle = figures.faults.iter().find(|it| match it.kind.as_str() {
-        "slow_sync" => !has_writes || plan.storage.kind == "memory",
-        kind => kind == "disk_full" && !has_writes,
-    });
-    if let Some(fault) = idle.filter(|_| plan.system.kind == OWN) {
-        let cause = format!("the fault “{}” met no write to a disk", fault.name);
-        verdict.coverage.omit(
-            &[""],
-            (1, 1),
-            cause,
-            "let clients write, and set storage.kind = \"lsm\"",
-        );
-    }
+    (verdict.coverage).change(|chances| chances.faults.retain(|name, _| !controls.contains(name)));
     verdict
+        .coverage
+        .missing
+        .extend(idle_disk_fault(figures, plan));
+    verdict
+}
+
+/// The names of the plan's network faults that cannot affect any message.
+fn faults_without_effect(plan: &Plan) -> BTreeSet<String> {
+    let spec = plan.spec();
+    if !spec.fault.iter().any(has_no_effect) {
+        return BTreeSet::new();
+    }
+    // Only the network knows the names of rules that the plan leaves unnamed. It lists the rules that last some time, in order.
+    let rules = spec.fault.iter();
+    let has_period =
+        |rule: &&RuleSpec| rule.period.is_some_and(|period| period.from < period.until);
+    let spans = Network::new(plan.seed, &spec).map(|network| network.fault_spans());
+    let named = rules.filter(has_period).zip(spans.unwrap_or_default());
+    let (without, with): (Vec<_>, Vec<_>) = named.partition(|(rule, _)| has_no_effect(rule));
+    let names = without.into_iter().map(|(_, span)| span.name);
+    names
+        .filter(|name| with.iter().all(|(_, span)| span.name != *name))
+        .collect()
+}
+
+/// True for a rule with a probability of 0, or a constant delay of 0.
+fn has_no_effect(rule: &RuleSpec) -> bool {
+    let option = |name| rule.options.get(name);
+    let probability = option("probability").and_then(|value| value.as_f64());
+    let delay = option("constant").and_then(|value| value.as_str()?.parse::<Span>().ok());
+    [probability, rule.selector.probability].contains(&Some(0.0))
+        || delay.is_some_and(|delay| delay.0.is_zero())
+}
+
+/// Other stores have their syncs counted, but for Tidemark's own nodes the plan must tell whether a fault of the disk met a write.
+fn idle_disk_fault(figures: &Figures, plan: &Plan) -> Option<MissingObservations> {
+    if plan.system.kind != OWN {
+        return None;
+    }
+    let has_writes = figures.whole.writes_available.of > 0;
+    let fault = figures
+        .faults
+        .iter()
+        .find(|fault| match fault.kind.as_str() {
+            "slow_sync" => !has_writes || plan.storage.kind == "memory",
+            kind => kind == "disk_full" && !has_writes,
+        })?;
+    Some(MissingObservations::uncounted(
+        ObservationKind::Any,
+        format!("the fault “{}” met no write to a disk", fault.name),
+        "let clients write, and set storage.kind = \"lsm\"",
+    ))
 }
 
 /// Adds the promises that are still to be checked.

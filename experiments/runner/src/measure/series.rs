@@ -367,6 +367,7 @@ impl<'a> RepeatedMeasurement<'a> {
             } else {
                 ms(self.measuring.ages.0)
             },
+            length_s: self.measuring.length.0.as_secs_f64(),
             poll_ms: self.measuring.poll_every(self.options).map(ms),
             notes: surveys()
                 .flat_map(|it| it.notes.clone())

@@ -107,6 +107,6 @@ impl fmt::Display for FailureReason {
 }
 
 /// Whether an operation ended because its client or its coordinator stopped waiting.
-pub(super) fn is_timeout(operation: &Operation) -> bool {
+pub(crate) fn is_timeout(operation: &Operation) -> bool {
     ["DEADLINE_EXCEEDED", "CANCELLED"].contains(&&*operation.status)
 }

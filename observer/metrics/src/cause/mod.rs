@@ -27,6 +27,7 @@ mod unsent;
 mod write;
 
 pub use evidence::Evidence;
+pub(crate) use failure::is_timeout;
 pub use failure::{FailureCause, FailureReason};
 pub use failure_evidence::FailureEvidence;
 pub use layout::{ClusterLayout, LinkLookup, QuorumSizes, ReplicaLookup};

@@ -1,32 +1,52 @@
-//! The coverage of a run, with what only the judge and the contents of replicas can tell: losses that `lost_writes` does not count, and
-//! initial keys that were not written.
+//! The coverage of a run: its chances, the observations that its figures lack, and the incidents that only its operations show.
 
-use super::{ChanceCounter, destroys_data};
+use super::ChanceCounter;
+use super::hidden_losses::HiddenLosses;
+use super::timeouts::{CUT_OFF, Timeouts};
+use crate::figures::StoreTraits;
 use crate::judge::ConflictModel;
 use crate::metric::{Metric, ObservedEvent, RunContext};
-use bytes::Bytes;
+use crate::phases::Window;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, Outcome, Purpose};
+use tidemark_core::event::{Event, MachineChange, Operation, Purpose};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
-use tidemark_stats::words::counted;
-use tidemark_verdict::{Chance, Coverage, Incident, NotJudgedReason, ReasonKind};
+use tidemark_verdict::{
+    Coverage, Incident, MissingObservations, MissingValue, ObservationKind, ReasonKind,
+};
 
+/// Collects the [`Coverage`] of one run.
 #[derive(Default)]
 pub(crate) struct RunCoverage {
     counter: ChanceCounter,
-    /// Writes that their own node no longer returned after a fault, and nobody since. Each has its key, and that fault.
-    vanished: BTreeMap<OperationId, (Bytes, String)>,
+    timeouts: Timeouts,
+    hidden_losses: HiddenLosses,
     /// The nodes that did not answer a final read.
-    unread: BTreeSet<NodeId>,
+    unread_nodes: BTreeSet<NodeId>,
+    /// The first node that restarted without its data.
+    emptied_node: Option<NodeId>,
+    /// The writes that load the keys before the first fault, and those of them that did not succeed.
     initial_writes: u64,
-    unwritten: u64,
-    /// For each client, when its last success began, and the first and the last failure since then.
-    outages: BTreeMap<NodeId, (Duration, Option<(Duration, Duration)>)>,
+    failed_initial_writes: u64,
+    clients: BTreeMap<NodeId, ClientService>,
     failures: u64,
     /// The failures that the end of the run caused.
-    cut_off: u64,
+    cut_off_operations: u64,
+}
+
+/// How a client has been served lately. Operations count by their intended start.
+#[derive(Default)]
+struct ClientService {
+    last_success: Duration,
+    /// The failures since then.
+    outage: Option<OpenOutage>,
+}
+
+#[derive(Clone, Copy)]
+struct OpenOutage {
+    first_failure: Duration,
+    last_failure: Duration,
 }
 
 impl Metric for RunCoverage {
@@ -36,185 +56,211 @@ impl Metric for RunCoverage {
         self.counter.observe(seen.event);
         match seen.event {
             Event::Returned(operation) => self.on_return(seen, operation),
-            Event::Stored(it) if it.method == Method::Get && it.versions == [OperationId::NONE] => {
-                self.unread.insert(it.node);
+            Event::Stored(stored)
+                if stored.method == Method::Get && stored.versions == [OperationId::NONE] =>
+            {
+                self.unread_nodes.insert(stored.node);
             }
-            Event::Stored(it) => it
-                .versions
-                .iter()
-                .for_each(|id| _ = self.vanished.remove(id)),
+            Event::Machine {
+                node,
+                change: MachineChange::RestartedEmpty,
+                ..
+            } => {
+                self.emptied_node.get_or_insert(*node);
+            }
             _ => {}
         }
+        self.hidden_losses.observe(seen);
     }
 
     fn report(&self, run: &RunContext<'_>) -> Self::Figures {
         let keys = Vec::from_iter(run.judge.keys());
-        let is_unknown = run.holdings.inventory().is_none() && run.lacks_holdings().is_some();
-        let mut coverage = self
-            .counter
-            .coverage(|key| is_unknown || !run.holdings.versions(keys[key]).is_empty());
-        coverage.hidden_loss = self
-            .unread_node()
-            .or_else(|| lacking_node(run))
-            .or_else(|| self.overwritten_loss());
-        for phase in run.phases {
-            for fault in run
-                .course
-                .kind(phase.from)
-                .faults()
-                .iter()
-                .filter(|it| **it != phase.name)
-            {
-                coverage
-                    .other_phases
-                    .entry((*fault).to_owned())
-                    .or_default()
-                    .insert(phase.name.clone());
-            }
-        }
-        let mut open = self
-            .outages
-            .iter()
-            .filter_map(|(client, it)| Some((client, it.1?)));
-        if let Some((client, (from, _))) = open.find(|(_, (from, until))| from < until) {
-            let cause = format!(
-                "the figure leaves out that {client} was not served from {:.1} s to the end",
-                from.as_secs_f64()
-            );
-            coverage.omit(
-                &["outage_"],
-                (1, 1),
-                cause,
-                "end the faults well before `duration`",
-            );
-        }
-        if self.cut_off > 0 {
-            let share = (self.cut_off, coverage.of(Chance::Request).count);
-            coverage.omit(
-                &["latency_"],
-                share,
-                "the figure leaves out operations that were still open at the end",
-                "raise `settle`",
-            );
-        }
-        let cut_off = (self.cut_off > 0 && self.cut_off == self.failures).then_some(
-            Incident::OpenOperations {
-                operations: self.cut_off,
-            },
-        );
-        let unwritten = Incident::UnwrittenKeys {
-            failed: self.unwritten,
-            of: self.initial_writes,
-        };
-        let unwritten = (100 * self.unwritten > self.initial_writes).then_some(unwritten);
-        (
-            coverage,
-            unwritten
-                .into_iter()
-                .chain(self.counter.no_recovery())
-                .chain(cut_off)
-                .collect(),
-        )
+        let contents_are_unknown =
+            run.holdings.inventory().is_none() && run.lacks_holdings().is_some();
+        let is_stored =
+            |key: usize| contents_are_unknown || !run.holdings.versions(keys[key]).is_empty();
+        let mut coverage = self.counter.coverage(is_stored);
+        coverage.other_phases = other_phases(run);
+
+        coverage.missing.extend(self.unread_node());
+        coverage.missing.extend(self.hidden_losses.missing(run));
+        coverage.missing.extend(lacking_node(run));
+        coverage.missing.extend(self.unchecked_keys(run));
+        coverage.missing.extend(self.open_outages());
+        coverage.missing.extend(self.timeouts.missing(run));
+        (coverage, self.incidents())
     }
 }
 
 impl RunCoverage {
-    fn on_return(&mut self, seen: &ObservedEvent<'_>, operation: &Operation) {
-        let is_held = |write| {
-            seen.holdings
-                .versions(&operation.key)
-                .iter()
-                .any(|it| seen.judge.brings(*it, write))
-        };
-        if operation.purpose.is_measured() && operation.id.issuer().role() == Role::Client {
-            self.note_outage(operation);
-        }
-        let spans = seen.phases.spans();
-        if operation.purpose == Purpose::Preload
-            && spans.first().is_none_or(|it| it.from > operation.invoked)
-        {
-            self.initial_writes += 1;
-            self.unwritten += u64::from(!operation.is_served() && !is_held(operation.id));
-        }
-        self.counter.keeps_siblings = seen.judge.view() == ConflictModel::Siblings;
-        self.counter.on_return(operation, seen.key);
-        if self.counter.keeps_siblings || operation.outcome != Outcome::Ok {
-            return;
-        }
-        operation
-            .versions
-            .iter()
-            .for_each(|id| _ = self.vanished.remove(id));
-        if let Some(write) = seen.key.and_then(|key| self.counter.keys[key])
-            && write.node == operation.asked
-            && seen.judge.missed().iter().any(|it| it.0 == write.id)
-            && let between = (write.acknowledged..=operation.invoked)
-            && let Some(fault) = spans
-                .iter()
-                .rfind(|it| destroys_data(it) && between.contains(&it.from))
-            && !is_held(write.id)
-        {
-            self.vanished
-                .insert(write.id, (operation.key.clone(), fault.name.clone()));
+    pub(crate) fn new(store: Option<StoreTraits>, windows: &[Window]) -> Self {
+        Self {
+            timeouts: Timeouts::new(windows),
+            hidden_losses: HiddenLosses::new(store),
+            ..Self::default()
         }
     }
 
-    fn note_outage(&mut self, operation: &Operation) {
-        let ((served, failed), at) = (
-            self.outages.entry(operation.id.issuer()).or_default(),
-            operation.intended,
-        );
+    fn on_return(&mut self, seen: &ObservedEvent<'_>, operation: &Operation) {
+        if operation.purpose.is_measured() && operation.id.issuer().role() == Role::Client {
+            self.note_service(operation);
+        }
+        if operation.purpose == Purpose::Preload {
+            self.note_initial_write(seen, operation);
+        }
+        self.timeouts.observe(seen);
+
+        self.counter.keeps_siblings = seen.judge.view() == ConflictModel::Siblings;
+        self.counter.count_request(operation, seen.key);
+        if let Some(key) = seen.key {
+            if !self.hidden_losses.may_be_behind(seen, operation) {
+                self.counter.count_checked_write(operation, key);
+            }
+            self.counter.note_write(operation, key);
+        }
+    }
+
+    fn note_initial_write(&mut self, seen: &ObservedEvent<'_>, write: &Operation) {
+        // Once a fault has begun, the plan has asked for failures.
+        let first_fault = seen.phases.spans().first();
+        if first_fault.is_some_and(|fault| fault.from <= write.invoked) {
+            return;
+        }
+        self.initial_writes += 1;
+        if !write.is_served() {
+            let held = seen.holdings.versions(&write.key);
+            let is_held = (held.iter()).any(|version| seen.judge.brings(*version, write.id));
+            self.failed_initial_writes += u64::from(!is_held);
+        }
+    }
+
+    fn note_service(&mut self, operation: &Operation) {
+        let client = self.clients.entry(operation.id.issuer()).or_default();
+        let at = operation.intended;
         if operation.is_served() {
-            (*served, *failed) = (at.max(*served), failed.filter(|it| it.0 > at));
+            client.last_success = client.last_success.max(at);
+            // Operations overlap, so a slow success may return after later operations have failed.
+            client.outage = client.outage.filter(|outage| outage.first_failure > at);
             return;
         }
         self.failures += 1;
-        self.cut_off += u64::from(operation.status == "CANCELLED");
-        if at > *served {
-            failed.get_or_insert((at, at)).1 = at;
+        self.cut_off_operations += u64::from(operation.status == CUT_OFF);
+        if at > client.last_success {
+            let outage = client.outage.get_or_insert(OpenOutage {
+                first_failure: at,
+                last_failure: at,
+            });
+            outage.last_failure = at;
         }
     }
 
-    fn unread_node(&self) -> Option<NotJudgedReason> {
-        let cause = format!("{} could not be read at the end", self.unread.first()?);
-        Some(NotJudgedReason::new(
-            ReasonKind::SilentNode,
-            cause,
-            "read that node's log, or raise `settle`",
-        ))
+    fn incidents(&self) -> Vec<Incident> {
+        let mut incidents = Vec::new();
+        if 100 * self.failed_initial_writes > self.initial_writes {
+            incidents.push(Incident::UnwrittenKeys {
+                failed: self.failed_initial_writes,
+                of: self.initial_writes,
+            });
+        }
+        incidents.extend(self.counter.no_recovery());
+        if self.cut_off_operations > 0 && self.cut_off_operations == self.failures {
+            incidents.push(Incident::OpenOperations {
+                operations: self.cut_off_operations,
+            });
+        }
+        incidents
     }
 
-    fn overwritten_loss(&self) -> Option<NotJudgedReason> {
-        let (write, (key, fault)) = self.vanished.first_key_value()?;
+    /// The outages that had not ended when the load did. One failure of a client's very last operation is no sign of that.
+    fn open_outages(&self) -> Vec<MissingObservations> {
+        let mut all = Vec::new();
+        for (client, service) in &self.clients {
+            let Some(outage) = service.outage else {
+                continue;
+            };
+            let length = outage.last_failure.saturating_sub(outage.first_failure);
+            if length.is_zero() {
+                continue;
+            }
+            let cause = format!(
+                "the figure leaves out that {client} was not served from {:.1} s to the end",
+                outage.first_failure.as_secs_f64()
+            );
+            let remedy = "end the faults well before `duration`";
+            let missing = MissingObservations::new(ObservationKind::Outage, 1, cause, remedy);
+            all.push(missing.with_value(MissingValue::AtLeast(length)));
+        }
+        all
+    }
+
+    fn unread_node(&self) -> Option<MissingObservations> {
         let cause = format!(
-            "after “{fault}”, reads no longer found {}, such as {write} of {}, and a later write hides a loss",
-            counted(self.vanished.len() as u64, "acknowledged writes"),
-            String::from_utf8_lossy(key)
+            "{} could not be read at the end",
+            self.unread_nodes.first()?
         );
-        let remedy = "use more keys, or workload.kind=set on another store";
-        Some(NotJudgedReason::new(
-            ReasonKind::NoOpportunity,
-            cause,
-            remedy,
-        ))
+        let remedy = "read that node's log, or raise `settle`";
+        let missing = MissingObservations::uncounted(ObservationKind::FinalContents, cause, remedy);
+        Some(missing.because(ReasonKind::SilentNode))
+    }
+
+    /// The keys that could not be checked for lost writes. Any of their writes may be gone.
+    fn unchecked_keys(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        let unchecked = |cause: String, remedy| {
+            MissingObservations::uncounted(ObservationKind::WriteSurvival, cause, remedy)
+        };
+        let held = |key: &_| run.holdings.versions(key);
+        let mut all = Vec::new();
+        if run.judge.strange_keys(held) + run.judge.keys_with_unknown_replacements(held) > 0 {
+            all.push(unchecked(
+                "some keys could not be checked, because the history does not show which writes their values replaced".to_owned(),
+                "let only recorded clients write, and keep the values as they were written",
+            ));
+        }
+        if let Some(node) = self.emptied_node.filter(|_| run.has_hidden_keys) {
+            all.push(unchecked(
+                format!(
+                    "{node} came back empty, and nobody checked the loaded keys that no client used"
+                ),
+                "set sim.bulk_load = false",
+            ));
+        }
+        all
     }
 }
 
-/// The first node of another store through which the final reads miss an acknowledged write.
-fn lacking_node(run: &RunContext<'_>) -> Option<NotJudgedReason> {
-    run.holdings.inventory()?;
-    let mut lacking = BTreeMap::<NodeId, u64>::new();
-    for key in run.judge.keys() {
-        for (node, versions) in run.holdings.by_replica(key) {
-            let (lost, older) = run.judge.lost(key, versions);
-            *lacking.entry(node).or_default() += lost.len() as u64 + older;
+/// For each fault, its phases that have another name than the fault.
+fn other_phases(run: &RunContext<'_>) -> BTreeMap<String, BTreeSet<String>> {
+    let mut by_fault = BTreeMap::<String, BTreeSet<String>>::new();
+    for phase in run.phases {
+        for fault in run.course.kind(phase.from).faults() {
+            if *fault != phase.name {
+                let phases = by_fault.entry((*fault).to_owned()).or_default();
+                phases.insert(phase.name.clone());
+            }
         }
     }
-    let (node, writes) = lacking.into_iter().find(|it| it.1 > 0)?;
-    let cause = format!(
-        "at the end, reads through {node} still lack {}",
-        counted(writes, "acknowledged writes")
-    );
+    by_fault
+}
+
+/// The node of another store through which the final reads miss the most acknowledged writes. Those that no node has are left out, because
+/// `lost_writes` counts them.
+fn lacking_node(run: &RunContext<'_>) -> Option<MissingObservations> {
+    run.holdings.inventory()?;
+    let count_lost = |key, held: &[OperationId]| {
+        let (lost, beyond_horizon) = run.judge.lost(key, held);
+        lost.len() as u64 + beyond_horizon
+    };
+    let mut lacking = BTreeMap::<NodeId, u64>::new();
+    for key in run.judge.keys() {
+        let lost_everywhere = count_lost(key, &run.holdings.versions(key));
+        for (node, versions) in run.holdings.by_replica(key) {
+            *lacking.entry(node).or_default() +=
+                count_lost(key, versions).saturating_sub(lost_everywhere);
+        }
+    }
+    let (node, writes) = (lacking.into_iter().rev()).max_by_key(|(_, writes)| *writes)?;
+    let cause = format!("at the end, reads through {node} still lack acknowledged writes");
     let remedy = "raise `settle`; if the nodes still differ then, that node has lost them";
-    Some(NotJudgedReason::new(ReasonKind::NotSettled, cause, remedy))
+    let missing = MissingObservations::new(ObservationKind::WriteSurvival, writes, cause, remedy);
+    (writes > 0).then(|| missing.because(ReasonKind::NotSettled))
 }

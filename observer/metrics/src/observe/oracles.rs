@@ -2,10 +2,10 @@
 
 use crate::estimate::Estimate;
 use crate::figure::{
-    Aggregation, DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureDefinition, THE_FAULT, Unit,
+    Aggregation, DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureDefinition, THE_FAULT,
 };
 use crate::figures::{Figures, WHOLE};
-use crate::oracle::{Oracle, OracleResult, RUNNING, Verdict};
+use crate::oracle::{Oracle, OracleResult, RUNNING};
 use crate::rows::{during_faults, rows};
 use std::collections::BTreeMap;
 use tidemark_core::span::Span;
@@ -43,7 +43,7 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<OracleResu
         let row = rows
             .iter()
             .find(|row| (row.metric.as_str(), row.phase.as_str()) == wanted);
-        let mut checked = oracle.check(row.map(|row| Estimate {
+        oracle.check(row.map(|row| Estimate {
             metric: oracle.metric.clone(),
             value: row.value,
             low: row.low,
@@ -51,11 +51,7 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<OracleResu
             seeds: 1,
             runs: 1,
             count: row.count,
-        }));
-        if checked.verdict == Verdict::Holds && !survives(&checked, unplanned_failures(figures)) {
-            checked.verdict = Verdict::Unknown;
-        }
-        checked
+        }))
     });
     checked.collect()
 }
@@ -63,11 +59,11 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<OracleResu
 /// Whether the figures are of a measurement in which too many operations failed.
 #[must_use]
 pub fn is_incomplete(figures: &Figures) -> bool {
-    unplanned_failures(figures) > MOST_FAILED
+    unplanned_failures(figures) > MAX_FAILED_SHARE
 }
 
 /// The share of reads or of writes that failed, whichever is larger; 0 unless a running store was measured.
-pub(crate) fn unplanned_failures(figures: &Figures) -> f64 {
+fn unplanned_failures(figures: &Figures) -> f64 {
     if figures.run.backend != RUNNING {
         return 0.0;
     }
@@ -79,29 +75,4 @@ pub(crate) fn unplanned_failures(figures: &Figures) -> f64 {
     1.0 - shares.fold(1.0, f64::min)
 }
 
-/// Whether a goal that the successful operations meet is still met if this share of all operations failed.
-pub(crate) fn survives(
-    OracleResult {
-        oracle, measured, ..
-    }: &OracleResult,
-    failed: f64,
-) -> bool {
-    if failed == 0.0 || oracle.metric.contains("availab") {
-        return true;
-    }
-    let is_share =
-        FigureDefinition::named(&oracle.metric).is_some_and(|metric| metric.unit == Unit::Share);
-    let holds_with = |of_failed: f64| {
-        let mixed = |share: f64| share * (1.0 - failed) + of_failed * failed;
-        let all = Estimate {
-            value: measured.value.map(mixed),
-            low: measured.low.map(mixed),
-            high: measured.high.map(mixed),
-            ..measured.clone()
-        };
-        oracle.judge(&all) == Verdict::Holds
-    };
-    failed <= MOST_FAILED && (!is_share || holds_with(0.0) && holds_with(1.0))
-}
-
-pub(crate) const MOST_FAILED: f64 = 0.01;
+const MAX_FAILED_SHARE: f64 = 0.01;

@@ -1,83 +1,166 @@
-//! What the figures of a run leave out, so that a bound on them may seem to hold.
+//! The missing observations that the figures of a run reveal by themselves. The metrics have noted those that only events show.
 
-use tidemark_metrics::figures::Figures;
-use tidemark_verdict::Coverage;
+use tidemark_metrics::coverage::can_destroy_data;
+use tidemark_metrics::figures::{FaultFigures, Figures};
+use tidemark_verdict::{MissingObservations, ObservationKind};
 
-pub(super) fn note(figures: &Figures, coverage: &mut Coverage) {
-    if let Some(end) = figures
-        .convergence
-        .known()
-        .filter(|it| it.diverged_at_end > 0)
-    {
-        let (cause, remedy) = (
-            "the replicas of a run still differed at its end",
-            "raise `settle`, or add the repair `anti-entropy`",
-        );
-        let stem = if end.after_partition_s.is_some() {
-            "converged_after_heal"
-        } else {
-            "converged_"
-        };
-        coverage.omit(&[stem], ALL, cause, remedy);
-        let share = (end.diverged_at_end, figures.whole.writes_available.count);
-        coverage.omit(&["inconsistency_", "stable_"], share, cause, remedy);
-        for lag in figures.replication_lag.known().into_iter().flatten() {
-            let share = (lag.of.saturating_sub(lag.ms.count), lag.of);
-            coverage.omit(
-                &[&format!("replication_lag_{}_", lag.replica)],
-                share,
+pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
+    let mut all = unconverged_writes(figures);
+    all.extend(open_divergences(figures));
+    all.extend(unjudged_reads(figures));
+    all.extend(unread_writes(figures));
+    all.extend(undetected_crashes(figures));
+    all.extend(load_without_writes(figures));
+    all.extend(fault_within_warmup(figures));
+    if contradicts_arrivals(figures) {
+        all.push(MissingObservations::uncounted(
+            ObservationKind::Arrival,
+            "the figure goes by when writes arrived, and far more reads were stale than that explains",
+            "set the goal on `stale` or `fresh after`",
+        ));
+    }
+    all
+}
+
+/// True if the fault can make a read stale although nothing is written while it lasts or afterwards: it destroys or moves data, or it
+/// begins while the initial keys are written.
+pub(super) fn threatens_old_writes(fault: &FaultFigures, figures: &Figures) -> bool {
+    let moves_data = (figures.member_changes.iter()).any(|change| change.name == fault.name);
+    can_destroy_data(&fault.kind) || moves_data || fault.from_s < figures.run.from_s
+}
+
+/// If replicas still differ at the end, the times until they converge are missing.
+fn unconverged_writes(figures: &Figures) -> Vec<MissingObservations> {
+    let Some(convergence) = figures.convergence.known() else {
+        return Vec::new();
+    };
+    if convergence.diverged_at_end == 0 {
+        return Vec::new();
+    }
+    let cause = "the replicas of a run still differed at its end";
+    let remedy = "raise `settle`, or add the repair `anti-entropy`";
+    let keys = convergence.diverged_at_end;
+    let mut all = vec![
+        MissingObservations::uncounted(ObservationKind::ConvergenceAfterLoad, cause, remedy),
+        MissingObservations::new(ObservationKind::InconsistencyWindow, keys, cause, remedy),
+    ];
+    // The keys that a partition divided may have converged, and others diverged later.
+    if convergence.after_partition_s.is_none() {
+        let kind = ObservationKind::ConvergenceAfterPartition;
+        all.push(MissingObservations::uncounted(kind, cause, remedy));
+    }
+    for lag in figures.replication_lag.known().into_iter().flatten() {
+        if lag.of > lag.ms.count {
+            all.push(MissingObservations::new(
+                ObservationKind::ReplicationLag(lag.replica),
+                lag.of - lag.ms.count,
                 "the figure leaves out writes that never arrived",
                 remedy,
-            );
+            ));
         }
     }
-    if contradicts_arrivals(figures) {
-        let cause = "the figure goes by when writes arrived, and far more reads were stale than that explains";
-        coverage.omit(
-            &["fresh_at_", "visible_"],
-            ALL,
-            cause,
-            "set the goal on `stale` or `fresh after`",
-        );
+    all
+}
+
+fn open_divergences(figures: &Figures) -> Vec<MissingObservations> {
+    let Some(divergence) = figures.divergence.known() else {
+        return Vec::new();
+    };
+    let mut all = Vec::new();
+    for (kind, open) in [
+        (ObservationKind::ContentDivergence, divergence.content_open),
+        (ObservationKind::OrderDivergence, divergence.order_open),
+    ] {
+        if open > 0 {
+            let cause = "the figure leaves out replicas that still differed at the end";
+            let remedy = "raise `settle`, or add the repair `anti-entropy`";
+            all.push(MissingObservations::new(kind, open, cause, remedy));
+        }
     }
-    if let Some(fault) = figures
-        .faults
-        .iter()
-        .find(|it| it.until_s <= figures.run.from_s)
-    {
-        let cause = format!(
-            "the fault “{}” ended within the warm-up, which the figure leaves out",
-            fault.name
-        );
-        let stems = [
-            "availability",
-            "reads_available",
-            "writes_available",
-            "goodput",
-            "outage_",
-            "failures_",
-            "latency_",
-        ];
-        coverage.omit(&stems, ALL, cause, "begin the fault after `warmup`");
+    all
+}
+
+fn unjudged_reads(figures: &Figures) -> Option<MissingObservations> {
+    let reads = figures.unjudged_reads.as_ref()?;
+    Some(MissingObservations::new(
+        ObservationKind::ReadFreshness,
+        reads.count,
+        format!("reads such as {} could not be judged", reads.first),
+        "let only recorded clients write, and keep the values as they were written",
+    ))
+}
+
+/// Figures that go by the last reads of the load cannot see the loss of a write that nobody read afterwards.
+fn unread_writes(figures: &Figures) -> Option<MissingObservations> {
+    let missing = |count, cause, remedy| {
+        (count > 0)
+            .then(|| MissingObservations::new(ObservationKind::LastRead, count, cause, remedy))
+    };
+    match figures.lost_writes.known() {
+        Some(at_end) => missing(
+            at_end.lost.count.saturating_sub(figures.lifecycle.lost),
+            "writes were gone at the end, and no later read looked for them",
+            "set the goal on `lost_writes`",
+        ),
+        None => missing(
+            figures.lifecycle.never_read,
+            "nobody read the last writes of some keys, so they may be gone",
+            "set events = \"arrivals\", so that every key is checked at the end",
+        ),
     }
 }
 
-/// Whether replicas did not return what they had received. The margins are far beyond chance.
-fn contradicts_arrivals(figures: &Figures) -> bool {
-    figures.freshness.arrivals.known().is_some_and(|arrivals| {
-        let (mut stale, mut expected) = (0, 0.0);
-        for bin in &figures.freshness.curve {
-            let fresh = arrivals
-                .curve
-                .iter()
-                .rfind(|it| it.0 <= bin.from_ms)
-                .map(|it| it.1)
-                .or(arrivals.at_zero.share);
-            stale += bin.fresh.of - bin.fresh.count;
-            expected += bin.fresh.of as f64 * (1.0 - fresh.unwrap_or(0.0));
-        }
-        stale as f64 > 3.0 * expected + 20.0
+fn undetected_crashes(figures: &Figures) -> Option<MissingObservations> {
+    let detected = figures.detection.known()?.detected;
+    (detected.of > detected.count).then(|| {
+        MissingObservations::new(
+            ObservationKind::CrashDetection,
+            detected.of - detected.count,
+            "the figure leaves out crashes that a node never detected",
+            "keep the crashed nodes down for longer than the goal's limit",
+        )
     })
 }
 
-const ALL: (u64, u64) = (1, 1);
+/// Reads of the initial keys cannot be stale once every replica has them, unless a fault takes them away again.
+fn load_without_writes(figures: &Figures) -> Option<MissingObservations> {
+    let whole = &figures.whole;
+    let is_tested = whole.writes_available.count > 0
+        || (figures.faults.iter()).any(|fault| threatens_old_writes(fault, figures));
+    // A stale read shows that there was a chance after all.
+    (!is_tested && whole.stale.count == 0 && whole.stale.of > 0).then(|| {
+        MissingObservations::uncounted(
+            ObservationKind::ReadFreshness,
+            "no write was acknowledged during the load, so no read had anything to miss",
+            "let clients write during the load",
+        )
+    })
+}
+
+fn fault_within_warmup(figures: &Figures) -> Option<MissingObservations> {
+    let mut faults = figures.faults.iter();
+    let fault = faults.find(|fault| fault.until_s <= figures.run.from_s)?;
+    let cause = format!(
+        "the fault “{}” ended within the warm-up, which the figure leaves out",
+        fault.name
+    );
+    let remedy = "begin the fault after `warmup`";
+    let missing = MissingObservations::uncounted(ObservationKind::Request, cause, remedy);
+    Some(missing.in_phases(Vec::new()))
+}
+
+/// True if replicas did not return what they had received. The margins are far beyond chance.
+fn contradicts_arrivals(figures: &Figures) -> bool {
+    let Some(arrivals) = figures.freshness.arrivals.known() else {
+        return false;
+    };
+    let mut stale = 0;
+    let mut expected = 0.0;
+    for bin in &figures.freshness.curve {
+        let step = (arrivals.curve.iter()).rfind(|(age_ms, _)| *age_ms <= bin.from_ms);
+        let fresh = step.map(|(_, share)| *share).or(arrivals.at_zero.share);
+        stale += bin.fresh.of - bin.fresh.count;
+        expected += bin.fresh.of as f64 * (1.0 - fresh.unwrap_or(0.0));
+    }
+    stale as f64 > 3.0 * expected + 20.0
+}

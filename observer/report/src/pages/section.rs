@@ -167,7 +167,9 @@ pub(super) fn versions(figures: &Figures, plots: &[Plot]) -> Markup {
 
 pub(super) fn aftermath(figures: &Figures) -> Markup {
     let convergence = figures.convergence.map(wording::convergence);
-    let lost = figures.lost_writes.map(wording::lost);
+    let lost = figures
+        .lost_writes
+        .map(|writes| wording::lost(writes, figures));
     let known = figures.lost_writes.known();
     let [examples, overwritten] = known.map_or_else(Default::default, |lost| {
         [&lost.examples, &lost.overwritten_examples].map(|writes| writes.join(", "))

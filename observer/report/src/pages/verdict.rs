@@ -17,6 +17,7 @@ use tidemark_stats::rate::{DistributionSummary, FEW, Rate};
 use tidemark_stats::words::{
     count, counted, faults, milliseconds, none, number, percent, rate, seconds, sentence, share,
 };
+use tidemark_verdict::{Coverage, MissingValue, ObservationKind};
 
 /// What the run has shown, one sentence per finding, most important first.
 #[must_use]
@@ -35,7 +36,10 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     sentences.extend(nodes::divergence(figures));
     // What another store has lost matters more than how stale it was.
     let episodes = losses::sentences(&figures.loss_episodes);
-    let mut lost = figures.lost_writes.known().map(lost);
+    let mut lost = figures
+        .lost_writes
+        .known()
+        .map(|writes| lost(writes, figures));
     sentences.extend(
         lost.take_if(|_| !episodes.is_empty())
             .into_iter()
@@ -62,7 +66,6 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     let kept = kept.filter(|kept| *kept != HintCounts::default());
     sentences.extend(kept.map(|kept| sentence(&hints(&kept, figures))));
     sentences.extend(lost);
-    sentences.extend(overwritten(figures));
     sentences.extend(wrong(figures).chain(duplicates(figures)));
     sentences.extend(guarantees(&figures.guarantees));
     sentences.extend(effects(figures));
@@ -205,15 +208,6 @@ fn available(phase: &PhaseFigures) -> Option<String> {
     (!parts.is_empty()).then(|| format!("{} succeeded.", parts.join(" and ")))
 }
 
-/// Another store is read only at the end, when later writes may have hidden what it had lost.
-fn overwritten(figures: &Figures) -> Option<String> {
-    let (lost, unseen) = (figures.lost_writes.known()?, figures.lifecycle.lost);
-    let may_hide = figures.causes.known()?.is_likely && !figures.shows_every_loss;
-    (may_hide && unseen > lost.lost.count).then(|| {
-        format!("That leaves out writes that were overwritten later: the last read that could have returned them missed {}.", counted(unseen, "writes"))
-    })
-}
-
 /// What happened after the last fault, and whether replicas converged.
 fn after(figures: &Figures) -> Option<String> {
     let last = figures
@@ -337,7 +331,32 @@ fn detection(detection: &Detection) -> Vec<String> {
     noticed.into_iter().chain([wrong]).collect()
 }
 
-pub(super) fn lost(writes: &LostWrites) -> String {
+/// How many acknowledged writes were lost, and why there may be more.
+pub(super) fn lost(writes: &LostWrites, figures: &Figures) -> String {
+    let mut missing = figures.coverage.iter().flat_map(Coverage::all_missing);
+    let Some(hidden) = missing.find(|missing| missing.kind == ObservationKind::WriteSurvival)
+    else {
+        return counted_losses(writes);
+    };
+    let seen = if writes.lost.count == 0 {
+        let all = counted(writes.lost.of, "acknowledged writes");
+        format!("The check at the end found no loss among {all}.")
+    } else {
+        counted_losses(writes)
+    };
+    let number = hidden.count.map_or_else(
+        || "Some writes".to_owned(),
+        |count| counted(count, "writes"),
+    );
+    let cause = hidden.reason.cause;
+    if hidden.value == MissingValue::Lost {
+        format!("{seen} That leaves out the loss of {number}: {cause}.")
+    } else {
+        format!("{seen} {number} may have been lost all the same: {cause}.")
+    }
+}
+
+fn counted_losses(writes: &LostWrites) -> String {
     let Rate {
         count: lost, of, ..
     } = writes.lost;

@@ -25,7 +25,7 @@ impl LagGoal {
     /// Whether a goal is about the lag, and not about a figure of the probes.
     pub fn is_meant(goal: &str) -> bool {
         goal.trim_start()
-            .split(|it: char| !it.is_alphabetic())
+            .split(|letter: char| !letter.is_alphabetic())
             .next()
             == Some("lag")
     }
@@ -37,53 +37,83 @@ impl LagGoal {
     }
 
     fn judge(self, servers: &MeasuredServers) -> Status {
-        let all = || {
-            servers
-                .replicas
-                .iter()
-                .filter_map(|it| Some((it, it.lag.as_ref()?)))
-        };
-        let slowest = |lags: &mut dyn Iterator<Item = (&Replica, &Lag)>| {
-            let times = lags.map(|(replica, lag)| (self.statistic.of(lag), &replica.server.name));
-            let (time, name) = times.max_by(|one, other| one.0.ms.total_cmp(&other.0.ms))?;
-            Some((time.ms, format!("{} at {name}", bounded(time))))
-        };
-        let is_enough = |lag: &Lag| lag.writes >= self.statistic.fewest_writes();
-        // If half of the writes are late, their number hardly matters.
-        let mut sure = all().filter(|(_, lag)| {
-            is_enough(lag) || lag.p50.ms > self.at_most_ms && lag.writes >= FEWEST_WRITES
-        });
-        if let Some((_, found)) = slowest(&mut sure).filter(|(ms, _)| *ms > self.at_most_ms) {
-            return Status::broken(found);
+        if !servers.has_replica() {
+            let cause = "no replica was measured, only the primary itself";
+            let remedy = "name the replicas after the primary";
+            return Status::not_judged(ReasonKind::NoOpportunity, cause, remedy);
         }
-        let is_known = servers.wait_ms().is_some()
-            && (self.statistic != Statistic::Max
-                || servers.replicas.iter().all(Replica::is_following));
-        let Some((ms, found)) = slowest(&mut all()).filter(|_| is_known) else {
+        let lags = || {
+            let replicas = servers.replicas.iter();
+            replicas.filter_map(|replica| Some((replica, replica.lag.as_ref()?)))
+        };
+        let fewest_writes = self.statistic.fewest_writes();
+
+        // If half of the writes are late, their number hardly matters.
+        let can_miss_goal = |lag: &Lag| {
+            lag.writes >= fewest_writes
+                || lag.p50.ms > self.at_most_ms && lag.writes >= FEWEST_WRITES
+        };
+        let slowest_certain = self.slowest(lags().filter(|(_, lag)| can_miss_goal(lag)));
+        if let Some(slowest) = slowest_certain.filter(|slowest| slowest.ms > self.at_most_ms) {
+            return Status::broken(slowest.words);
+        }
+
+        let is_known = servers.wait_ms().is_some() && self.survives_unfollowed_writes(servers);
+        let Some(slowest) = self.slowest(lags()).filter(|_| is_known) else {
             let cause = servers.troubles().next().map(|(_, words)| words);
             let cause = cause.unwrap_or_else(|| "some writes could not be followed".to_owned());
             return Status::not_judged(ReasonKind::NotSettled, cause, "measure again");
         };
-        if let Some((_, lag)) = all().find(|(_, lag)| !is_enough(lag)) {
+        if let Some((_, lag)) = lags().find(|(_, lag)| lag.writes < fewest_writes) {
             let cause = format!(
-                "only {} could be followed, and it takes {}",
-                counted(lag.writes, "writes"),
-                self.statistic.fewest_writes()
+                "only {} could be followed, and it takes {fewest_writes}",
+                counted(lag.writes, "writes")
             );
-            return Status::not_judged(ReasonKind::TooUncertain, cause, "measure for longer");
+            let remedy = servers.longer_measurement(3 * fewest_writes / 2);
+            return Status::not_judged(ReasonKind::TooUncertain, cause, remedy);
         }
-        match servers
-            .poll_ms
-            .filter(|poll_ms| ms + poll_ms > self.at_most_ms)
-        {
-            Some(poll_ms) => Status::not_judged(
+        match servers.poll_ms {
+            Some(poll_ms) if slowest.ms + poll_ms > self.at_most_ms => Status::not_judged(
                 ReasonKind::TooUncertain,
-                format!("it is {found}, but may be {} more", time(poll_ms)),
+                format!("it is {}, but may be {} more", slowest.words, time(poll_ms)),
                 "leave more room in the goal",
             ),
-            None => Status::held(found, servers.chances()),
+            Some(_) | None => Status::held(slowest.words, servers.chances()),
         }
     }
+
+    /// The greatest value of the goal's statistic among these replicas.
+    fn slowest<'a>(self, lags: impl Iterator<Item = (&'a Replica, &'a Lag)>) -> Option<SlowestLag> {
+        let times = lags.map(|(replica, lag)| (replica, self.statistic.of(lag)));
+        let (replica, time) = times.max_by(|(_, one), (_, other)| one.ms.total_cmp(&other.ms))?;
+        Some(SlowestLag {
+            ms: time.ms,
+            words: format!("{} at {}", bounded(time), replica.server.name),
+        })
+    }
+
+    /// True if the goal holds even if every write whose lag is unknown was late. At most 1% of the writes are, or no wait is known.
+    fn survives_unfollowed_writes(self, servers: &MeasuredServers) -> bool {
+        servers.replicas.iter().all(|replica| {
+            // That many late writes cannot push a percentile beyond the next one that is known.
+            let bound = replica.lag.as_ref().and_then(|lag| match self.statistic {
+                Statistic::P50 => Some(lag.p99),
+                Statistic::P99 => Some(lag.max),
+                Statistic::Max => None,
+            });
+            match bound {
+                Some(bound) => replica.unjudged == 0 || bound.ms <= self.at_most_ms,
+                None => replica.is_following(),
+            }
+        })
+    }
+}
+
+/// The lag of the slowest replica.
+struct SlowestLag {
+    ms: f64,
+    /// The lag and the replica's name.
+    words: String,
 }
 
 impl MeasuredServers {
@@ -93,7 +123,7 @@ impl MeasuredServers {
         for (replica, lag) in self
             .replicas
             .iter()
-            .filter_map(|it| Some((it, it.lag.as_ref()?)))
+            .filter_map(|replica| Some((replica, replica.lag.as_ref()?)))
         {
             chances.count += lag.writes;
             chances
@@ -114,10 +144,12 @@ impl FromStr for LagGoal {
             )
         };
         let goal = Inequality::parse(text)
-            .filter(|it| it.sign.is_upper)
+            .filter(|goal| goal.sign.is_upper)
             .ok_or_else(wrong)?;
-        let name = goal.figure.replace(|it: char| !it.is_alphanumeric(), "");
-        let is_named = |it: &Statistic| name.strip_prefix("lag") == Some(it.name());
+        let name = goal
+            .figure
+            .replace(|letter: char| !letter.is_alphanumeric(), "");
+        let is_named = |statistic: &Statistic| name.strip_prefix("lag") == Some(statistic.name());
         let statistic = [Statistic::P50, Statistic::P99, Statistic::Max]
             .into_iter()
             .find(is_named);

@@ -1,8 +1,10 @@
 //! Goals and what theory expects, next to what was measured, for the terminal.
 
 use super::ended;
-use crate::claims::of_run;
+use crate::claims::of_goals;
+use crate::goals::{DataSource, GoalRuns};
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW, clipped};
+use std::collections::BTreeMap;
 use tidemark_metrics::oracle::{OracleResult, Verdict, WITHOUT_CAUSE};
 use tidemark_sweep::words::{estimate, expected, verdict_of};
 use tidemark_verdict::ClaimEntry;
@@ -11,11 +13,20 @@ use tidemark_verdict::ClaimEntry;
 #[must_use]
 pub fn oracles(checked: &[OracleResult], style: ColourMode) -> String {
     let mut goals = tidemark_verdict::Verdict::default();
+    let data = GoalRuns {
+        runs: &BTreeMap::new(),
+        source: DataSource::Seeds,
+    };
     for one in checked {
         let cell = one.oracle.cell.as_deref().unwrap_or_default();
         goals.include(
             cell,
-            of_run(crate::coverage::of_estimates(), [&mut one.clone()], &[]),
+            of_goals(
+                crate::coverage::of_estimates(),
+                [&mut one.clone()],
+                data,
+                &[],
+            ),
         );
     }
     claims(&goals, |_| true, style) + &theory(checked, style)

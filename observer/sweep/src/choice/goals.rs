@@ -157,8 +157,7 @@ impl<'a> ChoiceTable<'a> {
 
 /// Adapts the goals of a sweep of choices to cells that cannot have their figure.
 ///
-/// A goal about a phase or a side of a partition does not apply to cells without that fault, if that choice has it elsewhere. A limit on
-/// t- or k-staleness is met if no read was stale.
+/// A goal about a phase or a side of a partition does not apply to cells without that fault, if that choice has it elsewhere.
 pub(crate) fn adapt(figures: &mut SweepFigures, samples: &RunsByCell) {
     if axis(&figures.facts).is_none() {
         return;
@@ -188,19 +187,6 @@ pub(crate) fn adapt(figures: &mut SweepFigures, samples: &RunsByCell) {
     };
     let mut checked = std::mem::take(&mut figures.oracles);
     checked.retain(|it| !(it.oracle.goal && is_idle(&it.oracle)));
-    for one in checked.iter_mut().filter(|it| it.oracle.goal) {
-        let metric = &one.oracle.metric;
-        if !metric.starts_with("t_staleness_") && !metric.starts_with("k_staleness_") {
-            continue;
-        }
-        let phase = metric.find(DURING).map_or("", |index| &metric[index..]);
-        let stale = format!("stale{phase}");
-        let is_fresh = |run: &RunSummary| run.known(&stale).0 == Some(0.0);
-        let is_fresh = runs(&one.oracle).is_some_and(|runs| runs.values().all(is_fresh));
-        if is_fresh && one.oracle.at_least.is_none() {
-            one.verdict = Verdict::Holds;
-        }
-    }
     figures.oracles = checked;
 }
 

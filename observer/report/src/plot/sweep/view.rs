@@ -290,7 +290,7 @@ impl<'a> PlotView<'a> {
             };
             let mut reason = format!("is {name:?}, but {cells} has a value for it");
             if let Some(figure) = FigureDefinition::named(name).filter(|_| self.is_over_time()) {
-                let events = crate::claims::events_setting(figure.detail());
+                let events = crate::goals::events_setting(figure.detail());
                 reason += &match figure.detail() {
                     _ if own::is_own(name) => {
                         "; summary.csv has the names of the strategy's figures".to_owned()

@@ -1,0 +1,212 @@
+//! Finds acknowledged writes that a fault may have destroyed before a later write replaced them.
+//!
+//! `lost_writes` compares the acknowledged writes with what the nodes hold at the end. If a store keeps one value per key, a later write
+//! replaces a lost one just as it replaces a kept one, so the figure cannot see that loss. There are two ways to find it all the same:
+//!
+//! - Tidemark's own nodes report what they hold. A write is *doubtful* if no node held it when a later one was stored.
+//! - Other stores show only their answers; see [`ReadEvidence`].
+//!
+//! A store that keeps siblings hides no loss, because only a write that has read another can replace it.
+
+use super::destroys_data;
+use super::read_evidence::{DoubtfulWrite, ReadEvidence, faults_between};
+use crate::figures::StoreTraits;
+use crate::judge::{ConflictModel, LostWrite};
+use crate::metric::{ObservedEvent, RunContext};
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tidemark_core::event::{Event, FaultSpan, Operation, StoreEvent};
+use tidemark_core::id::OperationId;
+use tidemark_core::message::Method;
+use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
+
+/// The doubtful writes of a run.
+#[derive(Default)]
+pub(super) struct HiddenLosses {
+    /// `None` if no plan describes the store.
+    store: Option<StoreTraits>,
+    /// Writes that no node held, by the nodes' own reports.
+    unheld: BTreeMap<OperationId, DoubtfulWrite>,
+    reads: ReadEvidence,
+}
+
+impl HiddenLosses {
+    pub(super) fn new(store: Option<StoreTraits>) -> Self {
+        Self {
+            store,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn observe(&mut self, seen: &ObservedEvent<'_>) {
+        if seen.judge.view() == ConflictModel::Siblings {
+            return;
+        }
+        let is_built_in = self
+            .store
+            .is_some_and(|store| store.has_own_nodes && !store.is_protocol);
+        if !is_built_in {
+            self.reads.observe(seen);
+        }
+        if self.is_foreign() || seen.phases.spans().is_empty() {
+            return;
+        }
+        match seen.event {
+            Event::Stored(stored) => self.on_stored(seen, stored),
+            Event::Returned(read) if !seen.judge.missed().is_empty() => {
+                self.on_stale_read(seen, read);
+            }
+            _ => {}
+        }
+    }
+
+    /// True if the server that answered this read may not have caught up with the last fault that destroys data. What it returns then
+    /// does not show that a write has survived the fault.
+    pub(super) fn may_be_behind(&self, seen: &ObservedEvent<'_>, read: &Operation) -> bool {
+        self.is_foreign()
+            && seen.judge.view() == ConflictModel::OneValue
+            && self.reads.may_be_behind(seen, read)
+    }
+
+    /// The writes that are proved to be lost, and then those that may be. Both leave out the writes that `lost_writes` counts.
+    pub(super) fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
+        let has_final_reads = run.holdings.inventory().is_some();
+        let mut candidates = Vec::new();
+        if !has_final_reads && run.lacks_holdings().is_none() {
+            candidates.extend(self.unheld.values().cloned());
+        }
+        // A protocol of the user's may roll a node back, as other stores do, so a write is not safe just because one node holds it.
+        if has_final_reads || self.store.is_some_and(|store| store.is_protocol) {
+            let servers = has_final_reads.then_some(run.nodes);
+            candidates.extend(self.reads.doubtful_writes(servers));
+        }
+
+        let mut outcomes = BTreeMap::new();
+        let mut counted = BTreeSet::new();
+        let mut all = Vec::new();
+        for is_proved in [true, false] {
+            let before = counted.len();
+            let mut example = None;
+            for write in &candidates {
+                let outcome = outcomes
+                    .entry(&write.key)
+                    .or_insert_with(|| FinalOutcome::of(&write.key, run));
+                if write.is_proved == is_proved && outcome.hides(write) {
+                    example.get_or_insert(write);
+                    counted.insert(write.id);
+                    counted.extend(&write.earlier_writes);
+                }
+            }
+            let count = (counted.len() - before) as u64;
+            if let Some(example) = example.filter(|_| count > 0) {
+                all.push(describe(example, count));
+            }
+        }
+        all
+    }
+
+    fn is_foreign(&self) -> bool {
+        self.store.is_some_and(|store| !store.has_own_nodes)
+    }
+
+    fn on_stored(&mut self, seen: &ObservedEvent<'_>, stored: &StoreEvent) {
+        // The final reads of another store are no reports of changes.
+        if stored.method == Method::Get {
+            return;
+        }
+        // A write that turns up was only on its way, or in the log of a node that was starting.
+        for version in &stored.versions {
+            self.unheld.remove(version);
+        }
+        // A restarted node lists what it holds, which replaces nothing.
+        if stored.method == Method::FetchReply {
+            return;
+        }
+
+        let mut held_before = seen.holdings.before().to_vec();
+        held_before.extend(seen.holdings.versions_elsewhere(stored.node));
+        let (unheld, _) = seen.judge.lost(&stored.key, &held_before);
+        for lost in unheld {
+            // A delete may leave no version behind.
+            let mut new_writes = stored.versions.iter().chain([&stored.operation]);
+            if new_writes.any(|new| seen.judge.precedes(lost.write, *new) == Some(true)) {
+                self.note_unheld(seen, &lost, &stored.key, stored.at);
+            }
+        }
+    }
+
+    /// A read that misses a write proves its loss if no node holds the write, and none ever gets it.
+    fn on_stale_read(&mut self, seen: &ObservedEvent<'_>, read: &Operation) {
+        let (unheld, _) = seen
+            .judge
+            .lost(&read.key, &seen.holdings.versions(&read.key));
+        if unheld.is_empty() {
+            return;
+        }
+        let missed: BTreeSet<_> = seen.judge.missed().iter().map(|(id, _)| *id).collect();
+        for lost in unheld.iter().filter(|lost| missed.contains(&lost.write)) {
+            // After a milder fault, the write may still be on its way, and a replica that ignores it as outdated reports nothing.
+            let can_destroy = |fault: &FaultSpan| destroys_data(fault) || fault.kind == "partition";
+            let is_proof = faults_between(seen, lost.begun, read.returned).any(can_destroy);
+            if is_proof && let Some(write) = self.note_unheld(seen, lost, &read.key, read.returned)
+            {
+                write.is_proved = true;
+            }
+        }
+    }
+
+    /// Notes a write that no node holds at the time `now`. Returns `None` if no fault was in force since it began.
+    fn note_unheld(
+        &mut self,
+        seen: &ObservedEvent<'_>,
+        lost: &LostWrite,
+        key: &Bytes,
+        now: Duration,
+    ) -> Option<&mut DoubtfulWrite> {
+        let fault = faults_between(seen, lost.begun, now).next_back()?;
+        let entry = self.unheld.entry(lost.write);
+        Some(entry.or_insert_with(|| DoubtfulWrite::new(lost.write, key, fault)))
+    }
+}
+
+/// What the end of the run shows about the writes of one key.
+struct FinalOutcome {
+    held: Vec<OperationId>,
+    lost: BTreeSet<OperationId>,
+}
+
+impl FinalOutcome {
+    fn of(key: &Bytes, run: &RunContext<'_>) -> Self {
+        let held = run.holdings.versions(key);
+        let (lost, _) = run.judge.lost(key, &held);
+        let lost = lost.iter().map(|lost| lost.write).collect();
+        Self { held, lost }
+    }
+
+    /// True if the write is neither there nor counted as lost, because a later one has replaced it.
+    fn hides(&self, write: &DoubtfulWrite) -> bool {
+        let is_there = self.held.contains(&write.id) || write.is_delete && self.held.is_empty();
+        !is_there && !self.lost.contains(&write.id)
+    }
+}
+
+fn describe(example: &DoubtfulWrite, count: u64) -> MissingObservations {
+    let DoubtfulWrite { id, fault, .. } = example;
+    let key = String::from_utf8_lossy(&example.key);
+    let (cause, value) = if example.is_proved {
+        let cause = format!(
+            "after “{fault}”, reads show that writes such as {id} of {key} were gone before later writes replaced them"
+        );
+        (cause, MissingValue::Lost)
+    } else {
+        let cause = format!(
+            "after “{fault}”, writes such as {id} of {key} may have been gone, and a later write hides a loss"
+        );
+        (cause, MissingValue::Unknown)
+    };
+    MissingObservations::new(ObservationKind::WriteSurvival, count, cause, NO_OVERWRITES)
+        .with_value(value)
+}
+
+const NO_OVERWRITES: &str = "let no write replace another, with --set 'workload={ kind = \"ycsb\", records = 100, read = 0.5, update = 0, insert = 0.5 }'";

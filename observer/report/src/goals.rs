@@ -1,0 +1,222 @@
+//! Judges one goal by the runs of its cell.
+//!
+//! A goal is met only if all of these hold, which are checked in this order:
+//!
+//! 1. Some value of its figure could miss it.
+//! 2. The figure is within the bound: by its interval, or on [other grounds](tidemark_sweep::goal).
+//! 3. The observations that the figure lacks could not break the goal.
+//! 4. The runs had chances to break it, at every node and under every fault.
+//!
+//! Otherwise it is missed if the figure or the missing observations show that, and else not judged, with a remedy.
+
+mod missing;
+mod remedy;
+
+pub use missing::MissingEvidence;
+pub(crate) use remedy::longer_measurement;
+pub use remedy::{DataSource, more_seeds};
+
+use std::collections::BTreeMap;
+use tidemark_core::event::DetailLevel;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
+use tidemark_stats::words::{count, counted, seconds};
+use tidemark_sweep::RunSummary;
+use tidemark_sweep::goal::{PassWithoutInterval, pass_without_interval};
+use tidemark_sweep::words::{estimate, value};
+use tidemark_verdict::{Chance, Chances, Coverage, NotJudgedReason, ReasonKind, Status};
+
+/// The runs that a goal is judged by: a single one, or those of a cell.
+#[derive(Clone, Copy)]
+pub struct GoalRuns<'a> {
+    /// By seed. Empty if only the estimates of figures are known.
+    pub runs: &'a BTreeMap<u64, RunSummary>,
+    /// Where more data would come from.
+    pub source: DataSource,
+}
+
+/// The status of a goal. If its figure has no value of its own but the histograms of the runs give one, that is stored in `checked`.
+pub(crate) fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -> Status {
+    let goal = &checked.oracle;
+    let Some(figure) = FigureDefinition::named(&goal.metric) else {
+        return no_value(None);
+    };
+    // A single run has no percentile for several phases together.
+    if checked.measured.value.is_none() && figure.percentile().is_some() && data.runs.len() == 1 {
+        checked.measured = tidemark_sweep::estimate(&figure, data.runs);
+    }
+    let measured = &checked.measured;
+    if let Some(reason) = cannot_be_missed(goal, &figure, measured, data) {
+        return Status::NotJudged(reason);
+    }
+
+    // Without the runs, only the verdict that was reached with them is known.
+    let by_interval = if data.runs.is_empty() {
+        checked.verdict
+    } else {
+        goal.judge(measured)
+    };
+    if by_interval == Verdict::Fails {
+        return Status::broken(estimate(measured));
+    }
+    let missing = MissingEvidence::of(figure, measured, coverage, data.runs);
+    if let Some(evidence) = missing.breach(goal) {
+        return Status::broken(evidence);
+    }
+
+    let evidence = match pass_without_interval(goal, measured, data.runs) {
+        _ if by_interval == Verdict::Holds => describe_pass(goal, &figure, measured),
+        Some(PassWithoutInterval::Flawless(absence)) => absence.to_owned(),
+        Some(PassWithoutInterval::AllWithinLimit) => format!(
+            "{}, and none of {} exceeded the limit",
+            value(measured),
+            counted(measured.count, "observations")
+        ),
+        Some(_) => format!(
+            "{}, and under half the limit with every seed",
+            value(measured)
+        ),
+        None if measured.value.is_none() => {
+            let reason = missing.first_reason();
+            return reason.map_or_else(|| no_value(Some(figure)), Status::NotJudged);
+        }
+        // More data is no remedy if something else is missing too.
+        None => {
+            let reason = (missing.lasting_doubt(goal, data.source))
+                .or_else(|| chances_of(&goal.metric, measured.count, coverage).gap());
+            return Status::NotJudged(
+                reason.unwrap_or_else(|| too_uncertain(goal, measured, data)),
+            );
+        }
+    };
+
+    let mut chances = chances_of(&goal.metric, measured.count, coverage);
+    if let Some(reason) = missing.doubt(goal, data.source) {
+        chances.withdraw(None, reason);
+    }
+    Status::held(evidence + &other_phases(&figure, coverage), chances)
+}
+
+/// The chances of a goal or a limit on a figure that rests on this many observations.
+#[must_use]
+pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chances {
+    let figure = FigureDefinition::named(metric);
+    let kind = figure.map(|figure| figure.chance()).unwrap_or_default();
+    let mut chances = coverage.of(kind);
+
+    // Chances are counted for the whole run and for a few kinds only. Any other figure counts its own observations.
+    let is_of_site = figure.is_some_and(|figure| figure.site().is_some());
+    let has_own_count =
+        kind == Chance::Event || is_of_site || !coverage.chances.contains_key(&kind);
+    if has_own_count && chances.count > 0 && observations > 0 {
+        chances.count = observations;
+        "observations".clone_into(&mut chances.unit);
+        for under_fault in chances.faults.values_mut() {
+            *under_fault = observations.min(*under_fault);
+        }
+    }
+    chances
+}
+
+/// The level of `events` that a figure needs, as a plan says it.
+#[must_use]
+pub fn events_setting(level: DetailLevel) -> String {
+    format!("events = \"{level:?}\"").to_lowercase()
+}
+
+/// Says why the goal tests nothing, if every value that its figure can have would meet it.
+fn cannot_be_missed(
+    goal: &Oracle,
+    figure: &FigureDefinition<'_>,
+    measured: &Estimate,
+    data: GoalRuns,
+) -> Option<NotJudgedReason> {
+    let untested = |cause: String, remedy: &str| {
+        Some(NotJudgedReason::new(
+            ReasonKind::NoOpportunity,
+            cause,
+            remedy,
+        ))
+    };
+    let (lowest, highest) = figure.unit.bounds();
+    if goal.at_least.is_some_and(|bound| bound > lowest) {
+        return None;
+    }
+    let Some(limit) = goal.at_most.filter(|bound| *bound < highest) else {
+        let remedy = if goal.at_most.is_some() && figure.unit == Unit::Share {
+            "set a lower limit; a share of 1 means 100%, so write 0.01 for 1%"
+        } else {
+            "set a bound that the figure can miss"
+        };
+        return untested(
+            "no value of the figure could miss this goal".to_owned(),
+            remedy,
+        );
+    };
+
+    // A replica that never catches up meets such a limit too, just because the run ends.
+    let longest_s = data
+        .runs
+        .values()
+        .map(RunSummary::length_s)
+        .fold(0.0, f64::max);
+    let is_age = figure.name.starts_with("t_staleness_") && figure.phase().is_none();
+    if is_age && measured.value.is_some() && longest_s > 0.0 && limit >= 1e3 * longest_s {
+        let cause = format!(
+            "the load lasted only {}, too briefly for a read to be that stale",
+            seconds(longest_s)
+        );
+        return untested(
+            cause,
+            "set a lower limit, or make `duration` longer than the limit",
+        );
+    }
+    None
+}
+
+/// The evidence for a goal that its figure meets by its interval or its value.
+fn describe_pass(goal: &Oracle, figure: &FigureDefinition<'_>, measured: &Estimate) -> String {
+    // No run can prove "never" or "always", so such a goal claims no more than was seen.
+    match figure.unit {
+        Unit::Share if goal.forbids_exceptions() => format!(
+            "no exception was seen in {}",
+            counted(measured.count, "observations")
+        ),
+        Unit::Count if goal.at_most == Some(0.0) => "no exception was seen".to_owned(),
+        _ => estimate(measured),
+    }
+}
+
+/// The name of a fault means only its first phase. This names the others, which a reader may take to be covered.
+fn other_phases(figure: &FigureDefinition<'_>, coverage: &Coverage) -> String {
+    let phases = figure
+        .phase()
+        .and_then(|fault| coverage.other_phases.get(fault));
+    let phases = phases.into_iter().flatten().take(MAX_NAMED_PHASES);
+    phases
+        .map(|phase| format!("; without the phase “{phase}”"))
+        .collect()
+}
+
+fn no_value(figure: Option<FigureDefinition<'_>>) -> Status {
+    let events = match figure.map(|figure| figure.detail()) {
+        Some(DetailLevel::None) | None => String::new(),
+        Some(level) => format!(", and at least {}", events_setting(level)),
+    };
+    let remedy =
+        format!("check that the plan has the operations and the phase that it needs{events}");
+    Status::not_judged(ReasonKind::NoOpportunity, "the figure has no value", remedy)
+}
+
+fn too_uncertain(goal: &Oracle, measured: &Estimate, data: GoalRuns) -> NotJudgedReason {
+    let cause = if goal.is_thin(measured) {
+        format!("there are only {} observations", count(measured.count))
+    } else {
+        format!("the interval includes the goal: {}", estimate(measured))
+    };
+    let remedy = data.source.remedy(goal, measured, None, data.runs);
+    NotJudgedReason::new(ReasonKind::TooUncertain, cause, remedy)
+}
+
+const MAX_NAMED_PHASES: usize = 3;

@@ -1,0 +1,250 @@
+//! What the observations that a figure lacks mean for a goal on it: they may break it for certain, they may possibly break it, or they
+//! cannot.
+//!
+//! - Each missing observation may move a share by one part of its observations, and a count by one.
+//! - The missing values of a distribution are taken to be its largest. They push a percentile up, and leave a mean and a maximum unbounded.
+
+use super::remedy::DataSource;
+use std::collections::BTreeMap;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::oracle::{Oracle, Verdict};
+use tidemark_stats::interval::wilson;
+use tidemark_stats::words::counted;
+use tidemark_sweep::RunSummary;
+use tidemark_sweep::goal::{WorstCase, pass_without_interval, worst_case};
+use tidemark_sweep::words::estimate;
+use tidemark_verdict::{Coverage, MissingObservations, MissingValue, NotJudgedReason, ReasonKind};
+
+/// A figure, and the observations that it lacks.
+pub struct MissingEvidence<'a> {
+    figure: FigureDefinition<'a>,
+    measured: &'a Estimate,
+    runs: &'a BTreeMap<u64, RunSummary>,
+    missing: Vec<MissingObservations>,
+}
+
+impl<'a> MissingEvidence<'a> {
+    /// Finds what a figure lacks in these runs, whose coverage this is. `measured` is its value in them.
+    #[must_use]
+    pub fn of(
+        figure: FigureDefinition<'a>,
+        measured: &'a Estimate,
+        coverage: &Coverage,
+        runs: &'a BTreeMap<u64, RunSummary>,
+    ) -> Self {
+        Self {
+            missing: figure.missing_observations(coverage),
+            figure,
+            measured,
+            runs,
+        }
+    }
+
+    /// How many observations are missing; `None` if that is unknown.
+    #[must_use]
+    pub fn count(&self) -> Option<u64> {
+        self.missing.iter().map(|missing| missing.count).sum()
+    }
+
+    /// By how much the true figure may exceed the measured one, in its own unit. Infinite if nothing bounds that.
+    #[must_use]
+    pub fn possible_rise(&self) -> f64 {
+        match self.count() {
+            Some(0) => 0.0,
+            Some(count) if !self.is_of_distribution() => self.shift_by(count),
+            Some(count) => {
+                let worst = self
+                    .worst_case(count)
+                    .and_then(|worst| worst.estimate.value);
+                let rise = worst
+                    .zip(self.measured.value)
+                    .map(|(worst, seen)| worst - seen);
+                rise.unwrap_or(f64::INFINITY)
+            }
+            None => f64::INFINITY,
+        }
+    }
+
+    /// By how much the true figure may fall short of the measured one.
+    #[must_use]
+    pub fn possible_fall(&self) -> f64 {
+        match self.count() {
+            Some(_) if self.is_of_distribution() => 0.0,
+            Some(count) => self.shift_by(count),
+            None => f64::INFINITY,
+        }
+    }
+
+    /// Why the first of the observations are missing, with their number. `None` if none are.
+    #[must_use]
+    pub fn first_reason(&self) -> Option<NotJudgedReason> {
+        // Observations of unknown number decide alone, whatever else is missing.
+        let uncounted = self.missing.iter().find(|missing| missing.count.is_none());
+        if let Some(missing) = uncounted {
+            return Some(missing.reason.clone());
+        }
+        let largest = self
+            .missing
+            .iter()
+            .rev()
+            .max_by_key(|missing| missing.count)?;
+        let mut reason = largest.reason.clone();
+        let count = counted(self.count()?, "missing observations");
+        reason.cause = format!("{count} could break it: {}", reason.cause);
+        Some(reason)
+    }
+
+    /// The evidence that the goal is missed, if enough of the missing observations are known to be beyond its limit.
+    pub(super) fn breach(&self, goal: &Oracle) -> Option<String> {
+        let limit = goal.at_most?;
+        let is_beyond_limit = |missing: &&MissingObservations| match missing.value {
+            MissingValue::AtLeast(time) => time.as_secs_f64() * 1e3 > limit,
+            // The other figures of losses are about one way of losing a write, which is not known.
+            MissingValue::Lost => self.figure.name == "lost_writes",
+            MissingValue::Unknown => false,
+        };
+        let certain: Vec<_> = self.missing.iter().filter(is_beyond_limit).collect();
+        let count: u64 = certain.iter().filter_map(|missing| missing.count).sum();
+        let largest = certain.iter().rev().max_by_key(|missing| missing.count)?;
+
+        let is_broken = match self.figure.percentile() {
+            Some(percentile) => self.breaks_percentile(goal, percentile, count),
+            None if self.is_of_distribution() => self.lowest_mean(&certain) > limit,
+            None => goal.judge(&self.shifted(self.shift_by(count))) == Verdict::Fails,
+        };
+        let cause = &largest.reason.cause;
+        let count = counted(count, "missing observations");
+        is_broken.then(|| match self.measured.value {
+            Some(_) => format!(
+                "{}, but beyond the limit with {count}: {cause}",
+                estimate(self.measured)
+            ),
+            None => format!("beyond the limit with {count}: {cause}"),
+        })
+    }
+
+    /// Why a goal that the observed figure meets may be missed all the same. `None` if the missing observations cannot break it.
+    pub(super) fn doubt(&self, goal: &Oracle, source: DataSource) -> Option<NotJudgedReason> {
+        let mut reason = self.first_reason()?;
+        let Some(count) = self.count() else {
+            return Some(reason);
+        };
+        if !self.is_of_distribution() {
+            let shift = self.shift_by(count);
+            let holds = |shift| goal.judge(&self.shifted(shift)) == Verdict::Holds;
+            return (!holds(shift) || !holds(-shift)).then_some(reason);
+        }
+
+        // Large values cannot break a lower bound.
+        let limit = goal.at_most?;
+        let worst = self.worst_case(count);
+        if let Some(WorstCase { estimate, .. }) = &worst
+            && (goal.judge(estimate) == Verdict::Holds
+                || pass_without_interval(goal, estimate, self.runs).is_some())
+        {
+            return None;
+        }
+
+        // More data helps if the missing values are known to exceed the limit, or if the goal seems to hold even so.
+        let exceeds_limit = |missing: &MissingObservations| matches!(missing.value, MissingValue::AtLeast(time) if time.as_secs_f64() * 1e3 > limit);
+        let seems_to_hold = worst.is_some_and(|worst| worst.estimate.value <= Some(limit));
+        if let Some(percentile) = self.figure.percentile()
+            && self.measured.count > 0
+            && (seems_to_hold || self.missing.iter().all(exceeds_limit))
+        {
+            let observed = self.measured.count as f64;
+            let raised = percentile * (observed + count as f64) / observed;
+            reason.reason = ReasonKind::TooUncertain;
+            reason.remedy = source.remedy(goal, self.measured, Some(raised), self.runs);
+        }
+        Some(reason)
+    }
+
+    /// Like [`Self::doubt`] for a goal whose figure is too uncertain, but only if more data would not end the doubt.
+    pub(super) fn lasting_doubt(
+        &self,
+        goal: &Oracle,
+        source: DataSource,
+    ) -> Option<NotJudgedReason> {
+        let doubt = self.doubt(goal, source)?;
+        let (Some(value), Some(count)) = (self.measured.value, self.count()) else {
+            return Some(doubt);
+        };
+        if self.is_of_distribution() {
+            return Some(doubt);
+        }
+        // More data narrows the interval, but the share of missing observations stays.
+        let shift = self.shift_by(count);
+        let reaches = |bound: f64| (bound - value).abs() < shift;
+        let mut bounds = goal.at_least.into_iter().chain(goal.at_most);
+        bounds.any(reaches).then_some(doubt)
+    }
+
+    /// True if a percentile exceeds its limit once `count` values beyond that limit are added.
+    fn breaks_percentile(&self, goal: &Oracle, percentile: f64, count: u64) -> bool {
+        let all = self.measured.count + count;
+        if self.figure.is_thin(all) {
+            return false;
+        }
+        // They may be so many that the observed values do not matter. Over seeds, that too needs an interval; timeouts come in bursts.
+        let share = count as f64 / all as f64;
+        let lowest_share = if self.runs.len() > 1 {
+            wilson(share, all as f64 / BURST_SIZE).0
+        } else {
+            share
+        };
+        let worst = self.worst_case(count).filter(|worst| worst.is_exact);
+        lowest_share > 1.0 - percentile
+            || worst.is_some_and(|worst| goal.judge(&worst.estimate) == Verdict::Fails)
+    }
+
+    /// The lowest that a mean can be together with these observations.
+    fn lowest_mean(&self, added: &[&MissingObservations]) -> f64 {
+        let lowest = self.measured.low.or(self.measured.value).unwrap_or(0.0);
+        let mut count = self.measured.count as f64;
+        let mut sum = lowest * count;
+        for missing in added {
+            if let (Some(number), MissingValue::AtLeast(time)) = (missing.count, missing.value) {
+                count += number as f64;
+                sum += number as f64 * time.as_secs_f64() * 1e3;
+            }
+        }
+        sum / count
+    }
+
+    fn worst_case(&self, count: u64) -> Option<WorstCase> {
+        worst_case(&self.figure, self.measured.count, count, self.runs)
+    }
+
+    /// True for times, and for the statistics of any distribution.
+    fn is_of_distribution(&self) -> bool {
+        let is_time = matches!(self.figure.unit, Unit::Milliseconds | Unit::Seconds);
+        is_time || self.figure.with_statistic("max").is_some()
+    }
+
+    /// How far this many observations can move a share or a count.
+    fn shift_by(&self, count: u64) -> f64 {
+        let base = if self.figure.unit == Unit::Share {
+            self.measured.count
+        } else {
+            self.measured.seeds
+        };
+        count as f64 / base.max(1) as f64
+    }
+
+    /// The figure and its interval, moved by this much within the range of its unit.
+    fn shifted(&self, shift: f64) -> Estimate {
+        let (lowest, highest) = self.figure.unit.bounds();
+        let moved = |end: Option<f64>| end.map(|end| (end + shift).clamp(lowest, highest));
+        Estimate {
+            value: moved(self.measured.value),
+            low: moved(self.measured.low),
+            high: moved(self.measured.high),
+            ..self.measured.clone()
+        }
+    }
+}
+
+/// How many timeouts count as one independent event, as for the rare events in the intervals of sweeps.
+const BURST_SIZE: f64 = 3.0;

@@ -1,0 +1,107 @@
+//! Says how much more data would decide a goal.
+
+use std::collections::BTreeMap;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figures::Figures;
+use tidemark_metrics::oracle::{Oracle, RUNNING};
+use tidemark_stats::words::count;
+use tidemark_sweep::RunSummary;
+use tidemark_sweep::goal::seeds_to_decide;
+
+/// Where more data for a figure would come from.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum DataSource {
+    /// More seeds of a plan. A longer run would not do, because it gives the faults less weight and so changes the figure.
+    Seeds,
+    /// A longer measurement of a running store.
+    Measurement {
+        /// How long this one lasted, in seconds.
+        length_s: f64,
+    },
+    /// More operations by hand.
+    Hand,
+}
+
+impl DataSource {
+    /// The source of the run with these figures.
+    #[must_use]
+    pub fn of(figures: &Figures) -> Self {
+        let run = &figures.run;
+        if run.backend == RUNNING {
+            Self::Measurement {
+                length_s: run.until_s - run.from_s,
+            }
+        } else if run.by_hand {
+            Self::Hand
+        } else {
+            Self::Seeds
+        }
+    }
+
+    /// The instruction that would decide a goal. `percentile` replaces the figure's own, if missing observations have raised it.
+    pub(super) fn remedy(
+        self,
+        goal: &Oracle,
+        measured: &Estimate,
+        percentile: Option<f64>,
+        runs: &BTreeMap<u64, RunSummary>,
+    ) -> String {
+        match self {
+            Self::Seeds if runs.is_empty() => "run it with more seeds".to_owned(),
+            Self::Seeds => more_seeds("it", seeds_to_decide(goal, measured, percentile, runs)),
+            Self::Measurement { length_s } => match growth(goal, measured) {
+                Some(factor) => longer_measurement(factor * length_s),
+                None => MORE_ROOM.to_owned(),
+            },
+            Self::Hand => match growth(goal, measured) {
+                Some(factor) => format!("record about {} times as many operations", factor.ceil()),
+                None => MORE_ROOM.to_owned(),
+            },
+        }
+    }
+}
+
+/// The instruction to run `what` with this many seeds. `None` stands for more than is practical.
+#[must_use]
+pub fn more_seeds(what: &str, seeds: Option<u64>) -> String {
+    match seeds {
+        Some(seeds) => format!(
+            "run {what} with about {} seeds: --seeds {seeds}",
+            count(seeds)
+        ),
+        None => MORE_ROOM.to_owned(),
+    }
+}
+
+/// The instruction to measure for at least this many seconds.
+pub(crate) fn longer_measurement(length_s: f64) -> String {
+    let whole = length_s.ceil().max(1.0) as u64;
+    format!("measure for about {} s: --for {whole}s", count(whole))
+}
+
+/// How many times more observations a single run needs. `None` if the figure is too close to its bound for any practical number.
+fn growth(goal: &Oracle, measured: &Estimate) -> Option<f64> {
+    let figure = FigureDefinition::named(&goal.metric)?;
+    let value = measured.value?;
+    let fewest_observations = (1..).find(|count| !figure.is_thin(*count))?;
+    let mut factor = (2.0 * fewest_observations as f64 / measured.count.max(1) as f64).max(2.0);
+
+    // The width of an interval falls with the square root of the observations. It shall reach only half of the way to the bound.
+    for (bound, end) in [(goal.at_least, measured.low), (goal.at_most, measured.high)] {
+        if let (Some(bound), Some(end)) = (bound, end)
+            && !goal.forbids_exceptions()
+        {
+            let reach = 2.0 * (end - value).abs() / (bound - value).abs();
+            // The interval of a share of 0% or 100% shrinks faster: with the observations themselves.
+            let is_at_edge = measured.low == measured.value || measured.high == measured.value;
+            factor = factor.max(if is_at_edge { reach } else { reach * reach });
+        }
+    }
+    (factor <= MAX_GROWTH).then_some(factor)
+}
+
+const MAX_GROWTH: f64 = 2_000.0;
+const MORE_ROOM: &str =
+    "move the bound, because the figure is too close to it for any practical amount of data";

@@ -1,0 +1,135 @@
+//! Observations that a figure lacks, and what is known about them.
+//!
+//! A figure covers only what could be observed: read latency covers the reads that got an answer, and lost writes are those that are
+//! missing at the end. A goal on a figure is met only if the observations that it lacks could not break the goal.
+
+use crate::reason::{NotJudgedReason, ReasonKind};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Observations of one kind that are missing for one reason.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MissingObservations {
+    /// The kind of the observations, which decides the figures that lack them.
+    pub kind: ObservationKind,
+    /// How many are missing. `None` if that is unknown, so that they could break any goal.
+    pub count: Option<u64>,
+    /// What their values could have been.
+    pub value: MissingValue,
+    /// The phases that they belong to, besides the whole run. `None` if they may belong to any phase.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phases: Option<Vec<String>>,
+    /// The site of the clients that they belong to. `None` if they may belong to any site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
+    /// Why they are missing, and how to get them.
+    pub reason: NotJudgedReason,
+}
+
+impl MissingObservations {
+    /// `count` observations that could have had any value, in any phase and at any site.
+    pub fn new(
+        kind: ObservationKind,
+        count: u64,
+        cause: impl Into<String>,
+        remedy: impl Into<String>,
+    ) -> Self {
+        Self {
+            count: Some(count),
+            ..Self::uncounted(kind, cause, remedy)
+        }
+    }
+
+    /// Like [`Self::new`], for an unknown number of observations.
+    pub fn uncounted(
+        kind: ObservationKind,
+        cause: impl Into<String>,
+        remedy: impl Into<String>,
+    ) -> Self {
+        Self {
+            kind,
+            count: None,
+            value: MissingValue::Unknown,
+            phases: None,
+            site: None,
+            reason: NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy),
+        }
+    }
+
+    /// Adds what is known about their values.
+    #[must_use]
+    pub fn with_value(self, value: MissingValue) -> Self {
+        Self { value, ..self }
+    }
+
+    /// Limits them to the whole run and these phases.
+    #[must_use]
+    pub fn in_phases(self, phases: Vec<String>) -> Self {
+        Self {
+            phases: Some(phases),
+            ..self
+        }
+    }
+
+    /// Sets the reason that programs read in a verdict.
+    #[must_use]
+    pub fn because(mut self, reason: ReasonKind) -> Self {
+        self.reason.reason = reason;
+        self
+    }
+}
+
+/// The kinds of observations that figures are computed from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ObservationKind {
+    /// Stands for all kinds: no figure describes what the plan asked for.
+    Any,
+    /// Whether an operation succeeded, and how long it took.
+    Request,
+    /// How long a read took.
+    ReadLatency,
+    /// How long a write took.
+    WriteLatency,
+    /// How long a delete took.
+    DeleteLatency,
+    /// How long a client went without a successful operation.
+    Outage,
+    /// Whether a read was fresh.
+    ReadFreshness,
+    /// When a write became readable, going by when it arrived at the replicas.
+    Arrival,
+    /// Whether the store has kept an acknowledged write.
+    WriteSurvival,
+    /// Whether the last read of a key found a write.
+    LastRead,
+    /// What a node holds at the end of the run.
+    FinalContents,
+    /// How long the replicas took to converge after the load.
+    ConvergenceAfterLoad,
+    /// How long the replicas took to converge after the last partition.
+    ConvergenceAfterPartition,
+    /// For how long reads missed a write.
+    InconsistencyWindow,
+    /// For how long two replicas held different writes.
+    ContentDivergence,
+    /// For how long two replicas had applied writes in different orders.
+    OrderDivergence,
+    /// How long a write took to reach this many replicas.
+    ReplicationLag(u64),
+    /// How long a node took to detect a crash.
+    CrashDetection,
+}
+
+/// What is known about the values of missing observations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MissingValue {
+    /// They could have been anything.
+    Unknown,
+    /// They are times of at least this length, such as the latencies of operations that timed out.
+    AtLeast(Duration),
+    /// They are writes that a read has proved to be lost.
+    Lost,
+}
