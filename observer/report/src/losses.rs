@@ -1,7 +1,9 @@
-//! Names the writes that another store has lost, and the faults around them.
+//! Names the writes that a store has lost or may have lost, and the faults around them.
 
-use tidemark_metrics::figures::LossEpisode;
+use tidemark_metrics::coverage::can_destroy_data;
+use tidemark_metrics::figures::{Figures, LossEpisode};
 use tidemark_stats::words::{count, counted, seconds};
+use tidemark_verdict::{Chance, MissingValue, ObservationKind};
 
 /// A sentence for each of the largest episodes, and one that says where the rest is. Empty without any.
 #[must_use]
@@ -17,6 +19,36 @@ pub fn of_seed(episodes: &[LossEpisode], seed: u64, folder: &str) -> Vec<String>
         sentences.insert(0, format!("The first run that lost any has seed {seed}."));
     }
     sentences
+}
+
+/// A sentence about the losses that `lost_writes` cannot see, if anything suggests them.
+pub(crate) fn hidden(figures: &Figures) -> Option<String> {
+    let coverage = figures.coverage.as_ref()?;
+    let mut all = coverage.all_missing().into_iter();
+    if let Some(missing) = all.find(|missing| missing.kind == ObservationKind::WriteSurvival) {
+        let writes = missing
+            .count
+            .map_or_else(|| "writes".to_owned(), |count| counted(count, "writes"));
+        let verb = match missing.value {
+            MissingValue::Lost => "leaves",
+            MissingValue::Unknown | MissingValue::AtLeast(_) => "may leave",
+        };
+        return Some(format!(
+            "That {verb} out the loss of {writes}: {}.",
+            missing.reason.cause
+        ));
+    }
+
+    // Another store does not say whether it came back with its data. Only a write that is found again shows that.
+    let is_foreign = figures.store.is_some_and(|store| !store.has_own_nodes);
+    let checked = coverage.of(Chance::ReadBackWrite).faults;
+    let unchecked = figures.faults.iter().find(|fault| {
+        is_foreign && can_destroy_data(&fault.kind) && checked.get(&fault.name) == Some(&0)
+    })?;
+    Some(format!(
+        "No write from before “{}” was found after it, so the fault may have destroyed writes that later ones replaced.",
+        unchecked.name
+    ))
 }
 
 fn with_table(episodes: &[LossEpisode], table: &str) -> Vec<String> {

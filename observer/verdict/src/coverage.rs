@@ -1,7 +1,7 @@
 //! What a run has put to the test: its chances of every kind, and the observations that its figures lack.
 
 use crate::chances::Chances;
-use crate::missing::{MissingObservations, MissingValue, ObservationKind};
+use crate::missing::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};
 use crate::reason::{NotJudgedReason, ReasonKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,7 +100,7 @@ impl Coverage {
             let cause = format!(
                 "no acknowledged write from before the fault “{fault}” was found after it, and a later write hides a loss"
             );
-            let remedy = "begin the fault after some writes, and use more keys than the load can write again";
+            let remedy = format!("begin the fault after some writes, and {AVOID_OVERWRITES}");
             let obstacle = NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
             chances
                 .obstacles

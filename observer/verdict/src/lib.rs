@@ -17,6 +17,6 @@ pub use chances::Chances;
 pub use claim::{Claim, ClaimKind, Status};
 pub use coverage::{Chance, Coverage};
 pub use incident::{Incident, Overload};
-pub use missing::{MissingObservations, MissingValue, ObservationKind};
+pub use missing::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};
 pub use reason::{NotJudgedReason, ReasonKind};
 pub use verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};

@@ -80,6 +80,9 @@ impl MissingObservations {
     }
 }
 
+/// The remedy for losses that later writes may hide. It has no spaces in its option, so that a terminal's line breaks leave that whole.
+pub const AVOID_OVERWRITES: &str = "give every write a key of its own: --set 'workload={kind=\"ycsb\",records=100,read=0.5,update=0,insert=0.5}'";
+
 /// The kinds of observations that figures are computed from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -19,7 +19,7 @@ use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, Operation, StoreEvent};
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
-use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
+use tidemark_verdict::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};
 
 /// The doubtful writes of a run.
 #[derive(Default)]
@@ -95,7 +95,8 @@ impl HiddenLosses {
                 if write.is_proved == is_proved && outcome.hides(write) {
                     example.get_or_insert(write);
                     counted.insert(write.id);
-                    counted.extend(&write.earlier_writes);
+                    let earlier = write.earlier_writes.iter();
+                    counted.extend(earlier.filter(|id| !outcome.lost.contains(id)));
                 }
             }
             let count = (counted.len() - before) as u64;
@@ -205,8 +206,11 @@ fn describe(example: &DoubtfulWrite, count: u64) -> MissingObservations {
         );
         (cause, MissingValue::Unknown)
     };
-    MissingObservations::new(ObservationKind::WriteSurvival, count, cause, NO_OVERWRITES)
-        .with_value(value)
+    MissingObservations::new(
+        ObservationKind::WriteSurvival,
+        count,
+        cause,
+        AVOID_OVERWRITES,
+    )
+    .with_value(value)
 }
-
-const NO_OVERWRITES: &str = "let no write replace another, with --set 'workload={ kind = \"ycsb\", records = 100, read = 0.5, update = 0, insert = 0.5 }'";

@@ -114,13 +114,14 @@ impl<'a> MissingEvidence<'a> {
             None => goal.judge(&self.shifted(self.shift_by(count))) == Verdict::Fails,
         };
         let cause = &largest.reason.cause;
-        let count = counted(count, "missing observations");
+        let verb = if count == 1 { "breaks" } else { "break" };
+        let breach = format!(
+            "{} {verb} the goal: {cause}",
+            counted(count, "missing observations")
+        );
         is_broken.then(|| match self.measured.value {
-            Some(_) => format!(
-                "{}, but beyond the limit with {count}: {cause}",
-                estimate(self.measured)
-            ),
-            None => format!("beyond the limit with {count}: {cause}"),
+            Some(_) => format!("{}, but {breach}", estimate(self.measured)),
+            None => breach,
         })
     }
 

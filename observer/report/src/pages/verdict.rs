@@ -17,7 +17,6 @@ use tidemark_stats::rate::{DistributionSummary, FEW, Rate};
 use tidemark_stats::words::{
     count, counted, faults, milliseconds, none, number, percent, rate, seconds, sentence, share,
 };
-use tidemark_verdict::{Coverage, MissingValue, ObservationKind};
 
 /// What the run has shown, one sentence per finding, most important first.
 #[must_use]
@@ -333,26 +332,13 @@ fn detection(detection: &Detection) -> Vec<String> {
 
 /// How many acknowledged writes were lost, and why there may be more.
 pub(super) fn lost(writes: &LostWrites, figures: &Figures) -> String {
-    let mut missing = figures.coverage.iter().flat_map(Coverage::all_missing);
-    let Some(hidden) = missing.find(|missing| missing.kind == ObservationKind::WriteSurvival)
-    else {
-        return counted_losses(writes);
-    };
-    let seen = if writes.lost.count == 0 {
-        let all = counted(writes.lost.of, "acknowledged writes");
-        format!("The check at the end found no loss among {all}.")
-    } else {
-        counted_losses(writes)
-    };
-    let number = hidden.count.map_or_else(
-        || "Some writes".to_owned(),
-        |count| counted(count, "writes"),
-    );
-    let cause = hidden.reason.cause;
-    if hidden.value == MissingValue::Lost {
-        format!("{seen} That leaves out the loss of {number}: {cause}.")
-    } else {
-        format!("{seen} {number} may have been lost all the same: {cause}.")
+    match losses::hidden(figures) {
+        None => counted_losses(writes),
+        Some(hidden) if writes.lost.count == 0 => {
+            let all = counted(writes.lost.of, "acknowledged writes");
+            format!("The check at the end found no loss among {all}. {hidden}")
+        }
+        Some(hidden) => format!("{} {hidden}", counted_losses(writes)),
     }
 }
 

@@ -51,7 +51,7 @@ pub fn seeds_to_decide(
             SeedSample::of_values(&figure, measured, (value - bound).abs(), runs)
         }
     };
-    rounded_up(sample.seeds_needed()?.max(at_least))
+    rounded_up(sample.seeds_needed(seeds)?.max(at_least))
 }
 
 /// About how many seeds would bring the interval of a difference between two results clear of `bound`. `None` if the difference is too
@@ -83,7 +83,7 @@ pub fn seeds_to_narrow(difference: &Estimate, bound: f64) -> Option<u64> {
         distance: (bound - value).abs(),
         events_per_unit: 0.0,
     };
-    rounded_up(sample.seeds_needed()?.max(at_least))
+    rounded_up(sample.seeds_needed(seeds)?.max(at_least))
 }
 
 /// True if the goal would be judged by its value, once there are enough observations.
@@ -175,8 +175,11 @@ impl SeedSample {
         }
     }
 
-    /// The fewest seeds with which the interval reaches only half of the way to the bound.
-    fn seeds_needed(&self) -> Option<f64> {
+    /// The fewest seeds with which the interval reaches only half of the way to the bound. The sample has `seeds_so_far`.
+    fn seeds_needed(&self, seeds_so_far: f64) -> Option<f64> {
+        // A mean of few seeds may lie at the bound just by chance. The true one is then probably further away.
+        let standard_error = self.deviation / seeds_so_far.sqrt();
+        let distance = self.distance.max(standard_error / 2.0);
         let is_enough = |seeds: &usize| {
             let count = *seeds as f64;
             let sampling = student(seeds - 1) * self.deviation / count.sqrt();
@@ -186,7 +189,7 @@ impl SeedSample {
             } else {
                 0.0
             };
-            sampling.max(unseen) <= self.distance / 2.0
+            sampling.max(unseen) <= distance / 2.0
         };
         (2..=MAX_SEEDS).find(is_enough).map(|seeds| seeds as f64)
     }
