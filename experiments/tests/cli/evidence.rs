@@ -126,7 +126,7 @@ fn no_command_drops_a_goal() {
         (&format!("{predict} -r 2 -w 2"), 0, "meet all goals"),
         (
             "run goal.toml --goal 'thin_air > 0%'",
-            0,
+            10,
             "also met if the figure equals",
         ),
     ] {
@@ -227,7 +227,7 @@ fn what_a_figure_leaves_out_is_no_evidence() {
                 "{ at = '1s', crash = 'n2', restart_after = '300ms' }, { at = '2s', crash = 'n3' }",
             ),
             "outage_max_ms <= 1s",
-            10,
+            9,
             "not served",
         ),
         (

@@ -11,6 +11,7 @@ mod elastic;
 mod endings;
 mod failures;
 mod fuzz;
+mod goals;
 mod healing;
 mod levels;
 mod logs;

@@ -174,6 +174,24 @@ fn a_loss_that_the_figure_does_not_count_is_no_pass() {
     }
 }
 
+/// If this fails, a Redis that restarts without its data passes, because its keys are written again.
+#[test]
+fn a_primary_that_restarts_empty_is_no_pass() {
+    if !is_installed("redis-server") {
+        return;
+    }
+    let sets = [
+        "duration=8s",
+        "settle=2s",
+        "client={ count = 3, rate = 100 }",
+        "workload.keys=10",
+        "goal=[{ metric = 'lost_writes', at_most = 0 }]",
+        "fault=[{ at = '3s', crash = 'n1', restart_after = '1s' }]",
+    ];
+    let (code, said, _) = run("redis", &sets);
+    assert!([9, 10].contains(&code), "{said}");
+}
+
 /// If this fails, a fault that ends before the kill is complete “hit nothing”.
 #[test]
 fn a_crash_counts_however_soon_the_restart_is_due() {

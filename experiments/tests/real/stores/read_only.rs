@@ -3,6 +3,7 @@
 use super::measuring::{Measure, of};
 use super::servers::{Etcd, MySql, Postgres, RedisServer, balancer, forwarder};
 use super::{Server, free_port, slow_link, until};
+use rustix::process::{Pid, Signal, kill_process};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
@@ -104,6 +105,71 @@ fn mysql_and_mariadb_are_followed_with_and_without_gtids() {
         let ended = beside(write, watch(&urls, "")).says(0, &["had applied 99%"]);
         assert!(ended.medians_ms()[0] > 1_000.0, "{}", ended.said);
     }
+}
+
+/// If this fails, a replica that is frozen seems to have no lag, or one command with many elements outweighs the writes that waited.
+#[test]
+fn a_stall_of_a_replica_is_not_hidden() {
+    let Some(primary) = RedisServer::start("") else {
+        return;
+    };
+    let replica = primary.replica("");
+    let signal = |signal| kill_process(Pid::from_child(&replica.server.0), signal).unwrap();
+    let large_command = format!("RPUSH queue{}", " x".repeat(20_000));
+    let urls = [primary.url(), replica.url()];
+    let measuring = watch(&urls, "--for 10m --goal lag_p99<=500ms").begin();
+    let mut own_calls = 0;
+    until("it asks for positions", || {
+        own_calls += 1;
+        let statistics = primary.ask("INFO commandstats");
+        let calls = statistics.split("cmdstat_info:calls=").nth(1);
+        calls.and_then(|rest| rest.split(',').next()?.parse::<u32>().ok()) > Some(own_calls + 20)
+    });
+
+    // The writes are 25 ms apart, so the replica is frozen for at least 1 s.
+    let slow_writes = |count: u32| primary.ask(&format!("-r {count} -i 0.025 INCR orders"));
+    slow_writes(60);
+    primary.ask(&large_command);
+    signal(Signal::STOP);
+    slow_writes(40);
+    signal(Signal::CONT);
+    slow_writes(60);
+    measuring.signal(Signal::INT);
+
+    let ended = measuring.end();
+    let row = &ended.replicas()[0];
+    // On a busy machine the freeze may outlast the question for the position. The lag of those writes is then unknown, and not short.
+    let is_seen = row["lag"]["p99"]["ms"].as_f64() > Some(500.0) || row["unjudged"] != 0;
+    assert!(is_seen && !ended.said.contains("✓ lag"), "{}", ended.said);
+}
+
+/// If this fails, a goal for the lag passes although the replicas were left out of the command.
+#[test]
+fn a_goal_for_the_lag_needs_a_replica() {
+    let Some(primary) = RedisServer::start("") else {
+        return;
+    };
+    let ended = of(&[primary.url()], "--goal lag_max<=1s").says(10, &["No replica was measured"]);
+    assert!(
+        !ended.said.contains("every replica is known"),
+        "{}",
+        ended.said
+    );
+}
+
+/// If this fails, measuring for as long as the remedy says does not decide a goal for the lag.
+#[test]
+fn the_seconds_of_a_remedy_decide_the_goal() {
+    let Some(primary) = RedisServer::start("") else {
+        return;
+    };
+    let replica = primary.replica("");
+    let urls = [primary.url(), replica.url()];
+    let goal = "--goal lag_p99<=1m";
+    let short = of(&urls, &format!("--for 3s {goal}")).says(10, &["could be followed"]);
+    let (_, advised) = short.said.split_once("--for ").unwrap();
+    let length = advised.split('.').next().unwrap();
+    of(&urls, &format!("--for {length} {goal}")).measures(&["✓ lag p99"]);
 }
 
 /// If this fails, a measurement writes, or all seems well with an idle primary, a dead replica or a failover.
