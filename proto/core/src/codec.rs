@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use tonic::codec::{self, BufferSettings};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// Encodes `T` and decodes `U`.
+/// A gRPC codec with small buffers. It encodes messages of type `T`, and decodes messages of type `U`.
 ///
 /// By default, tonic allocates 8 KiB for each message of a unary call. This costs more than everything else done with the
 /// message, because the allocator serves that size on its slow path.
@@ -29,19 +29,19 @@ where
     type Decoder = ProstDecoder<U>;
 
     fn encoder(&mut self) -> Self::Encoder {
-        ProstEncoder::new(buffers())
+        ProstEncoder::new(buffer_settings())
     }
 
     fn decoder(&mut self) -> Self::Decoder {
-        ProstDecoder::new(buffers())
+        ProstDecoder::new(buffer_settings())
     }
 }
 
-fn buffers() -> BufferSettings {
-    BufferSettings::new(BUFFER, YIELD)
+fn buffer_settings() -> BufferSettings {
+    BufferSettings::new(INITIAL_BUFFER_BYTES, YIELD_THRESHOLD_BYTES)
 }
 
 /// The initial buffer size in bytes; it grows for longer messages.
-const BUFFER: usize = 1 << 10;
+const INITIAL_BUFFER_BYTES: usize = 1 << 10;
 /// Messages of a stream are sent together up to this many bytes. This is tonic's default.
-const YIELD: usize = 32 << 10;
+const YIELD_THRESHOLD_BYTES: usize = 32 << 10;

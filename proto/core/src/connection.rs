@@ -3,125 +3,59 @@
 //! A client that does not read its answers, or a peer that announces messages and never sends them, uses up only the share of
 //! its own connection. If all connections together exceed the total, the one that holds the most is closed.
 
-use crate::span::Span;
+mod limits;
+
+pub use limits::{CALL_BYTES, CapacityError, ConnectionLimits};
+
 use bytes::Bytes;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-/// Limits on the memory that a process uses for its connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, default)]
-pub struct ConnectionLimits {
-    /// Bytes held for one connection: unread answers, unfinished messages, and 4 KiB per open call. Calls are refused once the limit is
-    /// reached. The last accepted message may overshoot it. Too low: clients that read many large values at once
-    /// are refused. Too high: one client can use all the memory.
-    #[schemars(range(min = 4_096))]
-    pub bytes: u32,
-    /// Bytes held for all connections; beyond that, the connection that holds the most is closed. Too low: busy clients lose
-    /// their connections. Too high: the process uses more memory.
-    #[schemars(range(min = 4_096))]
-    pub total_bytes: u32,
-    /// Close a connection that has pending data and has been idle this long. Too
-    /// short: a paused client loses its connection. Too long: dead connections use memory.
-    pub stalled: Span,
-    /// How many calls per second a client may cancel before its connection is closed. Each completed call earns the client one extra
-    /// cancellation. Too low:
-    /// clients lose their connections when many calls time out together. Too high: a client that only opens and cancels calls
-    /// slows down the others.
-    #[schemars(range(min = 1))]
-    pub cancelled: u32,
-}
-
-impl Default for ConnectionLimits {
-    fn default() -> Self {
-        Self {
-            bytes: 64 << 20,
-            total_bytes: 256 << 20,
-            stalled: Span(Duration::from_secs(30)),
-            cancelled: 20_000,
-        }
-    }
-}
-
-impl ConnectionLimits {
-    /// Returns the number of calls that can be open on one connection.
-    #[must_use]
-    pub fn calls(self) -> u32 {
-        (self.bytes / CALL_BYTES as u32).max(1)
-    }
-}
-
-/// The connections to a process.
+/// All connections to a process, and the memory that they hold together.
 #[derive(Debug)]
 pub struct Connections {
     limits: ConnectionLimits,
-    /// Bytes held within the connections' own limits.
-    within: AtomicUsize,
-    /// Bytes held beyond those limits, by messages that were longer than the room left.
-    beyond: AtomicUsize,
-    /// Bytes that calls in progress will probably need.
+    /// Bytes that the connections hold within their own limit, `limits.bytes`.
+    within_limit: AtomicUsize,
+    /// Bytes that the connections hold beyond their own limit. The last message that a connection accepts may overshoot it.
+    beyond_limit: AtomicUsize,
+    /// Bytes reserved for the answers that calls in progress will probably give; see [`Call::expect`].
     expected: AtomicUsize,
     open: Mutex<OpenConnections>,
 }
 
+/// The connections that are open, by their numbers.
 #[derive(Debug, Default)]
 struct OpenConnections {
     connections: BTreeMap<u64, Weak<Connection>>,
-    next: u64,
+    next_number: u64,
 }
 
-/// One connection.
+/// One connection to a process: counts the memory that it holds, and tells its socket when to close.
 #[derive(Debug)]
 pub struct Connection {
-    all: Arc<Connections>,
+    /// All connections of the process, which share `limits.total_bytes`.
+    pool: Arc<Connections>,
+    /// The connection's key in [`OpenConnections`].
     number: u64,
+    /// All bytes that are reserved for this connection.
     held: AtomicUsize,
     /// The part of `held` that is within the connection's own limit.
-    within: AtomicUsize,
-    /// Messages that the other end has yet to read or to finish.
-    owed: AtomicUsize,
-    /// Bytes read and written since the last look.
-    moved: AtomicUsize,
-    /// Consecutive looks that found messages owed and no traffic.
-    stalled: AtomicU32,
-    /// Calls cancelled since the last look, minus those that were answered.
+    within_limit: AtomicUsize,
+    /// The number of messages that the other end has yet to read, or to finish sending.
+    pending_messages: AtomicUsize,
+    /// Bytes read and written since the last call of [`Connections::look`].
+    recent_traffic_bytes: AtomicUsize,
+    /// How many calls of [`Connections::look`] in a row found pending messages, but no traffic.
+    stalled_checks: AtomicU32,
+    /// Calls cancelled since the last call of [`Connections::look`], minus the calls that were answered.
     cancelled: AtomicU32,
     is_closed: AtomicBool,
+    /// Wakes the task that reads the socket, when the connection has to be closed.
     task: Mutex<Option<Waker>>,
-}
-
-/// There is no room for another call or message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CapacityError {
-    /// The connection has reached its own limit.
-    #[error(
-        "this connection holds {held} bytes of unread answers and unfinished messages, but \
-         connections.bytes is {limit}; \
-         read the answers first"
-    )]
-    Connection {
-        /// The bytes held for the connection.
-        held: usize,
-        /// The limit in bytes.
-        limit: u32,
-    },
-    /// Other connections already hold long messages.
-    #[error(
-        "there is no room for a message of {bytes} bytes: other connections hold long messages, \
-         and \
-         connections.total_bytes is {limit}; try again later"
-    )]
-    Total {
-        /// The message's length in bytes.
-        bytes: usize,
-        /// The limit in bytes.
-        limit: u32,
-    },
 }
 
 impl Connections {
@@ -130,8 +64,8 @@ impl Connections {
     pub fn new(limits: ConnectionLimits) -> Arc<Self> {
         Arc::new(Self {
             limits,
-            within: AtomicUsize::new(0),
-            beyond: AtomicUsize::new(0),
+            within_limit: AtomicUsize::new(0),
+            beyond_limit: AtomicUsize::new(0),
             expected: AtomicUsize::new(0),
             open: Mutex::default(),
         })
@@ -146,24 +80,24 @@ impl Connections {
     /// Returns the bytes held for all connections.
     #[must_use]
     pub fn held(&self) -> usize {
-        let parts = [&self.within, &self.beyond, &self.expected];
+        let parts = [&self.within_limit, &self.beyond_limit, &self.expected];
         parts.map(|part| part.load(Relaxed)).iter().sum()
     }
 
-    /// Adds a connection that has been opened.
+    /// Registers a connection that was just accepted, and returns the handle that counts its memory.
     #[must_use]
     pub fn open(self: &Arc<Self>) -> Arc<Connection> {
         let mut open = self.connections();
-        let number = open.next;
-        open.next += 1;
+        let number = open.next_number;
+        open.next_number += 1;
         let connection = Arc::new(Connection {
-            all: Arc::clone(self),
+            pool: Arc::clone(self),
             number,
             held: AtomicUsize::new(0),
-            within: AtomicUsize::new(0),
-            owed: AtomicUsize::new(0),
-            moved: AtomicUsize::new(0),
-            stalled: AtomicU32::new(0),
+            within_limit: AtomicUsize::new(0),
+            pending_messages: AtomicUsize::new(0),
+            recent_traffic_bytes: AtomicUsize::new(0),
+            stalled_checks: AtomicU32::new(0),
             cancelled: AtomicU32::new(0),
             is_closed: AtomicBool::new(false),
             task: Mutex::new(None),
@@ -172,36 +106,47 @@ impl Connections {
         connection
     }
 
-    /// Closes stalled connections. Must be called once every [`LOOK`].
+    /// Closes the connections that have had pending messages but no traffic for `limits.stalled`, and resets the count of
+    /// cancelled calls of every connection. Must be called once every [`LOOK`].
     pub fn look(&self) {
-        let looks = self.limits.stalled.0.as_secs().max(1);
-        for connection in self.all() {
+        // There is one check per second.
+        let max_stalled_checks = self.limits.stalled.0.as_secs().max(1);
+        for connection in self.snapshot() {
             connection.cancelled.store(0, Relaxed);
-            let has_moved = connection.moved.swap(0, Relaxed) >= PROGRESS;
-            if has_moved || connection.owed.load(Relaxed) == 0 {
-                connection.stalled.store(0, Relaxed);
-            } else if u64::from(connection.stalled.fetch_add(1, Relaxed)) >= looks {
+            let made_progress =
+                connection.recent_traffic_bytes.swap(0, Relaxed) >= MIN_PROGRESS_BYTES;
+            // A connection without pending messages is idle, not stalled.
+            if made_progress || connection.pending_messages.load(Relaxed) == 0 {
+                connection.stalled_checks.store(0, Relaxed);
+                continue;
+            }
+            let stalled_checks = connection.stalled_checks.fetch_add(1, Relaxed);
+            if u64::from(stalled_checks) >= max_stalled_checks {
                 connection.close();
             }
         }
     }
 
-    /// Closes the connections that hold the most, until the rest is within the total.
+    /// Closes the connections that hold the most memory, until the others together are within `limits.total_bytes`.
     fn make_room(&self) {
-        let mut open = self.all();
-        open.retain(|one| !one.is_closed());
-        open.sort_by_cached_key(|one| one.held.load(Relaxed));
-        let mut within: usize = open.iter().map(|one| one.within.load(Relaxed)).sum();
-        while within > self.limits.total_bytes as usize
+        let mut open = self.snapshot();
+        open.retain(|connection| !connection.is_closed());
+        open.sort_by_cached_key(|connection| connection.held.load(Relaxed));
+        let mut total_held: usize = open
+            .iter()
+            .map(|connection| connection.within_limit.load(Relaxed))
+            .sum();
+        while total_held > self.limits.total_bytes as usize
             && let Some(largest) = open.pop()
         {
             largest.close();
-            within -= largest.within.load(Relaxed);
+            total_held -= largest.within_limit.load(Relaxed);
         }
     }
 
-    /// Returns the open connections. Dropping the last reference to one takes the lock, so callers must not hold it.
-    fn all(&self) -> Vec<Arc<Connection>> {
+    /// Returns a copy of the list of open connections, so that callers can work on them without the lock. Dropping the last
+    /// reference to a connection takes that lock, and would deadlock under it.
+    fn snapshot(&self) -> Vec<Arc<Connection>> {
         let open = self.connections();
         open.connections
             .values()
@@ -215,7 +160,7 @@ impl Connections {
 }
 
 impl Connection {
-    /// Starts a call. Fails if the connection has reached its limit.
+    /// Starts a call, and reserves [`CALL_BYTES`] for it. Fails if the connection has reached its memory limit.
     pub fn begin(self: &Arc<Self>) -> Result<Call, CapacityError> {
         let room = CallPermit(Arc::new(self.hold(CALL_BYTES)?));
         Ok(Call {
@@ -224,73 +169,87 @@ impl Connection {
         })
     }
 
-    /// Reserves room for a message that the other end has yet to read or to finish. Fails if the connection has reached its
-    /// limit, or if the message exceeds it and other connections hold such messages.
+    /// Reserves memory for a message that the other end has yet to read, or to finish sending.
+    ///
+    /// Fails if the connection has reached its limit. A message may overshoot that limit, but fails if the overshoot of all
+    /// connections has already reached `limits.total_bytes`.
     pub fn owe(self: &Arc<Self>, bytes: usize) -> Result<MessagePermit, CapacityError> {
         self.hold(bytes).map(MessagePermit::new)
     }
 
-    /// Reserves room for a piece of a body that the other end has yet to read, until its last part is dropped. Fails like
-    /// [`Connection::owe`].
+    /// Counts a piece of an HTTP/2 body towards the connection's limit, until the returned bytes and all slices of them are dropped.
+    /// Fails like [`Connection::owe`].
     pub fn keep(self: &Arc<Self>, piece: Bytes) -> Result<Bytes, CapacityError> {
         let room = self.owe(piece.len() + PIECE_BYTES)?;
         Ok(room.keep(piece))
     }
 
+    /// Reserves memory that is in use from now on. If that exceeds the total of all connections, the largest of them are closed.
     fn hold(self: &Arc<Self>, bytes: usize) -> Result<ByteReservation, CapacityError> {
-        let limits = &self.all.limits;
-        let (own, total) = (limits.bytes as usize, limits.total_bytes as usize);
-        let before = self.held.fetch_add(bytes, Relaxed);
-        if before >= own || self.is_closed() {
+        let limits = &self.pool.limits;
+        let connection_limit = limits.bytes as usize;
+        let total_limit = limits.total_bytes as usize;
+
+        let held_before = self.held.fetch_add(bytes, Relaxed);
+        if held_before >= connection_limit || self.is_closed() {
             self.held.fetch_sub(bytes, Relaxed);
             return Err(CapacityError::Connection {
-                held: before,
+                held: held_before,
                 limit: limits.bytes,
             });
         }
-        let within = bytes.min(own - before);
-        if bytes > within && self.all.beyond.load(Relaxed) >= total {
+
+        // The last message may overshoot the connection's limit. The overshoot of all connections has a budget of its own.
+        let within_limit = bytes.min(connection_limit - held_before);
+        let beyond_limit = bytes - within_limit;
+        if beyond_limit > 0 && self.pool.beyond_limit.load(Relaxed) >= total_limit {
             self.held.fetch_sub(bytes, Relaxed);
             return Err(CapacityError::Total {
                 bytes,
                 limit: limits.total_bytes,
             });
         }
-        self.all.beyond.fetch_add(bytes - within, Relaxed);
-        self.within.fetch_add(within, Relaxed);
-        if self.all.within.fetch_add(within, Relaxed) + within > total {
-            self.all.make_room();
+
+        self.pool.beyond_limit.fetch_add(beyond_limit, Relaxed);
+        self.within_limit.fetch_add(within_limit, Relaxed);
+        let total_held = self.pool.within_limit.fetch_add(within_limit, Relaxed) + within_limit;
+        if total_held > total_limit {
+            self.pool.make_room();
         }
         Ok(ByteReservation {
             connection: Arc::clone(self),
-            within,
-            beyond: bytes - within,
+            within_limit,
+            beyond_limit,
             expected: 0,
         })
     }
 
-    fn reserve(self: &Arc<Self>, bytes: usize) -> Result<ByteReservation, CapacityError> {
+    /// Reserves memory that a call will probably need for its answer. Unlike [`Self::hold`], this never closes a connection.
+    fn reserve_expected(self: &Arc<Self>, bytes: usize) -> Result<ByteReservation, CapacityError> {
         let ConnectionLimits {
-            bytes: own,
-            total_bytes: total,
+            bytes: connection_limit,
+            total_bytes: total_limit,
             ..
-        } = self.all.limits;
+        } = self.pool.limits;
         let held = self.held.fetch_add(bytes, Relaxed);
-        let expected = self.all.expected.fetch_add(bytes, Relaxed);
+        let expected = self.pool.expected.fetch_add(bytes, Relaxed);
         // From here on, dropping `reserved` gives everything back.
         let reserved = ByteReservation {
             connection: Arc::clone(self),
-            within: 0,
-            beyond: 0,
+            within_limit: 0,
+            beyond_limit: 0,
             expected: bytes,
         };
-        if held >= own as usize {
-            return Err(CapacityError::Connection { held, limit: own });
+        if held >= connection_limit as usize {
+            return Err(CapacityError::Connection {
+                held,
+                limit: connection_limit,
+            });
         }
-        if expected >= total as usize {
+        if expected >= total_limit as usize {
             return Err(CapacityError::Total {
                 bytes,
-                limit: total,
+                limit: total_limit,
             });
         }
         Ok(reserved)
@@ -298,7 +257,7 @@ impl Connection {
 
     /// Counts bytes that were read from the connection or written to it.
     pub fn has_moved(&self, bytes: usize) {
-        self.moved.fetch_add(bytes, Relaxed);
+        self.recent_traffic_bytes.fetch_add(bytes, Relaxed);
     }
 
     /// Completes when the connection has to be closed. Wakes only the last task that polled.
@@ -312,7 +271,7 @@ impl Connection {
                 *task = Some(context.waker().clone());
             }
         }
-        // The connection may have been closed just before the task was stored.
+        // Check again: if the connection was closed just before the waker was stored, nothing will wake the task.
         if self.is_closed() {
             Poll::Ready(())
         } else {
@@ -326,6 +285,7 @@ impl Connection {
         self.is_closed.load(Relaxed)
     }
 
+    /// Marks the connection as closed, and wakes the task that reads its socket.
     fn close(&self) {
         self.is_closed.store(true, Relaxed);
         let task = self.task().take();
@@ -341,27 +301,33 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.all.connections().connections.remove(&self.number);
+        self.pool.connections().connections.remove(&self.number);
     }
 }
 
-/// Bytes that count towards the limits until this is dropped.
+/// Bytes that count towards the memory limits until this reservation is dropped.
 #[derive(Debug)]
 struct ByteReservation {
     connection: Arc<Connection>,
-    within: usize,
-    beyond: usize,
+    /// The bytes that fit within the connection's own limit.
+    within_limit: usize,
+    /// The bytes that overshoot the connection's own limit.
+    beyond_limit: usize,
+    /// The bytes that a call will probably need, but does not use yet.
     expected: usize,
 }
 
 impl Drop for ByteReservation {
     fn drop(&mut self) {
-        let (connection, all) = (&self.connection, &self.connection.all);
-        all.within.fetch_sub(self.within, Relaxed);
-        all.beyond.fetch_sub(self.beyond, Relaxed);
-        all.expected.fetch_sub(self.expected, Relaxed);
-        connection.within.fetch_sub(self.within, Relaxed);
-        let bytes = self.within + self.beyond + self.expected;
+        let connection = &self.connection;
+        let pool = &connection.pool;
+        pool.within_limit.fetch_sub(self.within_limit, Relaxed);
+        pool.beyond_limit.fetch_sub(self.beyond_limit, Relaxed);
+        pool.expected.fetch_sub(self.expected, Relaxed);
+        connection
+            .within_limit
+            .fetch_sub(self.within_limit, Relaxed);
+        let bytes = self.within_limit + self.beyond_limit + self.expected;
         connection.held.fetch_sub(bytes, Relaxed);
     }
 }
@@ -370,12 +336,12 @@ impl Drop for ByteReservation {
 #[derive(Debug)]
 pub struct Call {
     connection: Arc<Connection>,
-    /// `None` once the call is answered.
+    /// The memory that is reserved for the call; `None` once the call is answered.
     room: Option<CallPermit>,
 }
 
-/// The room of a call, given back when its last clone is dropped. A cancelled call thus counts for as long as it is
-/// processed.
+/// The memory that is reserved for a call. It is released when the last clone is dropped, so a cancelled call counts towards the
+/// limits for as long as it is still processed.
 #[derive(Clone, Debug)]
 pub struct CallPermit(Arc<ByteReservation>);
 
@@ -386,28 +352,39 @@ impl Call {
         &self.connection
     }
 
-    /// Returns the call's room; `None` once the call is answered.
+    /// Returns a handle that keeps the call's memory reserved; `None` once the call is answered.
     #[must_use]
     pub fn room(&self) -> Option<CallPermit> {
         self.room.clone()
     }
 
-    /// Reserves the room that the call will probably need. Fails if the connection has reached its limit, or if calls in
-    /// progress need the total. This closes no connection, because calls in progress end soon.
+    /// Reserves the memory that the call will probably need. Fails if the connection has reached its limit, or if the calls in
+    /// progress have reserved `limits.total_bytes`. This closes no connection, because calls in progress end soon.
     pub fn expect(&mut self, bytes: usize) -> Result<(), CapacityError> {
         if bytes > CALL_BYTES {
-            self.room = Some(CallPermit(Arc::new(self.connection.reserve(bytes)?)));
+            self.room = Some(CallPermit(Arc::new(
+                self.connection.reserve_expected(bytes)?,
+            )));
         }
         Ok(())
     }
 
-    /// Answers the call with a message of this many bytes, and gives back the rest of its room. Fails like
+    /// Marks the call as answered, and exchanges its reservation for one that covers an answer of this many bytes. Fails like
     /// [`Connection::owe`].
     pub fn answer(&mut self, bytes: usize) -> Result<MessagePermit, CapacityError> {
-        match self.room.take().and_then(|room| Arc::into_inner(room.0)) {
-            Some(held) if bytes <= CALL_BYTES && held.expected == 0 => Ok(MessagePermit::new(held)),
-            needed => {
-                drop(needed);
+        // The reservation can be taken over only if no clone of the permit is left.
+        let reservation = self
+            .room
+            .take()
+            .and_then(|CallPermit(shared)| Arc::into_inner(shared));
+        match reservation {
+            // A short answer fits into the bytes that every call reserves.
+            Some(reservation) if bytes <= CALL_BYTES && reservation.expected == 0 => {
+                Ok(MessagePermit::new(reservation))
+            }
+            unsuitable => {
+                // Release it first, or it would count against the reservation that replaces it.
+                drop(unsuitable);
                 self.connection.owe(bytes)
             }
         }
@@ -417,33 +394,37 @@ impl Call {
 impl Drop for Call {
     fn drop(&mut self) {
         let connection = &self.connection;
-        let count = |change: fn(u32, u32) -> u32| {
-            let changed = |cancelled| Some(change(cancelled, 1));
-            let cancelled = connection.cancelled.fetch_update(Relaxed, Relaxed, changed);
-            cancelled.unwrap_or_default()
-        };
-        if self.room.is_none() {
-            count(u32::saturating_sub);
-        } else if count(u32::saturating_add) >= connection.all.limits.cancelled {
+        let cancelled = &connection.cancelled;
+        let was_answered = self.room.is_none();
+        if was_answered {
+            // Each answered call earns the client one more cancellation. The update cannot fail.
+            let _ = cancelled.fetch_update(Relaxed, Relaxed, |count| Some(count.saturating_sub(1)));
+            return;
+        }
+        let cancelled_before = cancelled
+            .fetch_update(Relaxed, Relaxed, |count| Some(count.saturating_add(1)))
+            .unwrap_or_default();
+        if cancelled_before >= connection.pool.limits.cancelled {
             connection.close();
         }
     }
 }
 
-/// Room for a message that the other end has yet to read or to finish. Dropping it gives the room back.
+/// The memory reserved for a message that the other end has yet to read, or to finish sending. Dropping the permit releases it.
 #[derive(Debug)]
 pub struct MessagePermit(ByteReservation);
 
 impl MessagePermit {
-    fn new(held: ByteReservation) -> Self {
-        let connection = &held.connection;
-        if connection.owed.fetch_add(1, Relaxed) == 0 {
-            connection.has_moved(PROGRESS);
+    fn new(reservation: ByteReservation) -> Self {
+        let connection = &reservation.connection;
+        // The first pending message counts as progress, so the time until the connection is stalled starts here.
+        if connection.pending_messages.fetch_add(1, Relaxed) == 0 {
+            connection.has_moved(MIN_PROGRESS_BYTES);
         }
-        Self(held)
+        Self(reservation)
     }
 
-    /// Attaches the room to `bytes`. It is given back when the last part of them is dropped.
+    /// Attaches this permit to `bytes`, so that the memory stays reserved until the returned bytes and all slices of them are dropped.
     #[must_use]
     pub fn keep(self, bytes: Bytes) -> Bytes {
         Bytes::from_owner(ReservedBytes { bytes, _room: self })
@@ -452,11 +433,14 @@ impl MessagePermit {
 
 impl Drop for MessagePermit {
     fn drop(&mut self) {
-        self.0.connection.owed.fetch_sub(1, Relaxed);
-        self.0.connection.has_moved(PROGRESS);
+        let Self(ByteReservation { connection, .. }) = self;
+        connection.pending_messages.fetch_sub(1, Relaxed);
+        // A finished message shows that the other end is alive, however short the message was.
+        connection.has_moved(MIN_PROGRESS_BYTES);
     }
 }
 
+/// Bytes that keep their memory reserved for as long as they exist.
 struct ReservedBytes {
     bytes: Bytes,
     _room: MessagePermit,
@@ -470,16 +454,15 @@ impl AsRef<[u8]> for ReservedBytes {
 
 /// The time between two calls of [`Connections::look`]. Calls missed during a pause of the process are not made up for.
 pub const LOOK: Duration = Duration::from_secs(1);
-/// The bytes that an open call counts for: its task, its stream and a short message.
-pub const CALL_BYTES: usize = 4 << 10;
-/// What a waiting piece of a body takes in memory besides its content.
+/// The memory in bytes that a buffered piece of an HTTP/2 body takes in addition to its content.
 pub const PIECE_BYTES: usize = 256;
-/// The traffic between two looks, in bytes, that shows a connection to be alive: more than pings and window updates.
-const PROGRESS: usize = 64 << 10;
+/// The bytes that a connection must transfer between two checks to count as alive. Pings and window updates alone stay below this.
+const MIN_PROGRESS_BYTES: usize = 64 << 10;
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::span::Span;
     use proptest::collection::vec;
     use proptest::prelude::*;
 
@@ -489,53 +472,57 @@ mod tests {
         stalled: Span(Duration::from_secs(2)),
         cancelled: 3,
     };
-    const LONGEST: usize = 60_000;
+    const MAX_MESSAGE_BYTES: usize = 60_000;
 
     proptest! {
         /// If this fails, clients can use more memory than the limits allow, or memory that was given back stays counted.
         #[test]
         fn whatever_is_asked_for_no_more_is_held_than_the_limits_say(
-            asked in vec((0..6_usize, 0..LONGEST, 0..4_u8), 1..200),
+            requests in vec((0..6_usize, 0..MAX_MESSAGE_BYTES, 0..4_u8), 1..200),
         ) {
-            let all = Connections::new(LIMITS);
-            let connections: Vec<_> = (0..6).map(|_| all.open()).collect();
+            let pool = Connections::new(LIMITS);
+            let connections: Vec<_> = (0..6).map(|_| pool.open()).collect();
             let mut held: Vec<Vec<MessagePermit>> = (0..6).map(|_| Vec::new()).collect();
-            for (index, bytes, then) in asked {
-                let (one, own) = (&connections[index], &mut held[index]);
-                let has_room = one.held.load(Relaxed) < LIMITS.bytes as usize && !one.is_closed();
+            for (index, bytes, action) in requests {
+                let connection = &connections[index];
+                let permits = &mut held[index];
+                let has_room = connection.held.load(Relaxed) < LIMITS.bytes as usize && !connection.is_closed();
                 // Mostly short messages, and some that are longer than any limit.
-                let bytes = if then == 0 { bytes } else { bytes / 60 };
-                match one.owe(bytes) {
-                    Ok(owed) => own.push(owed),
+                let bytes = if action == 0 { bytes } else { bytes / 60 };
+                match connection.owe(bytes) {
+                    Ok(permit) => permits.push(permit),
                     Err(CapacityError::Connection { .. }) => prop_assert!(!has_room),
-                    Err(CapacityError::Total { .. }) => prop_assert!(all.beyond.load(Relaxed) >= LIMITS.total_bytes as usize),
+                    Err(CapacityError::Total { .. }) => prop_assert!(pool.beyond_limit.load(Relaxed) >= LIMITS.total_bytes as usize),
                 }
-                if then == 1 {
-                    own.pop();
+                if action == 1 {
+                    permits.pop();
                 }
-                let open = connections.iter().filter(|one| !one.is_closed());
-                let within = open.map(|one| one.within.load(Relaxed)).sum::<usize>();
-                prop_assert!(within <= LIMITS.total_bytes as usize);
-                prop_assert!(one.held.load(Relaxed) < LIMITS.bytes as usize + LONGEST);
-                prop_assert!(all.beyond.load(Relaxed) < LIMITS.total_bytes as usize + LONGEST);
+                let open = connections.iter().filter(|connection| !connection.is_closed());
+                let within_limit = open.map(|connection| connection.within_limit.load(Relaxed)).sum::<usize>();
+                prop_assert!(within_limit <= LIMITS.total_bytes as usize);
+                prop_assert!(connection.held.load(Relaxed) < LIMITS.bytes as usize + MAX_MESSAGE_BYTES);
+                prop_assert!(pool.beyond_limit.load(Relaxed) < LIMITS.total_bytes as usize + MAX_MESSAGE_BYTES);
             }
             drop(held);
-            prop_assert_eq!(all.held(), 0);
+            prop_assert_eq!(pool.held(), 0);
         }
     }
 
     /// If this fails, a client loses its connection because of what another one holds.
     #[test]
     fn the_connection_that_holds_most_makes_room_for_the_others() {
-        let all = Connections::new(LIMITS);
-        let greedy: Vec<_> = (1..=3).map(|_| all.open()).collect();
+        let pool = Connections::new(LIMITS);
+        let greedy: Vec<_> = (1..=3).map(|_| pool.open()).collect();
         let held: Vec<_> = (greedy.iter().zip([8_000, 9_000, 7_000]))
-            .map(|(one, bytes)| one.owe(bytes))
+            .map(|(connection, bytes)| connection.owe(bytes))
             .collect();
-        let modest = all.open();
+        let modest = pool.open();
         let calls: Vec<_> = (0..2).map(|_| modest.begin()).collect();
         assert!(held.iter().all(Result::is_ok) && calls.iter().all(Result::is_ok));
-        let closed: Vec<_> = greedy.iter().map(|one| one.is_closed()).collect();
+        let closed: Vec<_> = greedy
+            .iter()
+            .map(|connection| connection.is_closed())
+            .collect();
         assert_eq!(closed, [false, true, false]);
         assert!(!modest.is_closed());
     }
@@ -543,50 +530,50 @@ mod tests {
     /// If this fails, busy clients that read large values lose their connections, or use memory without limit.
     #[test]
     fn calls_in_progress_are_refused_beyond_the_total_and_close_nothing() {
-        let all = Connections::new(LIMITS);
-        let connections: Vec<_> = (0..9).map(|_| all.open()).collect();
+        let pool = Connections::new(LIMITS);
+        let connections: Vec<_> = (0..9).map(|_| pool.open()).collect();
         let mut calls = Vec::new();
-        let mut begin = |one: &Arc<Connection>| {
-            let mut call = one.begin().expect("a short call is taken");
+        let mut begin = |connection: &Arc<Connection>| {
+            let mut call = connection.begin().expect("a short call is taken");
             let is_taken = call.expect(8_000).is_ok();
             calls.push(call);
             is_taken
         };
         let taken: Vec<_> = connections[..5].iter().map(&mut begin).collect();
         assert_eq!(taken, [true, true, true, true, false]);
-        assert!(!connections.iter().any(|one| one.is_closed()));
-        let owed: Vec<_> = calls.iter_mut().map(|call| call.answer(100)).collect();
-        assert!(owed.iter().all(Result::is_ok));
-        drop((calls, owed));
-        assert_eq!(all.held(), 0);
+        assert!(!connections.iter().any(|connection| connection.is_closed()));
+        let permits: Vec<_> = calls.iter_mut().map(|call| call.answer(100)).collect();
+        assert!(permits.iter().all(Result::is_ok));
+        drop((calls, permits));
+        assert_eq!(pool.held(), 0);
     }
 
     /// If this fails, a client can use up a process's memory with many tiny pieces.
     #[test]
     fn a_piece_counts_for_more_than_its_content() {
-        let all = Connections::new(LIMITS);
-        let connection = all.open();
+        let pool = Connections::new(LIMITS);
+        let connection = pool.open();
         let keep = |_| connection.keep(Bytes::from_static(b"x")).ok();
         let kept: Vec<_> = (0..100).map_while(keep).collect();
         assert!((1..50).contains(&kept.len()), "{} are held", kept.len());
         drop(kept);
-        assert_eq!(all.held(), 0);
+        assert_eq!(pool.held(), 0);
     }
 
     /// If this fails, dead connections use memory forever, or a slow client loses its connection while it reads.
     #[test]
     fn only_a_connection_on_which_nothing_moves_is_closed() {
-        let all = Connections::new(LIMITS);
-        let [dead, slow, idle] = [(); 3].map(|()| all.open());
-        let owed = [dead.owe(5_000), slow.owe(5_000)];
+        let pool = Connections::new(LIMITS);
+        let [dead, slow, idle] = [(); 3].map(|()| pool.open());
+        let permits = [dead.owe(5_000), slow.owe(5_000)];
         let _call = idle.begin();
         for _ in 0..10 {
-            all.look();
-            slow.has_moved(PROGRESS);
+            pool.look();
+            slow.has_moved(MIN_PROGRESS_BYTES);
         }
-        assert!(owed.iter().all(Result::is_ok));
+        assert!(permits.iter().all(Result::is_ok));
         assert_eq!(
-            [&dead, &slow, &idle].map(|one| one.is_closed()),
+            [&dead, &slow, &idle].map(|connection| connection.is_closed()),
             [true, false, false]
         );
     }

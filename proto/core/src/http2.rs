@@ -21,13 +21,20 @@ use tonic::{Code, Status};
 /// A connection to a server: opened when it is first needed, and again after it breaks.
 #[derive(Debug)]
 pub struct LazyConnection {
-    /// The last connection, and the target that was dialled.
-    last: Mutex<CachedSender>,
+    /// The connection that was opened last, which may have broken since.
+    cached: Mutex<Option<CachedConnection>>,
+    /// Held while a connection is opened, so that concurrent calls open only one.
     dialling: tokio::sync::Mutex<()>,
-    patience: Duration,
+    connect_timeout: Duration,
 }
 
-type CachedSender = Option<(Arc<str>, SendRequest<Bytes>)>;
+/// An HTTP/2 connection, and the `host:port` that it leads to.
+#[derive(Debug)]
+struct CachedConnection {
+    target: Arc<str>,
+    sender: SendRequest<Bytes>,
+}
+
 type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Why a server cannot be reached.
@@ -39,19 +46,19 @@ pub struct ConnectError {
 }
 
 impl LazyConnection {
-    /// Creates a line that waits up to `patience` for a server to accept a connection.
+    /// Creates a connection that is not open yet. Opening it fails if the server does not accept it within `connect_timeout`.
     #[must_use]
-    pub fn new(patience: Duration) -> Self {
+    pub fn new(connect_timeout: Duration) -> Self {
         Self {
-            last: Mutex::default(),
+            cached: Mutex::default(),
             dialling: tokio::sync::Mutex::default(),
-            patience,
+            connect_timeout,
         }
     }
 
     /// Returns a working connection to `target`, which is `host:port`, and opens one if there is none.
     pub async fn to(&self, target: &Arc<str>) -> Result<SendRequest<Bytes>, ConnectError> {
-        match self.working(target) {
+        match self.reusable(target) {
             Some(connection) => Ok(connection),
             None => self.dial(target).await,
         }
@@ -59,17 +66,17 @@ impl LazyConnection {
 
     /// Makes the next call open a new connection.
     pub fn hang_up(&self) {
-        *self.last() = None;
+        *self.cached() = None;
     }
 
-    /// Begins a call that has a body.
+    /// Sends the head of a request to `target`. Returns the future of the response, and the stream for the request's body.
     pub async fn begin(
         &self,
         target: &Arc<str>,
         request: Request<()>,
     ) -> Result<(ResponseFuture, SendStream<Bytes>), Status> {
         let connection = self.to(target).await;
-        let mut connection = connection.map_err(|why| Status::unavailable(why.to_string()))?;
+        let mut connection = connection.map_err(|error| Status::unavailable(error.to_string()))?;
         connection.send_request(request, false).map_err(|error| {
             self.hang_up();
             Status::unavailable(error.to_string())
@@ -77,17 +84,19 @@ impl LazyConnection {
     }
 
     /// Makes a unary gRPC call with a [framed](frame) message, and returns the answer without its prefix. Like gRPC's own clients,
-    /// it tells the server the time limit, and ends with `CANCELLED` when that has passed.
+    /// it sends `time_limit` to the server, and fails with `CANCELLED` when that time has passed.
     pub fn call(
         self: Arc<Self>,
         target: Arc<str>,
         mut request: Request<()>,
         message: Bytes,
-        within: Duration,
+        time_limit: Duration,
     ) -> BoxFuture<'static, Result<Bytes, Status>> {
-        request.headers_mut().insert(TIMEOUT, time_limit(within));
+        request
+            .headers_mut()
+            .insert(TIMEOUT, timeout_header(time_limit));
         Box::pin(async move {
-            let answer = timeout(within, async {
+            let answer = timeout(time_limit, async {
                 let (response, mut stream) = self.begin(&target, request).await?;
                 // If the call has ended already, the response says why.
                 let _ = stream.send_data(message, true);
@@ -98,70 +107,78 @@ impl LazyConnection {
         })
     }
 
-    fn working(&self, target: &str) -> Option<SendRequest<Bytes>> {
-        let last = self.last();
-        let (_, connection) = last.as_ref().filter(|(dialled, _)| **dialled == *target)?;
-        let mut connection = connection.clone();
-        // A new handle never has to wait.
+    /// Returns the cached connection if it leads to `target` and still works.
+    fn reusable(&self, target: &str) -> Option<SendRequest<Bytes>> {
+        let cached = self.cached();
+        let cached = cached.as_ref().filter(|cached| *cached.target == *target)?;
+        let mut connection = cached.sender.clone();
+        // A new handle never has to wait, so a single poll tells whether the connection works.
         let ready = connection.poll_ready(&mut Context::from_waker(Waker::noop()));
         matches!(ready, Poll::Ready(Ok(()))).then_some(connection)
     }
 
-    /// In a box, so that the futures of all calls need no room for it.
+    /// Opens a connection to `target`, and caches it. The future is boxed, so that it does not enlarge the future of every call.
     fn dial<'a>(
         &'a self,
         target: &'a Arc<str>,
     ) -> BoxFuture<'a, Result<SendRequest<Bytes>, ConnectError>> {
         Box::pin(async move {
             let _one_at_a_time = self.dialling.lock().await;
-            if let Some(connection) = self.working(target) {
+            // Another call may have connected while this one waited for the lock.
+            if let Some(connection) = self.reusable(target) {
                 return Ok(connection);
             }
-            let unreachable = |reason| ConnectError {
+            let connect_error = |reason| ConnectError {
                 target: Arc::clone(target),
                 reason,
             };
-            let connection = timeout(self.patience, connect(target))
+            let connection = timeout(self.connect_timeout, connect(target))
                 .await
-                .map_err(|_| unreachable("no answer".to_owned()))?
-                .map_err(|error| unreachable(error.to_string()))?;
-            *self.last() = Some((Arc::clone(target), connection.clone()));
+                .map_err(|_| connect_error("no answer".to_owned()))?
+                .map_err(|error| connect_error(error.to_string()))?;
+            *self.cached() = Some(CachedConnection {
+                target: Arc::clone(target),
+                sender: connection.clone(),
+            });
             Ok(connection)
         })
     }
 
-    fn last(&self) -> MutexGuard<'_, CachedSender> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cached(&self) -> MutexGuard<'_, Option<CachedConnection>> {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The sending end of a body. It lets only a few bytes wait for a receiver that does not read.
+/// The sending end of an HTTP/2 body, with back-pressure: only a few bytes are buffered for a receiver that does not read.
 #[derive(Debug)]
 pub struct BodySender {
     /// The body's stream.
     pub stream: SendStream<Bytes>,
-    /// Bytes that were let through since the receiver last had room.
-    unchecked: usize,
+    /// Bytes that were sent since the receiver's flow-control window was last found open.
+    unchecked_bytes: usize,
 }
 
 impl BodySender {
     /// Wraps a stream on which nothing has been sent.
     #[must_use]
     pub fn new(stream: SendStream<Bytes>) -> Self {
-        let unchecked = 0;
-        Self { stream, unchecked }
+        Self {
+            stream,
+            unchecked_bytes: 0,
+        }
     }
 
-    /// Waits until a piece of this length may be sent. Returns `false` if the receiver will never take it.
+    /// Waits until the receiver's flow control allows this many more bytes to be sent. Returns `false` if the stream has ended or broken.
     pub async fn has_room(&mut self, bytes: usize) -> bool {
-        // Asking costs as much as sending a short message.
-        self.unchecked += bytes;
-        if self.unchecked <= CALL_BYTES / 2 || bytes == 0 {
+        // Checking the window costs as much as sending a short message, so small amounts pass unchecked.
+        self.unchecked_bytes += bytes;
+        if self.unchecked_bytes <= CALL_BYTES / 2 || bytes == 0 {
             return true;
         }
         poll_fn(|context| self.poll_room(context)).await
     }
 
+    /// Polls until the receiver's flow-control window is open. Yields `false` if the stream has ended or broken.
     fn poll_room(&mut self, context: &mut Context<'_>) -> Poll<bool> {
         self.stream.reserve_capacity(1);
         while self.stream.capacity() == 0 {
@@ -173,12 +190,12 @@ impl BodySender {
                 Some(Err(_)) | None => return Poll::Ready(false),
             }
         }
-        self.unchecked = 0;
+        self.unchecked_bytes = 0;
         Poll::Ready(true)
     }
 }
 
-/// The head of a gRPC request.
+/// Builds the head of a gRPC request for the method at `path`.
 #[must_use]
 pub fn request(server: Authority, path: PathAndQuery) -> Request<()> {
     let uri = Uri::builder().scheme(Scheme::HTTP).authority(server);
@@ -187,12 +204,12 @@ pub fn request(server: Authority, path: PathAndQuery) -> Request<()> {
     *request.uri_mut() = uri.path_and_query(path).build().expect("it has all parts");
     let headers = request.headers_mut();
     headers.insert(header::TE, HeaderValue::from_static("trailers"));
-    let kind = HeaderValue::from_static("application/grpc");
-    headers.insert(header::CONTENT_TYPE, kind);
+    let content_type = HeaderValue::from_static("application/grpc");
+    headers.insert(header::CONTENT_TYPE, content_type);
     request
 }
 
-/// Appends a message with gRPC's prefix. It must be shorter than 4 GiB.
+/// Appends a message to `bytes`, with gRPC's length prefix. The message must be shorter than 4 GiB.
 pub fn frame(message: &impl Message, bytes: &mut Vec<u8>) {
     let length = message.encoded_len();
     bytes.reserve(PREFIX + length);
@@ -201,7 +218,7 @@ pub fn frame(message: &impl Message, bytes: &mut Vec<u8>) {
     message.encode_raw(bytes);
 }
 
-/// Reads the next piece of a body, and allows its sender to send as much again. Dropping the future loses nothing.
+/// Reads the next piece of an HTTP/2 body, and opens the flow-control window again by its length. This is cancel safe.
 pub async fn piece(body: &mut RecvStream) -> Option<Result<Bytes, h2::Error>> {
     let piece = body.data().await;
     if let Some(Ok(piece)) = &piece {
@@ -211,11 +228,12 @@ pub async fn piece(body: &mut RecvStream) -> Option<Result<Bytes, h2::Error>> {
     piece
 }
 
-/// Waits for the end of a call that is answered with one message, and returns that without its prefix.
+/// Waits for the end of a unary gRPC call, and returns the response message without its prefix.
 pub async fn answer(response: ResponseFuture) -> Result<Bytes, Status> {
     let (head, mut body) = response.await?.into_parts();
+    // A call that fails at once has its status in the headers, and no body.
     if body.is_end_stream() && head.headers.contains_key(STATUS) {
-        outcome(&head.headers)?;
+        check_status(&head.headers)?;
     }
     if !head.status.is_success() {
         let message = format!("the server answered with HTTP status {}", head.status);
@@ -225,11 +243,12 @@ pub async fn answer(response: ResponseFuture) -> Result<Bytes, Status> {
     let mut bytes = BytesMut::new();
     while let Some(piece) = piece(&mut body).await {
         bytes.extend_from_slice(&piece?);
-        if bytes.len() > ANSWER_BYTES {
+        if bytes.len() > MAX_ANSWER_BYTES {
             return Err(Status::out_of_range("the answer is longer than 1 GiB"));
         }
     }
-    outcome(&body.trailers().await?.unwrap_or_default())?;
+    check_status(&body.trailers().await?.unwrap_or_default())?;
+    // The body must be exactly one uncompressed message.
     match bytes.split_first_chunk::<PREFIX>() {
         Some(([0, length @ ..], rest)) if u32::from_be_bytes(*length) as usize == rest.len() => {
             Ok(bytes.freeze().slice(PREFIX..))
@@ -238,30 +257,34 @@ pub async fn answer(response: ResponseFuture) -> Result<Bytes, Status> {
     }
 }
 
-/// How long the caller waits for the response to a request; `None` if it does not say so in gRPC's way.
+/// Returns the time limit in a request's `grpc-timeout` header; `None` if the header is missing or invalid.
 #[must_use]
 pub fn patience(headers: &HeaderMap) -> Option<Duration> {
     let (unit, digits) = headers.get(TIMEOUT)?.as_bytes().split_last()?;
-    let (_, length) = UNITS.iter().find(|(letter, _)| letter == unit)?;
+    let (_, unit_length) = TIMEOUT_UNITS.iter().find(|(letter, _)| letter == unit)?;
     let count: u32 = str::from_utf8(digits).ok()?.parse().ok()?;
-    (u128::from(count) <= MOST_UNITS).then(|| *length * count)
+    (u128::from(count) <= MAX_TIMEOUT_COUNT).then(|| *unit_length * count)
 }
 
-/// The status of a call whose time limit has passed.
+/// Returns the status of a call whose time limit has passed.
 #[must_use]
 pub fn expired() -> Status {
     Status::cancelled("Timeout expired")
 }
 
-/// A time limit in the finest unit for which eight digits are enough.
-fn time_limit(within: Duration) -> HeaderValue {
-    let counts = UNITS.map(|(letter, length)| (within.as_nanos() / length.as_nanos(), letter));
-    let fitting = counts.into_iter().find(|(count, _)| *count <= MOST_UNITS);
-    let (count, letter) = fitting.unwrap_or((MOST_UNITS, b'H'));
+/// Formats a time limit for the `grpc-timeout` header, in the finest unit for which the eight allowed digits are enough.
+fn timeout_header(time_limit: Duration) -> HeaderValue {
+    let counts = TIMEOUT_UNITS
+        .map(|(letter, unit_length)| (time_limit.as_nanos() / unit_length.as_nanos(), letter));
+    let finest_that_fits = counts
+        .into_iter()
+        .find(|(count, _)| *count <= MAX_TIMEOUT_COUNT);
+    let (count, letter) = finest_that_fits.unwrap_or((MAX_TIMEOUT_COUNT, b'H'));
     HeaderValue::try_from(format!("{count}{}", char::from(letter))).expect("it is printable")
 }
 
-fn outcome(headers: &HeaderMap) -> Result<(), Status> {
+/// Fails with the gRPC status in these headers or trailers, unless that status is `OK`.
+fn check_status(headers: &HeaderMap) -> Result<(), Status> {
     if headers.get(STATUS).is_some_and(|code| code == "0") {
         return Ok(());
     }
@@ -269,6 +292,7 @@ fn outcome(headers: &HeaderMap) -> Result<(), Status> {
     Err(status.unwrap_or_else(|| Status::new(Code::Unknown, "the answer has no status")))
 }
 
+/// Opens an HTTP/2 connection to `target`, and spawns the task that drives it.
 async fn connect(
     target: &str,
 ) -> Result<SendRequest<Bytes>, Box<dyn std::error::Error + Send + Sync>> {
@@ -283,25 +307,27 @@ async fn connect(
         .enable_push(false)
         .handshake(stream)
         .await?;
-    // If the connection breaks, its calls are told why.
+    // The task's result is not needed: if the connection breaks, each of its calls gets the error.
     tokio::spawn(connection);
     Ok(sender)
 }
 
-/// The bytes that the other end may have in flight on a stream.
+/// The HTTP/2 flow-control window of a stream: the bytes that the other end may have in flight on it.
 pub const STREAM_WINDOW: u32 = 2 << 20;
-/// The same for a connection.
+/// The HTTP/2 flow-control window of a connection: the bytes that the other end may have in flight on all its streams.
 pub const CONNECTION_WINDOW: u32 = 8 << 20;
-/// The most bytes in the headers of a request or response.
+/// The limit on the size of the headers of a request or response, in bytes.
 pub const HEADER_BYTES: u32 = 16 << 10;
 /// Bytes of a body that may wait for the socket.
 const SEND_BUFFER: usize = 1 << 20;
-/// Enough for all siblings of a key.
-const ANSWER_BYTES: usize = 1 << 30;
+/// The limit on the size of an answer. It is large enough for all siblings of a key.
+const MAX_ANSWER_BYTES: usize = 1 << 30;
 const STATUS: header::HeaderName = header::HeaderName::from_static("grpc-status");
 const TIMEOUT: header::HeaderName = header::HeaderName::from_static("grpc-timeout");
-const MOST_UNITS: u128 = 99_999_999;
-const UNITS: [(u8, Duration); 6] = [
+/// The largest number in a `grpc-timeout` header, which allows eight digits.
+const MAX_TIMEOUT_COUNT: u128 = 99_999_999;
+/// The units of a `grpc-timeout` header, finest first: the letter and the length of each.
+const TIMEOUT_UNITS: [(u8, Duration); 6] = [
     (b'n', Duration::from_nanos(1)),
     (b'u', Duration::from_micros(1)),
     (b'm', Duration::from_millis(1)),
@@ -326,10 +352,10 @@ mod tests {
             let mut request = tonic::Request::new(());
             request.set_timeout(within);
             let headers = request.metadata().clone().into_headers();
-            assert_eq!(headers[TIMEOUT], time_limit(within));
+            assert_eq!(headers[TIMEOUT], timeout_header(within));
             assert_eq!(patience(&headers), Some(within));
         }
-        assert_eq!(time_limit(Duration::MAX), "99999999H");
+        assert_eq!(timeout_header(Duration::MAX), "99999999H");
         for wrong in ["", "S", "5", "5s", "-5S", "123456789S"] {
             let headers = HeaderMap::from_iter([(TIMEOUT, HeaderValue::from_static(wrong))]);
             assert_eq!(patience(&headers), None, "{wrong:?}");
@@ -349,11 +375,12 @@ mod tests {
                 unanswered.push((respond(request.uri().path(), reply), request));
             }
         });
-        let line = Arc::new(LazyConnection::new(LONG));
+        let connection = Arc::new(LazyConnection::new(LONG));
         let call = async |path, within| {
             let request = request(target.parse().unwrap(), PathAndQuery::from_static(path));
             let message = Bytes::from_static(&[0; PREFIX]);
-            let called = Arc::clone(&line).call(Arc::clone(&target), request, message, within);
+            let called =
+                Arc::clone(&connection).call(Arc::clone(&target), request, message, within);
             called.await.map_err(|status| status.code())
         };
         assert_eq!(call("/whole", LONG).await.unwrap(), "ok");
@@ -369,7 +396,7 @@ mod tests {
         assert_eq!(call("/silent", Duration::ZERO).await, Err(Code::Cancelled));
         server.abort();
         server.await.unwrap_err();
-        line.hang_up();
+        connection.hang_up();
         assert_eq!(call("/whole", LONG).await, Err(Code::Unavailable));
     }
 

@@ -11,21 +11,23 @@ use tonic::server::NamedService;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Error, Server};
 
-/// Services by name.
+/// A set of gRPC services, which routes each call to a service by its name.
 #[derive(Clone, Default)]
 pub struct Routes {
     router: tonic::service::Routes,
     names: Vec<&'static str>,
 }
 
-/// Tells the router the types that follow from a service's future.
+/// Wraps a service that tonic generated. The wrapper states the response and error types, which the router needs, so that callers
+/// only have to name the type of the future.
 #[derive(Clone)]
 struct GeneratedService<S>(S);
 
 type ResponseFuture = BoxFuture<Response<Body>, Infallible>;
 
 impl Routes {
-    /// Adds a generated service, unless there is one of its name. Those are always ready for a call.
+    /// Adds a service that tonic generated, unless one with the same name was added before. Its readiness is never polled, because
+    /// generated services are always ready.
     #[must_use]
     pub fn with<S>(mut self, service: S) -> Self
     where
@@ -49,7 +51,8 @@ impl Routes {
         listener: TcpListener,
         shutdown: Pin<Box<dyn Future<Output = ()> + Send + '_>>,
     ) -> Result<(), Error> {
-        // An observer's receipt that waits to be sent with others widens the error bound of a clock's correction.
+        // Without `nodelay`, the observer's acknowledgements would wait to be sent together. That would widen the error bound of
+        // the clock corrections that are computed from them.
         let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
         Server::builder()
             .serve_with_incoming_shutdown(self.router.prepare(), incoming, shutdown)

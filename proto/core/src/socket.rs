@@ -19,13 +19,14 @@ pub fn raise_file_limit() {
     let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
 }
 
-/// The socket of an accepted connection.
+/// The socket of an accepted connection. It counts the connection's traffic, yields to other tasks when it is busy, and fails once the
+/// connection has exceeded its limits.
 #[derive(Debug)]
 pub struct Socket {
     stream: TcpStream,
     connection: Arc<Connection>,
-    /// Bytes read in this turn.
-    read: usize,
+    /// Bytes read since the task last yielded or had to wait.
+    bytes_this_turn: usize,
 }
 
 impl Socket {
@@ -35,11 +36,12 @@ impl Socket {
         Self {
             stream,
             connection,
-            read: 0,
+            bytes_this_turn: 0,
         }
     }
 
-    fn written(&self, written: Poll<Result<usize>>) -> Poll<Result<usize>> {
+    /// Counts the bytes of a finished write as traffic of the connection, and passes the result on.
+    fn count_written(&self, written: Poll<Result<usize>>) -> Poll<Result<usize>> {
         if let Poll::Ready(Ok(bytes)) = written {
             self.connection.has_moved(bytes);
         }
@@ -66,20 +68,21 @@ impl AsyncRead for Socket {
             let reason = "the connection has exceeded its limits";
             return Poll::Ready(Err(Error::new(ErrorKind::ConnectionAborted, reason)));
         }
-        if self.read >= TURN {
-            self.read = 0;
-            // It is pending, and wakes this task once the others have had their turn.
+        // A peer that never stops sending must not keep the process from serving others.
+        if self.bytes_this_turn >= MAX_BYTES_PER_TURN {
+            self.bytes_this_turn = 0;
+            // The first poll of `yield_now` is pending, and wakes this task once the others have had their turn.
             return pin!(yield_now()).poll(context).map(Ok);
         }
         let before = buffer.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(context, buffer);
         let bytes = buffer.filled().len() - before;
         self.connection.has_moved(bytes);
-        self.read = if read.is_ready() {
-            self.read + bytes
+        if read.is_ready() {
+            self.bytes_this_turn += bytes;
         } else {
-            0
-        };
+            self.bytes_this_turn = 0;
+        }
         read
     }
 }
@@ -91,7 +94,7 @@ impl AsyncWrite for Socket {
         bytes: &[u8],
     ) -> Poll<Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.written(written)
+        self.count_written(written)
     }
 
     fn poll_write_vectored(
@@ -100,7 +103,7 @@ impl AsyncWrite for Socket {
         parts: &[IoSlice<'_>],
     ) -> Poll<Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
-        self.written(written)
+        self.count_written(written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -116,8 +119,8 @@ impl AsyncWrite for Socket {
     }
 }
 
-/// How many bytes are read from a connection before others have a turn. They can hold a thousand pings, or a hundred calls.
-const TURN: usize = 16 << 10;
+/// How many bytes are read from one connection before other tasks get a turn. That is about a thousand pings, or a hundred calls.
+const MAX_BYTES_PER_TURN: usize = 16 << 10;
 
 #[cfg(test)]
 mod tests {
@@ -135,7 +138,10 @@ mod tests {
             .await
             .unwrap();
         let (stream, _) = listener.accept().await.unwrap();
-        sender.write_all(&[0; 2 * TURN]).await.unwrap();
+        sender
+            .write_all(&[0; 2 * MAX_BYTES_PER_TURN])
+            .await
+            .unwrap();
         stream.readable().await.unwrap();
         let connections = Connections::new(ConnectionLimits::default());
         let mut socket = Socket::new(stream, connections.open());
@@ -152,6 +158,6 @@ mod tests {
                 bytes += buffer.filled().len();
             }
         });
-        assert_eq!(turn.await, TURN);
+        assert_eq!(turn.await, MAX_BYTES_PER_TURN);
     }
 }

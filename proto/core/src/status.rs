@@ -7,13 +7,13 @@ use tonic::{Code, Status};
 /// Creates a status, and shortens a long message in the middle, because most clients refuse headers of more than 8 KiB.
 pub fn status(code: Code, message: impl Into<String>) -> Status {
     let message = message.into();
-    if encoded(&message) <= LONGEST {
+    if encoded_length(&message) <= MAX_ENCODED_BYTES {
         return Status::new(code, message);
     }
-    // A byte takes up to three in the header, and both ends are kept.
-    let end = LONGEST / 6;
-    let head = &message[..message.floor_char_boundary(end)];
-    let tail = &message[message.ceil_char_boundary(message.len() - end)..];
+    // Each end gets half of the limit, and one byte may take three when it is percent-encoded.
+    let kept_bytes = MAX_ENCODED_BYTES / 6;
+    let head = &message[..message.floor_char_boundary(kept_bytes)];
+    let tail = &message[message.ceil_char_boundary(message.len() - kept_bytes)..];
     let left_out = message.len() - head.len() - tail.len();
     Status::new(code, format!("{head} [{left_out} bytes left out] {tail}"))
 }
@@ -27,21 +27,22 @@ pub fn unreached(message: impl Into<String>) -> Status {
 pub fn unanswered(code: Code, message: impl Into<String>) -> Status {
     let mut status = status(code, message);
     let metadata = status.metadata_mut();
-    metadata.insert(UNREACHED, MetadataValue::from_static("1"));
+    metadata.insert(UNREACHED_HEADER, MetadataValue::from_static("1"));
     status
 }
 
-/// Whether a call ended without an answer from the receiver, which may not have seen it.
+/// Returns `true` if a call ended without an answer from the receiver, which may never have seen the request.
 #[must_use]
 pub fn is_unanswered(status: &Status) -> bool {
     // The client's own timeout gives `Cancelled`. Only errors of the connection have a source.
     status.code() == Code::Cancelled
         || status.source().is_some()
-        || status.metadata().contains_key(UNREACHED)
+        || status.metadata().contains_key(UNREACHED_HEADER)
 }
 
-/// Returns the message's length in the header, where bytes other than printable ASCII take three.
-fn encoded(message: &str) -> usize {
+/// Returns the length of a status message in its header. There, `%` and bytes other than printable ASCII are percent-encoded, and
+/// take three bytes each.
+fn encoded_length(message: &str) -> usize {
     let length = |byte: u8| {
         if matches!(byte, b' '..=b'~') && byte != b'%' {
             1
@@ -59,9 +60,10 @@ pub const CODE_NAMES: [&str; 17] = [
     "RESOURCE_EXHAUSTED", "FAILED_PRECONDITION", "ABORTED", "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS",
     "UNAUTHENTICATED",
 ];
-const UNREACHED: &str = "tidemark-unreached";
-/// The longest encoded message in bytes.
-const LONGEST: usize = 3_000;
+/// The metadata key that marks a status as coming from the proxy, and not from the receiver.
+const UNREACHED_HEADER: &str = "tidemark-unreached";
+/// The limit on the length of a status message after percent-encoding.
+const MAX_ENCODED_BYTES: usize = 3_000;
 
 #[cfg(test)]
 mod tests {
@@ -79,7 +81,7 @@ mod tests {
                 assert!(header.len() < 4_000, "{text:?} {length}: {}", header.len());
                 assert!(status.message().starts_with("the key "), "{status}");
                 assert!(status.message().ends_with(" is wrong"), "{status}");
-                let is_short = message.len() < LONGEST / 3;
+                let is_short = message.len() < MAX_ENCODED_BYTES / 3;
                 assert!(!is_short || status.message() == message, "{status}");
             }
         }

@@ -6,15 +6,16 @@ use bytes::Bytes;
 use std::sync::Arc;
 use tonic::Code;
 
-/// Records the calls on the links from clients.
+/// Observes the calls that clients make through the fault proxy, and records them as operations.
 pub trait ClientTap: Send + Sync {
-    /// The run's times count from `epoch_ns` on CLOCK_MONOTONIC.
+    /// Called when the run's epoch is set. All times of the run count from `epoch_ns` on CLOCK_MONOTONIC.
     fn on_epoch(&self, epoch_ns: u64);
 
-    /// The gRPC link from a client to a node was opened, or was directed to a new process.
+    /// Called when a gRPC link is opened, or redirected to a new process. `ends` are the client and the node.
     fn on_link(&self, ends: (NodeId, NodeId));
 
-    /// A request of the service `Kv` has arrived, as message `k` of its lane. `None` if it is not recorded here.
+    /// Called when a request to the service `Kv` arrives. `ends` are the client and the node, and `k` is the request's sequence number
+    /// for this method on this link. Returns the recorder of the call; `None` if this tap does not record it.
     fn on_call(
         self: Arc<Self>,
         ends: (NodeId, NodeId),
@@ -23,7 +24,8 @@ pub trait ClientTap: Send + Sync {
         request: &[u8],
     ) -> Option<Box<dyn CallTap>>;
 
-    /// A client has connected to a node's service on a TCP link. `None` if its calls are not recorded here.
+    /// Called when a client connects to a node's service on a TCP link. Returns the recorder of the connection; `None` if this tap does
+    /// not record its calls.
     fn on_connection(
         self: Arc<Self>,
         node: NodeId,
@@ -33,22 +35,22 @@ pub trait ClientTap: Send + Sync {
 
 /// Records one gRPC call.
 pub trait CallTap: Send {
-    /// Its id, which the node gets in [`OPERATION_HEADER`].
+    /// Returns the operation ID of the call, which the proxy sends to the node in [`OPERATION_HEADER`].
     fn operation(&self) -> OperationId;
 
-    /// The client gets this reply, or ends with this status.
+    /// Records the end of the call as the client sees it: the reply, or the status code of the failure.
     fn end(self: Box<Self>, result: Result<Bytes, Code>);
 }
 
-/// Records the calls of one TCP connection. Those that are open when it is dropped have failed.
+/// Records the calls of one TCP connection. Calls that are still open when the tap is dropped count as failed.
 pub trait ConnectionTap: Send {
-    /// Returns what is forwarded in place of bytes that have arrived.
+    /// Inspects bytes that arrived at the proxy, and returns the bytes to forward in their place.
     fn rewrite(&mut self, direction: Direction, bytes: &[u8]) -> Vec<u8>;
 
-    /// The client has been sent this many more bytes.
+    /// Called after the proxy has written this many more bytes to the client.
     fn on_delivery(&mut self, bytes: usize);
 
-    /// The client has closed its direction, or has seen the other one end.
+    /// Called when one direction of the connection ends: the client stopped sending, or it received the end of the responses.
     fn on_close(&mut self, direction: Direction);
 }
 
