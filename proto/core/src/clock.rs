@@ -16,7 +16,7 @@ impl Clock {
     #[must_use]
     pub fn start() -> Self {
         Self {
-            epoch_ns: monotonic(),
+            epoch_ns: monotonic_ns(),
         }
     }
 
@@ -26,7 +26,8 @@ impl Clock {
         Self { epoch_ns }
     }
 
-    /// Moves all clocks of this process, so that they can share an epoch with another machine. Call it before any is used.
+    /// Adds `by_ns` to every later reading of CLOCK_MONOTONIC in this process, so that the process can share an epoch with another
+    /// machine. Call it before any clock is used.
     pub fn shift(by_ns: i64) {
         SHIFT_NS.store(by_ns, Ordering::Relaxed);
     }
@@ -40,21 +41,19 @@ impl Clock {
     /// Returns the time since the epoch; zero before it.
     #[must_use]
     pub fn elapsed(self) -> Duration {
-        Duration::from_nanos(monotonic().saturating_sub(self.epoch_ns))
+        Duration::from_nanos(monotonic_ns().saturating_sub(self.epoch_ns))
     }
 
     /// Identifies the CLOCK_MONOTONIC of this process. Times are comparable between processes that return the same name: all on
     /// a machine until it reboots, except those with a time namespace of their own.
     #[must_use]
     pub fn name() -> String {
-        let booted = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
-        // A kernel without time namespaces has only one clock.
-        let namespace = std::fs::read_link("/proc/self/ns/time");
-        let [booted, namespace] = [
-            booted.unwrap_or_default(),
-            namespace.unwrap_or_default().display().to_string(),
-        ];
-        format!("{} {namespace}", booted.trim())
+        let boot_id =
+            std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+        // A kernel without time namespaces has only one clock, so an empty name will do.
+        let namespace = std::fs::read_link("/proc/self/ns/time").unwrap_or_default();
+        let namespace = namespace.display();
+        format!("{} {namespace}", boot_id.trim())
     }
 
     /// Returns the current time on both the run's clock and the wall clock.
@@ -62,18 +61,21 @@ impl Clock {
     pub fn now(self) -> Now {
         Now {
             elapsed: self.elapsed(),
-            wall: Timestamp(read(ClockId::Realtime)),
+            wall: Timestamp(read_ns(ClockId::Realtime)),
         }
     }
 }
 
-fn monotonic() -> u64 {
-    read(ClockId::Monotonic).saturating_add_signed(SHIFT_NS.load(Ordering::Relaxed))
+/// Returns the time on CLOCK_MONOTONIC in nanoseconds, including the shift of this process.
+fn monotonic_ns() -> u64 {
+    read_ns(ClockId::Monotonic).saturating_add_signed(SHIFT_NS.load(Ordering::Relaxed))
 }
 
+/// The nanoseconds that [`Clock::shift`] adds to CLOCK_MONOTONIC.
 static SHIFT_NS: AtomicI64 = AtomicI64::new(0);
 
-fn read(clock: ClockId) -> u64 {
+/// Reads a system clock, in nanoseconds.
+fn read_ns(clock: ClockId) -> u64 {
     let time = clock_gettime(clock);
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
     seconds * 1_000_000_000 + u64::try_from(time.tv_nsec).unwrap_or(0)

@@ -7,67 +7,71 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::OnceLock;
 
-/// The body of such a message.
+/// The body of a message that a strategy defines itself.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct CustomMessage {
-    /// The strategy that it is for, by its number among those of a node.
+    /// The index of the receiving strategy among the strategies of a node.
     #[prost(uint32, tag = "1")]
     pub strategy: u32,
-    /// The operation that it serves; 0 if there is none.
+    /// The ID of the client operation that the message serves; 0 if there is none.
     #[prost(fixed64, tag = "2")]
     pub operation: u64,
-    /// Whether that operation is a read.
+    /// True if `operation` is a read.
     #[prost(bool, tag = "3")]
     pub is_read: bool,
-    /// Only the strategy can decode it.
+    /// The content of the message, which only the strategy can decode.
     #[prost(bytes = "bytes", tag = "4")]
     pub payload: Bytes,
-    /// Other writes that it is the first to carry to its receiver. The sender takes them out for the history, so they cost no bytes.
+    /// The IDs of the writes, besides `operation`, that this message is the first to carry to its receiver. The sender removes them
+    /// and records them in the history, so they add no bytes on the wire.
     #[prost(fixed64, repeated, tag = "5")]
     pub further_writes: Vec<u64>,
 }
 
-/// The interned name of a type. Types are ordered and hashed by name, because their numbers depend on which thread came first.
+/// The type of a custom message, as an index into a table of names that the whole process shares.
+///
+/// Types are ordered and hashed by name, because their indices depend on which thread used a name first.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct MessageType(u8);
 
 impl MessageType {
-    /// What a name must be like, for messages.
+    /// The rule for the names of message types, worded for error messages.
     pub const RULE: &str = "a type's name has 1 to 64 ASCII letters, digits or underscores, and there are at most 256 types";
 
-    /// Returns `None` if the name breaks the [rule](Self::RULE).
+    /// Returns the type with this name, and registers the name if it is new. `None` if the name breaks the [rule](Self::RULE).
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
         if !(1..=64).contains(&name.len()) || !name.bytes().all(is_plain) {
             return None;
         }
+        // The search ends at the slot that has this name, or at the first free slot, which it fills with the name.
         (0..=u8::MAX).map(Self).find(|candidate| {
             let method = METHODS[candidate.index()].get_or_init(|| format!("{PREFIX}{name}"));
             &method[PREFIX.len()..] == name
         })
     }
 
-    /// Reads the name of a method, like `Custom.Push`.
+    /// Returns the type for a method name like `Custom.Push`; `None` if that is not the name of a custom method.
     #[must_use]
     pub fn of_method(method: &str) -> Option<Self> {
         Self::named(method.strip_prefix(PREFIX)?)
     }
 
-    /// The name that the strategy gave it, like `Push`.
+    /// Returns the name that the strategy gave this type, like `Push`.
     #[must_use]
     pub fn name(self) -> &'static str {
         &self.method()[PREFIX.len()..]
     }
 
-    /// The name of its method.
+    /// Returns the method name of this type, like `Custom.Push`.
     #[must_use]
     pub fn method(self) -> &'static str {
         let method = METHODS[self.index()].get();
         method.expect("a type is made only from its name")
     }
 
-    /// A small number that differs for each type. It may differ between processes.
+    /// Returns a number below 256 that is unique to this type. Another process may give the same type another number.
     #[must_use]
     pub const fn index(self) -> usize {
         self.0 as usize
@@ -98,7 +102,9 @@ impl fmt::Debug for MessageType {
     }
 }
 
+/// The start of the method name of every custom message.
 const PREFIX: &str = "Custom.";
+/// The method name of each registered type, by its index.
 static METHODS: [OnceLock<String>; 256] = [const { OnceLock::new() }; 256];
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! How many of its events a run keeps.
+//! The level of detail, which decides which events of a run are kept.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

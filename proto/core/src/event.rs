@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// Something that was observed.
+/// One observation during a run. All events, in order of time, are the run's history.
 #[derive(Clone, Debug, PartialEq, Hash)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub enum Event {
@@ -56,9 +56,9 @@ pub enum Event {
         operation: OperationId,
         reason: Cow<'static, str>,
     },
-    /// A node did something for the cluster rather than for a client.
+    /// A node did maintenance work, such as repair or failure detection, rather than serving a client.
     Upkeep(Box<MaintenanceEvent>),
-    /// What the network did with a message.
+    /// The network decided the fate of a message: delivered, duplicated or lost.
     Fate(Box<MessageRecord>),
     /// A fault began, or its end became known; see [`FaultSpan`].
     Fault(Box<FaultSpan>),
@@ -87,7 +87,7 @@ impl Event {
             | Self::Milestone { .. }
             | Self::Gap(_) => DetailLevel::None,
             Self::Refused { .. } => DetailLevel::Faults,
-            // Read from outside, because the node reports nothing itself.
+            // Such an event comes from reading a store that reports nothing itself.
             Self::Stored(stored) if stored.method == Method::Get => DetailLevel::None,
             Self::Upkeep(upkeep) => upkeep.kind.detail(),
             Self::Placed { .. } | Self::Stored(_) => DetailLevel::Arrivals,
@@ -119,13 +119,13 @@ pub enum OperationKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
-    /// It is part of the plan's load.
+    /// The operation is part of the plan's load.
     Load,
-    /// It wrote the initial value for the load or a probe, and is not measured.
+    /// The operation wrote the initial value for the load or a probe, and is not measured.
     Preload,
-    /// It read a key before writing it.
+    /// The operation read a key that the client was about to write.
     ReadFirst,
-    /// It replaced siblings by a single version.
+    /// The operation replaced siblings by a single version.
     Reconcile,
 }
 
@@ -144,11 +144,11 @@ impl Purpose {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It succeeded.
+    /// The operation succeeded.
     Ok,
-    /// It failed, and had no effect.
+    /// The operation failed, and had no effect.
     Failed,
-    /// It may have taken effect, at any time after its start.
+    /// The operation may have taken effect, at any time after its start.
     Unknown,
 }
 
@@ -157,45 +157,50 @@ pub enum Outcome {
 pub struct Invocation {
     /// The operation's ID.
     pub id: OperationId,
-    /// Why it was issued.
+    /// Why the client issued the write.
     pub purpose: Purpose,
     /// The type of operation.
     pub kind: OperationKind,
     /// The key.
     pub key: Bytes,
-    /// When the workload wanted it to start.
+    /// When the workload wanted the write to start.
     pub intended: Duration,
-    /// When it started.
+    /// When the write actually started.
     pub invoked: Duration,
-    /// The operation that returned the context it carries; `None` for a blind write. An update reads its own context, so it names itself.
+    /// The operation that returned the causal context which this write carries; `None` for a blind write. An update (read-modify-write)
+    /// reads its own context, so it names itself.
     pub context_from: Option<OperationId>,
 }
 
-/// What a replica holds of a key after a change.
+/// The versions that a replica holds of a key after a change.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct StoreEvent {
-    /// When it changed.
+    /// When the replica changed.
     pub at: Duration,
     /// The replica.
     pub node: NodeId,
     /// The operation that caused the change, or the read that triggered the repair; [`OperationId::NONE`] if there is
     /// neither.
     pub operation: OperationId,
-    /// The message that caused the change. `Put` and `Delete` stand for the coordinator's own write. `FetchReply` stands
-    /// for no change: a restarted node reports what it holds. `Get` stands for a read of a store that reports nothing itself.
+    /// The method of the message that caused the change. Some methods have a special meaning:
+    ///
+    /// - `Put` and `Delete`: the coordinator stored its own write.
+    /// - `FetchReply`: nothing changed; a restarted node reports what it holds.
+    /// - `Get`: the versions were read from outside, because the store reports nothing itself.
     pub method: Method,
     /// The key.
     pub key: Bytes,
-    /// A hash of everything held of the key, clocks included. It is equal exactly if replicas are.
+    /// A hash of the key's versions, clocks included. Two replicas have the same digest exactly if they hold the same versions.
     pub digest: u64,
-    /// The writes held, tombstones included; only [`OperationId::NONE`] if a read could not find that out.
+    /// The IDs of the writes that the replica holds, tombstones included. If a read from outside could not identify them, the only
+    /// entry is [`OperationId::NONE`].
     pub versions: Vec<OperationId>,
 }
 
 /// A message that passed through the network.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct MessageRecord {
-    /// When it entered the network.
+    /// When the message entered the network.
     pub at: Duration,
     /// The link's caller, also for responses.
     pub from: NodeId,
@@ -203,30 +208,30 @@ pub struct MessageRecord {
     pub to: NodeId,
     /// The short name of one of Tidemark's methods (`Store`), or the full path of any other.
     pub method: Cow<'static, str>,
-    /// Whether it is a request or a response.
+    /// Whether the message is a request or a response.
     pub direction: Direction,
-    /// The message's number on its lane, from 1.
+    /// The message's sequence number on its lane (one direction of one method on one link), from 1.
     pub k: u64,
     /// The payload's size in bytes.
     pub size: u32,
-    /// What happened to it.
+    /// What happened to the message.
     pub verdict: DeliveryOutcome,
-    /// The delay that the rules gave its first copy.
+    /// The delay that the rules gave the first copy of the message.
     pub intended: Duration,
-    /// The actual delay; `None` if it was not delivered, or not yet.
+    /// The actual delay; `None` if the message was not delivered, or not yet.
     pub achieved: Option<Duration>,
-    /// The names of the rules that affected it, joined by `+`; empty if there are none.
+    /// The names of the rules that affected the message, joined by `+`; empty if there are none.
     pub rules: Cow<'static, str>,
-    /// Whether one of these rules belongs to a fault.
+    /// True if a fault affected the message, and not only the normal network conditions.
     pub faulty: bool,
 }
 
 #[doc(hidden)]
 impl MessageRecord {
-    /// The method of the reset with which a cut closes a simulated connection.
+    /// The `method` of the record that reports that a network partition closed a simulated connection.
     pub const CLOSING: &str = "close-connection";
 
-    /// Whether it is such a reset.
+    /// Returns `true` if this record reports that a network partition closed a simulated connection.
     #[must_use]
     pub fn is_closing(&self) -> bool {
         self.verdict == DeliveryOutcome::Reset && self.method == Self::CLOSING
@@ -249,15 +254,15 @@ pub enum Direction {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DeliveryOutcome {
-    /// It arrived once.
+    /// The message arrived once.
     Delivered,
-    /// It never arrived.
+    /// The message never arrived.
     Lost,
-    /// It arrived more than once.
+    /// The message arrived more than once.
     Duplicated,
     /// The caller got a status in place of the receiver's response.
     Answered,
-    /// Its call was reset.
+    /// The call that carried the message was reset.
     Reset,
 }
 
@@ -267,9 +272,9 @@ pub struct EventGap {
     /// Where events are missing: a source like `n3~1`, `netfuzz` or `runner`, a history file with an unreadable row, or
     /// [`EventGap::OBSERVER`].
     pub source: String,
-    /// The earliest possible start.
+    /// The earliest time at which the gap may have begun.
     pub from: Duration,
-    /// The latest possible end.
+    /// The latest time at which the gap may have ended.
     pub until: Duration,
     /// How many events are missing. 0 if the observer was down, because sources then repeat their events. Also 0 if the
     /// source was killed, because it may have had events that it never reported.
@@ -280,7 +285,7 @@ impl EventGap {
     /// The source of a gap in which the observer was down.
     pub const OBSERVER: &str = "observer";
 
-    /// Returns `true` if the source was killed.
+    /// Returns `true` if the gap exists because the process that reported the events was killed.
     #[must_use]
     pub fn is_death(&self) -> bool {
         self.count == 0 && self.source != Self::OBSERVER
@@ -291,37 +296,37 @@ impl EventGap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MachineChange {
-    /// It started at the beginning of the run.
+    /// The machine started at the beginning of the run.
     Started,
-    /// The plan killed its process. Only what storage keeps survives.
+    /// The plan killed the machine's process. Only what storage keeps survives.
     Crashed,
-    /// The plan cut its power. Data that was not synced is lost too.
+    /// The plan cut the machine's power. Data that was not synced is lost too.
     LostPower,
-    /// The plan killed its process and erased its disk.
+    /// The plan killed the machine's process and erased its disk.
     Wiped,
-    /// It restarted with what its storage had kept, and reports at once what that is.
+    /// The machine restarted with the data in its storage, and reports that data at once.
     Restarted,
-    /// It restarted, and its storage had kept nothing.
+    /// The machine restarted with empty storage.
     RestartedEmpty,
-    /// Its process died, although the plan did not ask for it.
+    /// The machine's process died, although the plan did not ask for that.
     Died,
-    /// It was paused. Incoming messages wait.
+    /// The machine was paused. Incoming messages wait.
     Paused,
-    /// It resumed after a pause.
+    /// The machine resumed after a pause.
     Resumed,
-    /// Its wall clock became wrong.
+    /// The machine's wall clock became wrong.
     ClockSkewed,
-    /// Its wall clock is right again.
+    /// The machine's wall clock is right again.
     ClockMended,
-    /// Its syncs became slower.
+    /// The machine's disk syncs became slower.
     SyncSlowed,
-    /// Its syncs take their normal time again.
+    /// The machine's disk syncs take their normal time again.
     SyncMended,
-    /// Its disk became full.
+    /// The machine's disk became full.
     DiskFilled,
-    /// Its disk has room again.
+    /// The machine's disk has free space again.
     DiskFreed,
-    /// Bits flipped on its disk.
+    /// Bits flipped on the machine's disk.
     BitsFlipped,
 }
 
@@ -406,5 +411,6 @@ pub enum Milestone {
     Aborted,
 }
 
-/// The keys of sets begin with this. In a store that is not Tidemark's own, a put to such a key adds an element, and a get returns all.
+/// The prefix of keys that hold a set. In a store other than Tidemark's own, a put to such a key adds an element, and a get returns
+/// all elements.
 pub const SET_PREFIX: &str = "set-";

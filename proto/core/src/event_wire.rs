@@ -15,7 +15,7 @@ use std::fmt::{self, Display};
 use std::str::FromStr;
 use std::time::Duration;
 
-/// A message that is not a valid event, with the field that is wrong.
+/// The error for a `Seen…` message that is not a valid event. It names the field that is wrong.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {reason}")]
 pub struct InvalidEvent {
@@ -79,11 +79,11 @@ impl From<&Event> for wire::SeenEvent {
             Event::Machine { at, node, change } => Seen::Machine(wire::SeenMachine {
                 at_ns: nanoseconds(*at),
                 node: node.to_string(),
-                change: word(change),
+                change: variant_name(change),
             }),
             Event::Milestone { at, milestone } => Seen::Milestone(wire::SeenMilestone {
                 at_ns: nanoseconds(*at),
-                milestone: word(milestone),
+                milestone: variant_name(milestone),
             }),
             Event::Gap(gap) => Seen::Gap(wire::SeenGap {
                 source: gap.source.clone(),
@@ -100,32 +100,32 @@ impl TryFrom<wire::SeenEvent> for Event {
     type Error = InvalidEvent;
 
     fn try_from(seen: wire::SeenEvent) -> Result<Self, InvalidEvent> {
-        Ok(match present("event", seen.event)? {
+        Ok(match required("event", seen.event)? {
             Seen::Invoked(seen) => Self::Invoked(Box::new(seen.try_into()?)),
             Seen::Returned(seen) => Self::Returned(Box::new(seen.try_into()?)),
             Seen::Placed(seen) => Self::Placed {
                 key: seen.key,
-                nodes: names("nodes", &seen.nodes)?,
+                nodes: parse_nodes("nodes", &seen.nodes)?,
             },
             Seen::Stored(seen) => Self::Stored(Box::new(seen.try_into()?)),
             Seen::Sent(seen) => Self::Sent {
                 at: Duration::from_nanos(seen.at_ns),
                 operation: OperationId::from_bits(seen.operation),
-                from: name("from", &seen.from)?,
-                to: name("to", &seen.to)?,
-                method: name("method", &seen.method)?,
+                from: parse_field("from", &seen.from)?,
+                to: parse_field("to", &seen.to)?,
+                method: parse_field("method", &seen.method)?,
                 k: seen.k,
             },
             Seen::Received(seen) => Self::Received {
                 at: Duration::from_nanos(seen.at_ns),
                 operation: OperationId::from_bits(seen.operation),
-                from: name("from", &seen.from)?,
-                to: name("to", &seen.to)?,
-                method: name("method", &seen.method)?,
+                from: parse_field("from", &seen.from)?,
+                to: parse_field("to", &seen.to)?,
+                method: parse_field("method", &seen.method)?,
             },
             Seen::Refused(seen) => Self::Refused {
                 at: Duration::from_nanos(seen.at_ns),
-                node: name("node", &seen.node)?,
+                node: parse_field("node", &seen.node)?,
                 operation: OperationId::from_bits(seen.operation),
                 reason: seen.reason.into(),
             },
@@ -134,12 +134,12 @@ impl TryFrom<wire::SeenEvent> for Event {
             Seen::Fault(seen) => Self::Fault(Box::new(seen.into())),
             Seen::Machine(seen) => Self::Machine {
                 at: Duration::from_nanos(seen.at_ns),
-                node: name("node", &seen.node)?,
-                change: variant("change", &seen.change)?,
+                node: parse_field("node", &seen.node)?,
+                change: parse_variant("change", &seen.change)?,
             },
             Seen::Milestone(seen) => Self::Milestone {
                 at: Duration::from_nanos(seen.at_ns),
-                milestone: variant("milestone", &seen.milestone)?,
+                milestone: parse_variant("milestone", &seen.milestone)?,
             },
             Seen::Gap(seen) => Self::Gap(Box::new(EventGap {
                 source: seen.source,
@@ -155,8 +155,8 @@ impl From<&Invocation> for wire::SeenInvocation {
     fn from(invocation: &Invocation) -> Self {
         Self {
             operation: invocation.id.bits(),
-            purpose: word(&invocation.purpose),
-            kind: word(&invocation.kind),
+            purpose: variant_name(&invocation.purpose),
+            kind: variant_name(&invocation.kind),
             key: invocation.key.clone(),
             intended_ns: nanoseconds(invocation.intended),
             invoked_ns: nanoseconds(invocation.invoked),
@@ -175,8 +175,8 @@ impl TryFrom<wire::SeenInvocation> for Invocation {
     fn try_from(seen: wire::SeenInvocation) -> Result<Self, InvalidEvent> {
         Ok(Self {
             id: OperationId::from_bits(seen.operation),
-            purpose: variant("purpose", &seen.purpose)?,
-            kind: variant("kind", &seen.kind)?,
+            purpose: parse_variant("purpose", &seen.purpose)?,
+            kind: parse_variant("kind", &seen.kind)?,
             key: seen.key,
             intended: Duration::from_nanos(seen.intended_ns),
             invoked: Duration::from_nanos(seen.invoked_ns),
@@ -194,7 +194,7 @@ impl From<&Operation> for wire::SeenOperation {
         Self {
             invocation: Some((&operation.invocation()).into()),
             returned_ns: nanoseconds(operation.returned),
-            outcome: word(&operation.outcome),
+            outcome: variant_name(&operation.outcome),
             status: operation.status.clone().into_owned(),
             asked: operation.asked.to_string(),
             coordinator: operation
@@ -214,8 +214,13 @@ impl From<&Operation> for wire::SeenOperation {
             value_bytes: operation.value_bytes,
             attempts: operation.attempts,
             count: operation.count,
-            timed_by: (operation.manual.as_ref()).map_or_else(String::new, |it| word(&it.timed_by)),
-            values: (operation.values().iter())
+            timed_by: operation
+                .manual
+                .as_ref()
+                .map_or_else(String::new, |call| variant_name(&call.timed_by)),
+            values: operation
+                .values()
+                .iter()
                 .map(|value| wire::SeenValue {
                     value: value.bytes.clone(),
                     cut: value.is_cut,
@@ -229,7 +234,7 @@ impl TryFrom<wire::SeenOperation> for Operation {
     type Error = InvalidEvent;
 
     fn try_from(seen: wire::SeenOperation) -> Result<Self, InvalidEvent> {
-        let invocation: Invocation = present("invocation", seen.invocation)?.try_into()?;
+        let invocation: Invocation = required("invocation", seen.invocation)?.try_into()?;
         Ok(Self {
             id: invocation.id,
             purpose: invocation.purpose,
@@ -238,15 +243,15 @@ impl TryFrom<wire::SeenOperation> for Operation {
             intended: invocation.intended,
             invoked: invocation.invoked,
             returned: Duration::from_nanos(seen.returned_ns),
-            outcome: variant("outcome", &seen.outcome)?,
+            outcome: parse_variant("outcome", &seen.outcome)?,
             status: seen.status.into(),
-            asked: name("asked", &seen.asked)?,
+            asked: parse_field("asked", &seen.asked)?,
             coordinator: match seen.coordinator.as_str() {
                 "" => None,
-                text => Some(name("coordinator", text)?),
+                text => Some(parse_field("coordinator", text)?),
             },
-            answered: names("answered", &seen.answered)?,
-            versions: operations(&seen.versions),
+            answered: parse_nodes("answered", &seen.answered)?,
+            versions: operation_ids(&seen.versions),
             context_from: invocation.context_from,
             clock: seen
                 .clock
@@ -260,11 +265,13 @@ impl TryFrom<wire::SeenOperation> for Operation {
             manual: match seen.timed_by.as_str() {
                 "" => None,
                 text => Some(Box::new(ManualCall {
-                    timed_by: variant("timed_by", text)?,
-                    values: (seen.values.into_iter())
-                        .map(|it| RecordedValue {
-                            bytes: it.value,
-                            is_cut: it.cut,
+                    timed_by: parse_variant("timed_by", text)?,
+                    values: seen
+                        .values
+                        .into_iter()
+                        .map(|seen_value| RecordedValue {
+                            bytes: seen_value.value,
+                            is_cut: seen_value.cut,
                         })
                         .collect(),
                 })),
@@ -293,12 +300,12 @@ impl TryFrom<wire::SeenStored> for StoreEvent {
     fn try_from(seen: wire::SeenStored) -> Result<Self, InvalidEvent> {
         Ok(Self {
             at: Duration::from_nanos(seen.at_ns),
-            node: name("node", &seen.node)?,
+            node: parse_field("node", &seen.node)?,
             operation: OperationId::from_bits(seen.operation),
-            method: name("method", &seen.method)?,
+            method: parse_field("method", &seen.method)?,
             key: seen.key,
             digest: seen.digest,
-            versions: operations(&seen.versions),
+            versions: operation_ids(&seen.versions),
         })
     }
 }
@@ -308,7 +315,7 @@ impl From<&MaintenanceEvent> for wire::SeenUpkeep {
         Self {
             at_ns: nanoseconds(upkeep.at),
             node: upkeep.node.to_string(),
-            chore: word(&upkeep.kind),
+            chore: variant_name(&upkeep.kind),
             peer: upkeep
                 .peer
                 .map_or_else(String::new, |peer| peer.to_string()),
@@ -326,11 +333,11 @@ impl TryFrom<wire::SeenUpkeep> for MaintenanceEvent {
     fn try_from(seen: wire::SeenUpkeep) -> Result<Self, InvalidEvent> {
         Ok(Self {
             at: Duration::from_nanos(seen.at_ns),
-            node: name("node", &seen.node)?,
-            kind: variant("chore", &seen.chore)?,
+            node: parse_field("node", &seen.node)?,
+            kind: parse_variant("chore", &seen.chore)?,
             peer: match seen.peer.as_str() {
                 "" => None,
-                text => Some(name("peer", text)?),
+                text => Some(parse_field("peer", text)?),
             },
             operation: OperationId::from_bits(seen.operation),
             key: seen.key,
@@ -347,10 +354,10 @@ impl From<&MessageRecord> for wire::SeenPassage {
             from: message_record.from.to_string(),
             to: message_record.to.to_string(),
             method: message_record.method.clone().into_owned(),
-            direction: word(&message_record.direction),
+            direction: variant_name(&message_record.direction),
             k: message_record.k,
             size_bytes: message_record.size,
-            verdict: word(&message_record.verdict),
+            verdict: variant_name(&message_record.verdict),
             intended_ns: nanoseconds(message_record.intended),
             achieved_ns: message_record.achieved.map(nanoseconds),
             rules: message_record.rules.clone().into_owned(),
@@ -365,13 +372,13 @@ impl TryFrom<wire::SeenPassage> for MessageRecord {
     fn try_from(seen: wire::SeenPassage) -> Result<Self, InvalidEvent> {
         Ok(Self {
             at: Duration::from_nanos(seen.at_ns),
-            from: name("from", &seen.from)?,
-            to: name("to", &seen.to)?,
+            from: parse_field("from", &seen.from)?,
+            to: parse_field("to", &seen.to)?,
             method: seen.method.into(),
-            direction: variant("direction", &seen.direction)?,
+            direction: parse_variant("direction", &seen.direction)?,
             k: seen.k,
             size: seen.size_bytes,
-            verdict: variant("verdict", &seen.verdict)?,
+            verdict: parse_variant("verdict", &seen.verdict)?,
             intended: Duration::from_nanos(seen.intended_ns),
             achieved: seen.achieved_ns.map(Duration::from_nanos),
             rules: seen.rules.into(),
@@ -402,10 +409,11 @@ impl From<&FaultSpan> for wire::SeenFault {
 
 impl From<wire::SeenFault> for FaultSpan {
     fn from(seen: wire::SeenFault) -> Self {
-        let targets = seen.targets.and_then(|it| {
+        // Earlier releases send no targets. They are then parsed from the description.
+        let targets = seen.targets.and_then(|seen_targets| {
             Some(FaultTargets {
-                nodes: names("nodes", &it.nodes).ok()?,
-                has_failed: it.has_failed,
+                nodes: parse_nodes("nodes", &seen_targets.nodes).ok()?,
+                has_failed: seen_targets.has_failed,
             })
         });
         Self {
@@ -435,32 +443,43 @@ impl<T: Serialize> Display for VariantName<'_, T> {
     }
 }
 
-fn word(variant: &impl Serialize) -> String {
+/// Returns the serde name of an enum's variant, like `read-first`.
+fn variant_name(variant: &impl Serialize) -> String {
     VariantName(variant).to_string()
 }
 
-fn variant<'a, T: Deserialize<'a>>(field: &'static str, text: &'a str) -> Result<T, InvalidEvent> {
-    let word: StrDeserializer<'a, WordError> = text.into_deserializer();
-    T::deserialize(word).map_err(|error| unreadable(field, error))
+/// Parses an enum's variant from its serde name. The error names `field`.
+fn parse_variant<'a, T: Deserialize<'a>>(
+    field: &'static str,
+    text: &'a str,
+) -> Result<T, InvalidEvent> {
+    let deserializer: StrDeserializer<'a, WordError> = text.into_deserializer();
+    T::deserialize(deserializer).map_err(|error| unreadable(field, error))
 }
 
-fn name<T: FromStr<Err: Display>>(field: &'static str, text: &str) -> Result<T, InvalidEvent> {
+/// Parses the text of a field, such as the name of a node or a method. The error names `field`.
+fn parse_field<T: FromStr<Err: Display>>(
+    field: &'static str,
+    text: &str,
+) -> Result<T, InvalidEvent> {
     text.parse().map_err(|error| unreadable(field, error))
 }
 
-fn names(field: &'static str, texts: &[String]) -> Result<Vec<NodeId>, InvalidEvent> {
-    texts.iter().map(|text| name(field, text)).collect()
+/// Parses a list of participants' names. The error names `field`.
+fn parse_nodes(field: &'static str, texts: &[String]) -> Result<Vec<NodeId>, InvalidEvent> {
+    texts.iter().map(|text| parse_field(field, text)).collect()
 }
 
-fn operations(bits: &[u64]) -> Vec<OperationId> {
+fn operation_ids(bits: &[u64]) -> Vec<OperationId> {
     bits.iter().copied().map(OperationId::from_bits).collect()
 }
 
-fn present<T>(field: &'static str, value: Option<T>) -> Result<T, InvalidEvent> {
+/// Returns the value of a field that must be present, or an error that names `field`.
+fn required<T>(field: &'static str, value: Option<T>) -> Result<T, InvalidEvent> {
     value.ok_or_else(|| unreadable(field, "it is missing"))
 }
 
-/// The error for a field that is wrong.
+/// Creates the error for a field of a `Seen…` message that has an invalid value.
 pub fn unreadable(field: &'static str, reason: impl Display) -> InvalidEvent {
     InvalidEvent {
         field,
@@ -468,7 +487,8 @@ pub fn unreadable(field: &'static str, reason: impl Display) -> InvalidEvent {
     }
 }
 
-/// Stands for a context of unknown origin, because 0 already means that there is none. No operation has these bits.
+/// The wire value of `context_from` for a context that no recorded operation returned. 0 cannot serve, because it means that the
+/// write has no context. No operation ID has these bits.
 const UNKNOWN_CONTEXT: u64 = u64::MAX;
 
 #[cfg(test)]
@@ -627,19 +647,24 @@ mod tests {
             (any::<u64>(), any::<u32>(), verdict),
             (time(), option::of(time()), ".{0,9}", any::<bool>()),
         )
-            .prop_map(|(link, direction, message, fate)| MessageRecord {
-                at: link.0,
-                from: link.1,
-                to: link.2,
-                method: link.3.into(),
-                direction,
-                k: message.0,
-                size: message.1,
-                verdict: message.2,
-                intended: fate.0,
-                achieved: fate.1,
-                rules: fate.2.into(),
-                faulty: fate.3,
+            .prop_map(|(link, direction, message, fate)| {
+                let (at, from, to, method) = link;
+                let (k, size, verdict) = message;
+                let (intended, achieved, rules, faulty) = fate;
+                MessageRecord {
+                    at,
+                    from,
+                    to,
+                    method: method.into(),
+                    direction,
+                    k,
+                    size,
+                    verdict,
+                    intended,
+                    achieved,
+                    rules: rules.into(),
+                    faulty,
+                }
             })
     }
 
@@ -706,10 +731,10 @@ mod tests {
             Milestone::Aborted,
         ]);
         prop_oneof![
-            invocation().prop_map(|it| Event::Invoked(Box::new(it))),
-            operation().prop_map(|it| Event::Returned(Box::new(it))),
+            invocation().prop_map(|invocation| Event::Invoked(Box::new(invocation))),
+            operation().prop_map(|operation| Event::Returned(Box::new(operation))),
             (bytes(), vec(node(), 0..4)).prop_map(|(key, nodes)| Event::Placed { key, nodes }),
-            stored().prop_map(|it| Event::Stored(Box::new(it))),
+            stored().prop_map(|stored| Event::Stored(Box::new(stored))),
             (message(), any::<u64>()).prop_map(|((at, operation, from, to, method), k)| {
                 Event::Sent {
                     at,
@@ -735,9 +760,9 @@ mod tests {
                     reason: reason.into(),
                 }
             }),
-            upkeep().prop_map(|it| Event::Upkeep(Box::new(it))),
-            message_record().prop_map(|it| Event::Fate(Box::new(it))),
-            fault().prop_map(|it| Event::Fault(Box::new(it))),
+            upkeep().prop_map(|upkeep| Event::Upkeep(Box::new(upkeep))),
+            message_record().prop_map(|record| Event::Fate(Box::new(record))),
+            fault().prop_map(|span| Event::Fault(Box::new(span))),
             (time(), node(), change).prop_map(|(at, node, change)| Event::Machine {
                 at,
                 node,
@@ -771,21 +796,21 @@ mod tests {
             later.each_moment(|at| *at += second);
             match (&event, &later) {
                 (Event::Placed { .. }, _) => prop_assert_eq!(&later, &event),
-                (Event::Invoked(a), Event::Invoked(b)) => {
-                    prop_assert_eq!((b.intended, b.invoked), (a.intended + second, a.invoked + second));
+                (Event::Invoked(before), Event::Invoked(after)) => {
+                    prop_assert_eq!((after.intended, after.invoked), (before.intended + second, before.invoked + second));
                 }
-                (Event::Returned(a), Event::Returned(b)) => prop_assert_eq!(
-                    (b.intended, b.invoked, b.returned),
-                    (a.intended + second, a.invoked + second, a.returned + second)
+                (Event::Returned(before), Event::Returned(after)) => prop_assert_eq!(
+                    (after.intended, after.invoked, after.returned),
+                    (before.intended + second, before.invoked + second, before.returned + second)
                 ),
-                (Event::Fault(a), Event::Fault(b)) => {
-                    let series = a.series.map(|(from, until)| (from + second, until + second));
-                    prop_assert_eq!((b.from, b.until, b.series), (a.from + second, a.until + second, series));
+                (Event::Fault(before), Event::Fault(after)) => {
+                    let series = before.series.map(|(from, until)| (from + second, until + second));
+                    prop_assert_eq!((after.from, after.until, after.series), (before.from + second, before.until + second, series));
                 }
-                (Event::Gap(a), Event::Gap(b)) => {
-                    prop_assert_eq!((b.from, b.until), (a.from + second, a.until + second));
+                (Event::Gap(before), Event::Gap(after)) => {
+                    prop_assert_eq!((after.from, after.until), (before.from + second, before.until + second));
                 }
-                (a, b) => prop_assert_eq!(b.at(), a.at() + second),
+                (before, after) => prop_assert_eq!(after.at(), before.at() + second),
             }
             later.each_moment(|at| *at -= second);
             prop_assert_eq!(later, event, "lengths of time stay as they were");
@@ -819,7 +844,10 @@ mod tests {
 
     #[test]
     fn words_are_those_of_the_results() {
-        assert_eq!(word(&MachineChange::RestartedEmpty), "restarted-empty");
-        assert_eq!(word(&Purpose::ReadFirst), "read-first");
+        assert_eq!(
+            variant_name(&MachineChange::RestartedEmpty),
+            "restarted-empty"
+        );
+        assert_eq!(variant_name(&Purpose::ReadFirst), "read-first");
     }
 }

@@ -18,7 +18,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Returns the letter with which the names of such participants begin.
+    /// Returns the first letter of the names of participants with this role: `n`, `g` or `c`.
     #[doc(hidden)]
     #[must_use]
     pub const fn letter(self) -> u8 {
@@ -36,24 +36,24 @@ pub struct NodeId(u16);
 
 impl NodeId {
     /// The largest number of a participant.
-    pub const MAX_NUMBER: u16 = NUMBER;
+    pub const MAX_NUMBER: u16 = NUMBER_MASK;
 
     /// Returns node `n<number>`.
     #[must_use]
     pub const fn node(number: u16) -> Self {
-        Self(number & NUMBER)
+        Self(number & NUMBER_MASK)
     }
 
     /// Returns gateway `g<number>`.
     #[must_use]
     pub const fn gateway(number: u16) -> Self {
-        Self(GATEWAY | (number & NUMBER))
+        Self(GATEWAY_BIT | (number & NUMBER_MASK))
     }
 
     /// Returns client `c<number>`.
     #[must_use]
     pub const fn client(number: u16) -> Self {
-        Self(CLIENT | (number & NUMBER))
+        Self(CLIENT_BIT | (number & NUMBER_MASK))
     }
 
     /// Converts back from [`NodeId::bits`].
@@ -71,15 +71,15 @@ impl NodeId {
     /// Returns the participant's number within its role, from 1.
     #[must_use]
     pub const fn number(self) -> u16 {
-        self.0 & NUMBER
+        self.0 & NUMBER_MASK
     }
 
     /// Returns the participant's role.
     #[must_use]
     pub const fn role(self) -> Role {
-        match self.0 & !NUMBER {
+        match self.0 & !NUMBER_MASK {
             0 => Role::Node,
-            GATEWAY => Role::Gateway,
+            GATEWAY_BIT => Role::Gateway,
             _ => Role::Client,
         }
     }
@@ -121,23 +121,25 @@ impl FromStr for NodeId {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        let refuse = || NameError::new(text, "a participant", "n1, g1 or c1");
+        let invalid = || NameError::new(text, "a participant", "n1, g1 or c1");
         let mut letters = text.chars();
         let build: fn(u16) -> Self = match letters.next() {
             Some('n') => Self::node,
             Some('g') => Self::gateway,
             Some('c') => Self::client,
-            _ => return Err(refuse()),
+            _ => return Err(invalid()),
         };
+        // Rust's parser accepts a leading `+`, which is not part of a valid name.
         match letters.as_str().parse() {
-            Ok(number @ 1..=NUMBER) if !letters.as_str().starts_with('+') => Ok(build(number)),
-            _ => Err(refuse()),
+            Ok(number @ 1..=NUMBER_MASK) if !letters.as_str().starts_with('+') => Ok(build(number)),
+            _ => Err(invalid()),
         }
     }
 }
 
-/// An operation of an issuer: `c3.17` is the 17th of client `c3`. A retry keeps the ID. IDs whose issuer is not a valid
-/// participant are written in hex: `0x1`.
+/// Identifies an operation by its issuer and a sequence number: `c3.17` is the 17th operation of client `c3`. A retry keeps the ID.
+///
+/// An ID whose issuer is not a valid participant is written in hex: `0x1`.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OperationId(u64);
 
@@ -145,27 +147,30 @@ impl OperationId {
     /// No operation.
     pub const NONE: Self = Self(0);
 
-    /// Returns the ID of operation `sequence` of an issuer, which counts from 1 and has 48 bits.
+    /// Returns the ID of an issuer's operation number `sequence`. Sequence numbers count from 1, and have 48 bits.
     #[must_use]
     pub const fn new(issuer: NodeId, sequence: u64) -> Self {
-        Self((issuer.bits() as u64) << 48 | (sequence & SEQUENCE))
+        Self((issuer.bits() as u64) << NODE_SHIFT | (sequence & SEQUENCE_MASK))
     }
 
-    /// Returns the ID for a request without one: the request with this number in the `life` of the node that received it.
+    /// Returns the ID that a node gives a request that arrived without one, such as a request made by hand. `life` identifies the
+    /// node and its incarnation, and `number` counts such requests within that incarnation.
     #[must_use]
     pub const fn by_hand(life: Actor, number: u32) -> Self {
-        let first = Self::first_in((life.0 >> 24 & LIFE) as u32);
+        let first = Self::first_in(life.life());
         Self::new(life.node(), first + number as u64)
     }
 
-    /// Returns the number from which a node counts its operations, requests and heartbeats in a `life`. It rises with the life.
+    /// Returns the first sequence number that a node uses in this `life` (incarnation), for its operations, requests and heartbeats.
+    /// A later life starts at a higher number.
     ///
-    /// A counted life has room for 2^32 numbers. A life that is a second of the wall clock needs more bits itself, and has room for
-    /// 2^24 numbers for every second until the next life begins.
+    /// A life is identified either by a counter or by its start time in seconds; see [`Actor::TIMED`]. A counted life has room for 2^32
+    /// numbers. A start time needs more bits, which leaves room for 2^24 numbers for every second until the next life begins.
     #[doc(hidden)]
     #[must_use]
     pub const fn first_in(life: u32) -> u64 {
-        (life as u64) << if life < Actor::TIMED { 32 } else { 24 }
+        let sequence_bits = if life < Actor::TIMED { 32 } else { 24 };
+        (life as u64) << sequence_bits
     }
 
     /// Converts back from [`OperationId::bits`].
@@ -189,20 +194,21 @@ impl OperationId {
     /// Returns the participant that issued the operation.
     #[must_use]
     pub const fn issuer(self) -> NodeId {
-        NodeId::from_bits((self.0 >> 48) as u16)
+        NodeId::from_bits((self.0 >> NODE_SHIFT) as u16)
     }
 
-    /// Returns `true` for [`OperationId::NONE`], and if the issuer is a valid participant.
+    /// Returns `true` if the issuer is a valid participant, or if this is [`OperationId::NONE`].
     #[must_use]
     pub const fn is_known(self) -> bool {
         let issuer = self.issuer();
-        self.is_none() || (issuer.number() > 0 && issuer.bits() & !NUMBER != GATEWAY | CLIENT)
+        let has_valid_role = issuer.bits() & !NUMBER_MASK != GATEWAY_BIT | CLIENT_BIT;
+        self.is_none() || (issuer.number() > 0 && has_valid_role)
     }
 
     /// Returns the operation's number among those of its issuer.
     #[must_use]
     pub const fn sequence(self) -> u64 {
-        self.0 & SEQUENCE
+        self.0 & SEQUENCE_MASK
     }
 }
 
@@ -231,22 +237,22 @@ impl FromStr for OperationId {
         if text == "-" {
             return Ok(Self::NONE);
         }
-        let refuse = || NameError::new(text, "an operation", "c3.17");
+        let invalid = || NameError::new(text, "an operation", "c3.17");
         if let Some(bits) = text.strip_prefix("0x") {
             return u64::from_str_radix(bits, 16)
                 .map(Self)
-                .map_err(|_| refuse());
+                .map_err(|_| invalid());
         }
-        let (issuer, sequence) = text.split_once('.').ok_or_else(refuse)?;
-        let issuer = issuer.parse::<NodeId>().map_err(|_| refuse())?;
+        let (issuer, sequence) = text.split_once('.').ok_or_else(invalid)?;
+        let issuer = issuer.parse::<NodeId>().map_err(|_| invalid())?;
         match sequence.parse::<u64>() {
-            Ok(sequence @ 0..=SEQUENCE) => Ok(Self::new(issuer, sequence)),
-            _ => Err(refuse()),
+            Ok(sequence @ 0..=SEQUENCE_MASK) => Ok(Self::new(issuer, sequence)),
+            _ => Err(invalid()),
         }
     }
 }
 
-/// An actor in a clock: a node in one of its lives, in one epoch of its counters.
+/// The owner of an entry in a vector clock: a node in one of its lives (incarnations), and in one epoch of its counters.
 ///
 /// `n1` is node 1 in its first life, `n1~2` in its second. Every start begins a new life. `g1~1~3` is gateway 1 in its first
 /// life and third epoch, after its table of counters has overflowed twice. A new life or epoch is a new actor, so that a
@@ -255,14 +261,19 @@ impl FromStr for OperationId {
 pub struct Actor(u64);
 
 impl Actor {
-    /// The bit that is set in a life that is a second of the wall clock. Lives that are counted from 1 stay below it.
+    /// The bit that marks a life (incarnation) as identified by its start time, in seconds of the wall clock. Lives that are counted
+    /// from 1 stay below this value.
     #[doc(hidden)]
     pub const TIMED: u32 = 1 << 23;
 
     /// Returns the actor of a `node` in a `life` and `epoch`, both counted from 1 in 24 bits.
     #[must_use]
     pub const fn new(node: NodeId, life: u32, epoch: u32) -> Self {
-        Self((node.bits() as u64) << 48 | (life as u64 & LIFE) << 24 | (epoch as u64 & LIFE))
+        Self(
+            (node.bits() as u64) << NODE_SHIFT
+                | (life as u64 & LIFE_MASK) << LIFE_SHIFT
+                | (epoch as u64 & LIFE_MASK),
+        )
     }
 
     /// Converts back from [`Actor::bits`].
@@ -280,21 +291,33 @@ impl Actor {
     /// Returns the actor's node.
     #[must_use]
     pub const fn node(self) -> NodeId {
-        NodeId::from_bits((self.0 >> 48) as u16)
+        NodeId::from_bits((self.0 >> NODE_SHIFT) as u16)
     }
 
     /// Returns `true` if both actors belong to the same life of the same node.
     #[must_use]
     pub const fn shares_life(self, other: Self) -> bool {
-        self.0 >> 24 == other.0 >> 24
+        self.0 >> LIFE_SHIFT == other.0 >> LIFE_SHIFT
+    }
+
+    /// Returns the number of the node's life (incarnation).
+    const fn life(self) -> u32 {
+        (self.0 >> LIFE_SHIFT & LIFE_MASK) as u32
+    }
+
+    /// Returns the epoch of the node's counters within its life.
+    const fn epoch(self) -> u32 {
+        (self.0 & LIFE_MASK) as u32
     }
 }
 
 impl fmt::Display for Actor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (life, epoch) = (self.0 >> 24 & LIFE, self.0 & LIFE);
+        let life = self.life();
+        let epoch = self.epoch();
         write!(f, "{}", self.node())?;
-        if (life, epoch) != (1, 1) {
+        // Trailing parts that are 1 are left out.
+        if life != 1 || epoch != 1 {
             write!(f, "~{life}")?;
         }
         if epoch != 1 {
@@ -314,24 +337,27 @@ impl FromStr for Actor {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        let refuse = || NameError::new(text, "an actor", "n1, n1~2 or g1~1~3");
+        let invalid = || NameError::new(text, "an actor", "n1, n1~2 or g1~1~3");
         let mut parts = text.split('~');
         let node = parts
             .next()
             .unwrap_or_default()
             .parse::<NodeId>()
-            .map_err(|_| refuse())?;
-        let mut number = || match parts.next() {
+            .map_err(|_| invalid())?;
+        // A life or an epoch that is left out is 1.
+        let mut next_number = || match parts.next() {
             None => Ok(1),
             Some(part) => part
                 .parse::<u32>()
                 .ok()
-                .filter(|n| u64::from(*n) <= LIFE)
-                .ok_or_else(refuse),
+                .filter(|number| u64::from(*number) <= LIFE_MASK)
+                .ok_or_else(invalid),
         };
-        let actor = Self::new(node, number()?, number()?);
+        let life = next_number()?;
+        let epoch = next_number()?;
+        let actor = Self::new(node, life, epoch);
         if parts.next().is_some() {
-            Err(refuse())
+            Err(invalid())
         } else {
             Ok(actor)
         }
@@ -358,6 +384,7 @@ impl JsonSchema for NodeId {
     }
 }
 
+/// Implements `Serialize` and `Deserialize` through the `Display` and `FromStr` of each type.
 macro_rules! serde_as_text {
     ($($name:ty),*) => {$(
         impl Serialize for $name {
@@ -376,11 +403,18 @@ macro_rules! serde_as_text {
 }
 serde_as_text!(NodeId, OperationId, Actor);
 
-const NUMBER: u16 = 0x3fff;
-const GATEWAY: u16 = 0x4000;
-const CLIENT: u16 = 0x8000;
-const SEQUENCE: u64 = (1 << 48) - 1;
-const LIFE: u64 = (1 << 24) - 1;
+/// The bits of a [`NodeId`] that hold its number. The two bits above them hold its role, and are both 0 for a node.
+const NUMBER_MASK: u16 = 0x3fff;
+const GATEWAY_BIT: u16 = 0x4000;
+const CLIENT_BIT: u16 = 0x8000;
+/// The position of the [`NodeId`] in an [`OperationId`] or an [`Actor`]: the top 16 bits.
+const NODE_SHIFT: u32 = 48;
+/// The bits of an [`OperationId`] that hold its sequence number.
+const SEQUENCE_MASK: u64 = (1 << 48) - 1;
+/// The position of the life in an [`Actor`]. The epoch is in the bits below it.
+const LIFE_SHIFT: u32 = 24;
+/// The mask for the life or the epoch of an [`Actor`], which have 24 bits each.
+const LIFE_MASK: u64 = (1 << 24) - 1;
 
 #[cfg(test)]
 mod tests {
@@ -408,7 +442,7 @@ mod tests {
     #[test]
     fn every_number_of_an_operation_can_be_written_down_and_read() {
         for issuer in 0..=u16::MAX {
-            for sequence in [0, 1, SEQUENCE] {
+            for sequence in [0, 1, SEQUENCE_MASK] {
                 let operation = OperationId::from_bits(u64::from(issuer) << 48 | sequence);
                 let text = operation.to_string();
                 assert_eq!(text.parse(), Ok(operation));

@@ -1,4 +1,4 @@
-//! Upkeep: what nodes do for the cluster rather than for a client.
+//! Maintenance events: the work that nodes do for the cluster rather than for a client, such as repair and failure detection.
 
 use crate::detail::DetailLevel;
 use crate::id::{NodeId, OperationId};
@@ -9,7 +9,7 @@ use std::time::Duration;
 /// A maintenance task that a node did.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct MaintenanceEvent {
-    /// When it was done.
+    /// When the node did the task.
     pub at: Duration,
     /// The node.
     pub node: NodeId,
@@ -31,15 +31,16 @@ pub struct MaintenanceEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MaintenanceKind {
-    /// It believes that the peer is up. Also noted when it starts to watch the peer.
+    /// The node believes that the peer is up. This is also recorded when the node starts to watch the peer.
     BelievesUp,
-    /// It suspects that the peer is down.
+    /// The node suspects that the peer is down.
     Suspects,
-    /// It believes that the peer is down.
+    /// The node believes that the peer is down.
     BelievesDown,
-    /// The peer did not answer its probe in time.
+    /// The peer did not answer the node's probe in time.
     ProbeFailed,
-    /// It keeps a write of the key as a hint for the peer. For all maintenance tasks about hints, `count` is how many hints it keeps afterwards.
+    /// The node stored a write of the key as a hint for the peer. In all events about hints, `count` is the number of hints that the
+    /// node holds afterwards.
     HintKept,
     /// A hint reached the peer.
     HintDelivered,
@@ -47,54 +48,54 @@ pub enum MaintenanceKind {
     HintExpired,
     /// A hint was not kept because there was no room for it.
     HintDropped,
-    /// It compared its keys with the peer's; `count` is how many keys were compared one by one.
+    /// Anti-entropy compared the node's keys with the peer's; `count` is how many keys were compared one by one.
     Swept,
-    /// It sent `count` keys to bring the peer up to date.
+    /// Anti-entropy sent `count` keys to bring the peer up to date.
     SweepSent,
-    /// It handed over `count` keys to the peer, which now holds them.
+    /// The node handed over `count` keys to the peer, which now holds them.
     HandedOver,
-    /// It removed `count` keys that now belong to other nodes.
+    /// The node removed `count` keys that now belong to other nodes.
     GaveUp,
-    /// It fetched `count` keys from the peer that it should hold.
+    /// The node fetched from the peer `count` keys of which it is a replica.
     Pulled,
-    /// It removed the key's tombstone for good.
+    /// The node removed the key's tombstone for good.
     Collected,
-    /// It adopted a new configuration of the members; `count` is the configuration's number. In a ring that heals itself, the key is
-    /// the configuration as the node stores it.
+    /// The node adopted a new membership configuration; `count` is the configuration's number. If the ring removes dead members by
+    /// itself, `key` holds the configuration as the node stores it.
     MembersChanged,
-    /// It became the leader of a partition, which the key names; `count` is the term.
+    /// The node became the leader of the log partition that `key` names; `count` is the term.
     Elected,
-    /// As the leader, it committed a change of the partition's hosts or a split; `count` is the number of hosts.
+    /// As the leader of a log partition, the node committed a split or a change of the voting nodes; `count` is the number of voters.
     Reshaped,
-    /// As the leader, it brought the peer up to index `count` with a snapshot.
+    /// As the leader of a log partition, the node sent the peer a snapshot up to log index `count`.
     SnapshotSent,
-    /// The peer, a leader, replaced the committed entry at index `count`. This happens only if hosts lose their storage.
+    /// The peer, a leader, replaced the node's committed log entry at index `count`. This happens only if voters lose their storage.
     CommitUndone,
     /// A hint for the peer was readdressed to the key's current replicas, or went to another member because this node leaves.
     HintPassedOn,
-    /// It found `count` hints in its storage when it started.
+    /// The node found `count` hints in its storage when it started.
     HintsRestored,
-    /// Its strategy added `count` to the counter that the key names.
+    /// A strategy added `count` to its own counter, whose name is in `key`.
     Counted,
-    /// Its strategy added `count` nanoseconds to the timings that the key names.
+    /// A strategy recorded a duration of `count` nanoseconds in its own timing, whose name is in `key`.
     Timed,
-    /// As the registrar, it began to remove the peer, which it takes for dead; `count` is the configuration's number.
+    /// The node, which leads membership changes, began to remove the peer as dead; `count` is the configuration's number.
     RemovalBegan,
-    /// As the registrar, it began to let the peer join again after its removal; `count` is the configuration's number.
+    /// The node, which leads membership changes, began to let the removed peer join again; `count` is the configuration's number.
     RejoinBegan,
-    /// It went on with a membership change without the peer, which it takes for dead, although quorums may then fail to overlap.
+    /// The node continued a membership change without the peer, which it believes dead. Quorums may then fail to overlap.
     PeerSkipped,
-    /// It adopted a configuration in which it is no longer a member; `count` is the configuration's number.
+    /// The node adopted a configuration in which it is no longer a member; `count` is the configuration's number.
     LeftCluster,
 }
 
-/// Whether a strategy may call a counter or a timing so.
+/// Returns `true` if a strategy may use this name for a counter or a timing: 1 to 40 ASCII letters, digits or underscores.
 #[must_use]
 pub fn is_figure_name(name: &str) -> bool {
     (1..=40).contains(&name.len())
         && name
             .bytes()
-            .all(|it| it.is_ascii_alphanumeric() || it == b'_')
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 impl MaintenanceKind {
@@ -129,7 +130,8 @@ impl MaintenanceKind {
         Self::LeftCluster,
     ];
 
-    /// Returns the lowest level of detail at which the maintenance task is kept. Tasks about single writes or keys need [`DetailLevel::Arrivals`].
+    /// Returns the lowest level of detail at which the maintenance task is kept. Tasks about single
+    /// writes or keys need [`DetailLevel::Arrivals`].
     pub(crate) fn detail(self) -> DetailLevel {
         match self {
             Self::BelievesUp

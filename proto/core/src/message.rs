@@ -11,7 +11,12 @@ use std::fmt;
 use std::str::FromStr;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Generates the code that all classes of messages between nodes have in common.
+/// Generates [`Method`] and [`Message`] from a table with one row for each class of message between nodes. A row has these columns:
+///
+/// - `serves` reads the ID of the client operation from the body, for [`Message::operation`].
+/// - `asks` reads the number that a request and its reply share, for [`Message::request`].
+/// - `stores` is the value of [`Method::may_store`].
+/// - `claims` is the value of [`Method::claims_durability`].
 macro_rules! classes {
     ($($(#[$doc:meta])* $class:ident($body:ty) serves $operation:expr, asks $request:expr,
         stores $stores:literal, claims $claims:literal;)*) => {
@@ -39,7 +44,7 @@ macro_rules! classes {
             Custom(MessageType),
         }
 
-        /// The built-in methods, numbered.
+        /// The built-in methods without `Custom`, so that a cast gives the index of each in [`Method::ALL`].
         enum MethodIndex { Get, Put, Delete, Update, Changes, Scan, Watch, Subscribe, $($class,)* }
 
         impl Method {
@@ -59,7 +64,7 @@ macro_rules! classes {
                 }
             }
 
-            /// Like [`Method::name`], but all custom methods share one.
+            /// Returns the method's [name](Method::name), except that every custom method is called `Custom`.
             #[must_use]
             pub const fn class_name(self) -> &'static str {
                 match self {
@@ -76,7 +81,7 @@ macro_rules! classes {
                 }
             }
 
-            /// Returns the method of this [name](Self::name).
+            /// Returns the method with this [name](Self::name); `None` if there is no such method.
             #[must_use]
             pub fn named(name: &str) -> Option<Self> {
                 Some(match name {
@@ -93,8 +98,8 @@ macro_rules! classes {
                 })
             }
 
-            /// Returns `true` if the node that handles the method may store something. In a batch, these inputs come last: what
-            /// the others bring about need not wait for the sync.
+            /// Returns `true` if a node may write to its storage when it handles this method. A node handles such inputs last in a
+            /// batch, so that its answers to the other inputs need not wait for the disk sync.
             #[must_use]
             pub const fn may_store(self) -> bool {
                 match self {
@@ -104,7 +109,8 @@ macro_rules! classes {
                 }
             }
 
-            /// Returns `true` if the receiver may conclude that something is durable.
+            /// Returns `true` if a message of this method may tell its receiver that data is durable. The sender holds such a message
+            /// back until its disk is synced.
             #[must_use]
             pub const fn claims_durability(self) -> bool {
                 match self {
@@ -200,7 +206,7 @@ macro_rules! classes {
                 }
             }
 
-            /// Decodes an envelope, and [opens](Message::open) it.
+            /// Decodes an envelope from bytes, and then the message in it. Fails like [`Message::open`].
             pub fn read(method: Method, frame: impl Buf) -> Result<Self, CorruptMessage> {
                 let envelope = wire::Envelope::decode(frame).map_err(|_| CorruptMessage::Body(method))?;
                 Self::open(method, envelope)
@@ -215,7 +221,7 @@ macro_rules! classes {
                 let body = envelope.body;
                 let message = match method {
                     $(Method::$class => <$body>::decode(body).map(Self::$class),)*
-                    Method::Custom(message_type) => CustomMessage::decode(body).map(|it| Self::Custom(message_type, it)),
+                    Method::Custom(message_type) => CustomMessage::decode(body).map(|custom| Self::Custom(message_type, custom)),
                     Method::Get | Method::Put | Method::Delete | Method::Update | Method::Changes
                     | Method::Scan | Method::Watch | Method::Subscribe => {
                         return Err(CorruptMessage::Class(method));
@@ -228,49 +234,49 @@ macro_rules! classes {
 }
 
 classes! {
-    /// W: a coordinator asks a replica to store versions.
-    Store(wire::Store) serves |m| m.operation, asks |m| m.request, stores true, claims false;
-    /// A: the replica acknowledges that.
-    StoreReply(wire::StoreReply) serves |m| m.operation, asks |m| m.request, stores false, claims true;
-    /// R: a coordinator asks a replica for the versions it holds.
-    Fetch(wire::Fetch) serves |m| m.operation, asks |m| m.request, stores false, claims false;
-    /// S: the replica returns them.
-    FetchReply(wire::FetchReply) serves |m| m.operation, asks |m| m.request, stores false, claims true;
+    /// A coordinator asks a replica to store versions. This is the W leg in the WARS model of latencies.
+    Store(wire::Store) serves |body| body.operation, asks |body| body.request, stores true, claims false;
+    /// A replica acknowledges a `Store`. This is the A leg in the WARS model of latencies.
+    StoreReply(wire::StoreReply) serves |body| body.operation, asks |body| body.request, stores false, claims true;
+    /// A coordinator asks a replica for the versions that it holds. This is the R leg in the WARS model of latencies.
+    Fetch(wire::Fetch) serves |body| body.operation, asks |body| body.request, stores false, claims false;
+    /// A replica answers a `Fetch` with its versions. This is the S leg in the WARS model of latencies.
+    FetchReply(wire::FetchReply) serves |body| body.operation, asks |body| body.request, stores false, claims true;
     /// A node forwards a client's request to a coordinator.
-    Forward(Box<wire::Forward>) serves |m| forwarded(m), asks |m| m.request, stores true, claims false;
-    /// The coordinator returns the result.
-    ForwardReply(Box<wire::ForwardReply>) serves |m| m.operation, asks |m| m.request, stores false, claims true;
+    Forward(Box<wire::Forward>) serves |body| forwarded_operation(body), asks |body| body.request, stores true, claims false;
+    /// The coordinator returns the result of a forwarded request.
+    ForwardReply(Box<wire::ForwardReply>) serves |body| body.operation, asks |body| body.request, stores false, claims true;
     /// A repair strategy brings a replica up to date.
-    Repair(wire::Repair) serves |m| m.operation, asks |m| m.request, stores true, claims false;
+    Repair(wire::Repair) serves |body| body.operation, asks |body| body.request, stores true, claims false;
     /// A hint is delivered to the replica for which it was kept.
-    Handoff(wire::Handoff) serves |m| m.operation, asks |_| 0, stores true, claims false;
+    Handoff(wire::Handoff) serves |body| body.operation, asks |_| 0, stores true, claims false;
     /// The replica confirms that it holds the hinted versions.
-    HandoffReply(wire::HandoffReply) serves |m| m.operation, asks |_| 0, stores true, claims true;
+    HandoffReply(wire::HandoffReply) serves |body| body.operation, asks |_| 0, stores true, claims true;
     /// Nodes tell each other which of them are up.
     Gossip(wire::Gossip) serves |_| 0, asks |_| 0, stores false, claims false;
-    /// Two nodes compare what they hold.
+    /// Anti-entropy: two nodes compare the keys that they hold.
     Sweep(Box<wire::Sweep>) serves |_| 0, asks |_| 0, stores true, claims true;
     /// A node asks another for keys that it should hold too.
-    Bulk(wire::Bulk) serves |_| 0, asks |m| m.request, stores false, claims false;
-    /// The other node returns these keys.
-    BulkReply(wire::BulkReply) serves |_| 0, asks |m| m.request, stores true, claims true;
+    Bulk(wire::Bulk) serves |_| 0, asks |body| body.request, stores false, claims false;
+    /// A node returns the keys that a `Bulk` asked for.
+    BulkReply(wire::BulkReply) serves |_| 0, asks |body| body.request, stores true, claims true;
     /// Replicas agree to remove a tombstone for good.
     Collect(wire::Collect) serves |_| 0, asks |_| 0, stores true, claims true;
-    /// The registrar announces the next step of a membership change.
+    /// The member that leads a membership change announces its next step.
     Members(wire::Members) serves |_| 0, asks |_| 0, stores true, claims false;
-    /// A node reports how far it is with that step.
+    /// A node reports its progress in the current step of a membership change.
     MembersReply(wire::MembersReply) serves |_| 0, asks |_| 0, stores true, claims true;
     /// A node offers or sends keys to their new holder.
-    Move(wire::Move) serves |_| 0, asks |m| m.request, stores true, claims false;
+    Move(wire::Move) serves |_| 0, asks |body| body.request, stores true, claims false;
     /// The new holder names the offered keys that it lacks.
-    MoveReply(wire::MoveReply) serves |_| 0, asks |m| m.request, stores true, claims true;
+    MoveReply(wire::MoveReply) serves |_| 0, asks |body| body.request, stores true, claims true;
     /// The coordinator of a scan asks a node for a page of its keys.
-    Range(Box<wire::Range>) serves |m| m.operation, asks |m| m.request, stores false, claims false;
-    /// The node returns the page.
-    RangeReply(Box<wire::RangeReply>) serves |m| m.operation, asks |m| m.request, stores false, claims true;
-    /// A node asks another to report writes to one of its watches.
+    Range(Box<wire::Range>) serves |body| body.operation, asks |body| body.request, stores false, claims false;
+    /// A node returns the page of keys that a `Range` asked for.
+    RangeReply(Box<wire::RangeReply>) serves |body| body.operation, asks |body| body.request, stores false, claims true;
+    /// A node asks another to report the writes that match one of its clients' watches.
     Interest(wire::Interest) serves |_| 0, asks |_| 0, stores false, claims false;
-    /// The other node confirms that, or reports a write.
+    /// A node confirms an `Interest`, or reports a write that matches it.
     Notice(Box<wire::Notice>) serves |_| 0, asks |_| 0, stores false, claims true;
     /// A leader sends log entries to a follower, or a heartbeat.
     Append(wire::Append) serves |_| 0, asks |_| 0, stores true, claims false;
@@ -280,16 +286,17 @@ classes! {
     Snapshot(Box<wire::Snapshot>) serves |_| 0, asks |_| 0, stores true, claims false;
     /// A candidate asks for a vote.
     Vote(wire::Vote) serves |_| 0, asks |_| 0, stores true, claims true;
-    /// A host grants or refuses its vote.
+    /// A node grants or refuses its vote.
     VoteReply(wire::VoteReply) serves |_| 0, asks |_| 0, stores true, claims true;
     /// A node tells another which nodes host a partition, and which one leads it.
     Leader(wire::Leader) serves |_| 0, asks |_| 0, stores false, claims false;
 }
 
 impl Method {
-    /// Whether nodes send it to each other.
+    /// Returns `true` if nodes send this method to each other, and `false` if clients call it.
     #[must_use]
     pub const fn is_peer(self) -> bool {
+        // The methods of clients come first, and `Store` is the first of the others.
         self.index() >= Self::Store.index()
     }
 
@@ -300,7 +307,8 @@ impl Method {
     }
 }
 
-fn forwarded(forward: &wire::Forward) -> u64 {
+/// Returns the operation ID of the client's request in a `Forward` message; 0 if the message has no request.
+fn forwarded_operation(forward: &wire::Forward) -> u64 {
     use wire::forward::Call;
     match &forward.call {
         Some(Call::Get(get)) => get.operation,
@@ -314,7 +322,8 @@ fn forwarded(forward: &wire::Forward) -> u64 {
 }
 
 impl Message {
-    /// Removes the writes that the history should name besides [`Message::operation`]. Call it before the message is sized or sealed.
+    /// Removes and returns the IDs of the writes that a custom message carries besides [`Message::operation`]. They are only for the
+    /// history, so call this before the message is measured or encoded.
     #[inline]
     pub fn take_further_writes(&mut self) -> impl Iterator<Item = OperationId> + use<> {
         let writes = match self {
@@ -346,13 +355,13 @@ impl<'de> Deserialize<'de> for Method {
 
 /// A name that does not belong to any method.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("there is no method {name:?}; choose one of: {}", names())]
+#[error("there is no method {name:?}; choose one of: {}", method_names())]
 pub struct UnknownMethod {
     name: String,
 }
 
 impl UnknownMethod {
-    /// The error for a name.
+    /// Creates the error for this unknown name.
     #[doc(hidden)]
     pub fn new(name: &str) -> Self {
         let name = name.to_owned();
@@ -368,7 +377,7 @@ impl FromStr for Method {
     }
 }
 
-/// Why an envelope was refused. A node notes this and ignores the message.
+/// Why the envelope of a message between nodes was refused. The receiver records an event, and ignores the message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CorruptMessage {
     /// The body does not match its checksum.
@@ -382,7 +391,8 @@ pub enum CorruptMessage {
     Class(Method),
 }
 
-fn names() -> String {
+/// Returns the names of all built-in methods, separated by commas.
+fn method_names() -> String {
     let names: Vec<_> = Method::ALL.iter().map(|method| method.name()).collect();
     names.join(", ")
 }

@@ -1,4 +1,6 @@
 //! The common structure of all seams: a list of strategies, each with a name, a description, promises and a constructor.
+//!
+//! A *seam* is a place where a plan chooses between strategies, such as versioning or repair.
 
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
@@ -10,37 +12,40 @@ use std::sync::OnceLock;
 /// A strategy's options as written in a plan, before they are parsed.
 pub type Options = Map<String, Value>;
 
-/// One strategy of a seam. Its name is also the name of its file, its `kind` in plans and its value in results.
+/// One strategy that a plan can choose. Its name is also the name of its file, its `kind` in plans and its value in results.
 #[derive(Clone, Copy)]
 pub struct Entry<B: 'static> {
     /// The `kind` in plans.
     pub name: &'static str,
     /// One sentence for `tidemark list` and the manual.
     pub about: &'static str,
-    /// What it guarantees, under the [conditions](Promise::conditions) of each promise.
+    /// What the strategy guarantees, under the [conditions](Promise::conditions) of each promise.
     pub promises: &'static [Promise],
     /// Fills in the defaults of the options, or returns what is wrong with them.
     pub resolve: fn(&Options) -> Result<Options, OptionError>,
     /// Returns the JSON Schema of the options; see [`schema`].
     pub schema: fn() -> Schema,
-    /// How to build it.
+    /// The strategy's constructor. Its type depends on the seam.
     pub build: B,
 }
 
-/// The entries of a seam that a program may add to.
+/// The list of strategies of a seam that a program may extend with its own.
 pub struct OpenSeam<B: 'static> {
     built_in: fn() -> Vec<Entry<B>>,
+    /// The built-in and the added entries. The list is fixed when it is first read or extended.
     all: OnceLock<Vec<Entry<B>>>,
 }
 
 impl<B> OpenSeam<B> {
-    /// A seam that has these entries, unless it is [extended](Self::extend).
+    /// Creates a seam that has only the built-in entries until it is [extended](Self::extend).
     pub const fn new(built_in: fn() -> Vec<Entry<B>>) -> Self {
-        let all = OnceLock::new();
-        Self { built_in, all }
+        Self {
+            built_in,
+            all: OnceLock::new(),
+        }
     }
 
-    /// All entries, the built-in ones first. From now on, none can be added.
+    /// Returns all entries, the built-in ones first. After the first call, no entries can be added.
     pub fn entries(&self) -> &[Entry<B>] {
         self.all.get_or_init(self.built_in)
     }
@@ -50,27 +55,30 @@ impl<B> OpenSeam<B> {
         &self.entries()[(self.built_in)().len()..]
     }
 
-    /// Adds entries. Fails if a name is taken, or if the entries have been read already.
-    pub fn extend(&self, seam: &str, more: Vec<Entry<B>>) -> Result<(), String> {
-        if more.is_empty() {
+    /// Adds a program's own entries. Fails if a name is taken, or if the list has already been read or extended.
+    pub fn extend(&self, seam: &str, added: Vec<Entry<B>>) -> Result<(), String> {
+        if added.is_empty() {
             return Ok(());
         }
-        let mut all = (self.built_in)();
-        for entry in more {
-            if all.iter().any(|it| it.name == current_name(entry.name)) {
+        let mut entries = (self.built_in)();
+        for entry in added {
+            if entries
+                .iter()
+                .any(|existing| existing.name == current_name(entry.name))
+            {
                 let name = entry.name;
                 return Err(format!(
                     "{seam} already has a kind {name:?}; register the strategy under another name"
                 ));
             }
-            all.push(entry);
+            entries.push(entry);
         }
-        let late = |_| {
+        let already_in_use = |_| {
             format!(
                 "the kinds of {seam} are already in use; register strategies before anything reads a plan"
             )
         };
-        self.all.set(all).map_err(late)
+        self.all.set(entries).map_err(already_in_use)
     }
 }
 
@@ -91,7 +99,7 @@ pub enum Promise {
     ReplacesInPlace,
     /// A version is replaced only by a write whose context covered it.
     KeepsConcurrent,
-    /// A version is never kept beside one whose writer's context covered it.
+    /// A write replaces every version that its context covers, so no such version remains as its sibling.
     SupersedesWhatWasRead,
     /// Replicas that receive the same writes hold the same versions, in whatever order the writes arrive.
     AgreesInAnyOrder,
@@ -113,11 +121,11 @@ pub enum Promise {
     SurvivesCrash,
     /// Once messages get through, every node knows which others are up and which stay down.
     DetectsCrashes,
-    /// Every operation on a key takes effect at one moment between its start and its end, unless a host loses its storage.
+    /// Every operation on a key takes effect at one moment between its start and its end, unless a voting node loses its storage.
     Linearizable,
-    /// A term has at most one leader, and no leader replaces a committed entry, unless a host loses its storage.
+    /// A term has at most one leader, and no leader replaces a committed entry, unless a voting node loses its storage.
     OneLog,
-    /// A leader answers no read that began after its successor was elected, unless a host loses its storage.
+    /// A leader answers no read that began after its successor was elected, unless a voting node loses its storage.
     NoDeposedReads,
 }
 
@@ -178,7 +186,7 @@ impl Promise {
     /// Returns what the promise depends on.
     #[must_use]
     pub fn conditions(self) -> PromiseConditions {
-        let none = PromiseConditions::default();
+        let unconditional = PromiseConditions::default();
         match self {
             Self::FreshWhenQuorumsOverlap => PromiseConditions {
                 needs: &[Self::KeepsConcurrent],
@@ -194,20 +202,20 @@ impl Promise {
             Self::KeepsConcurrent | Self::SupersedesWhatWasRead => PromiseConditions {
                 with_deletes: &[Self::DeletesForGood],
                 broken_by: &[("prune", "writes"), ("prune", "everywhere")],
-                ..none
+                ..unconditional
             },
             Self::DeletesForGood => PromiseConditions {
                 needs: &[Self::KeepsConcurrent],
-                ..none
+                ..unconditional
             },
             Self::AgreesInAnyOrder => PromiseConditions {
                 broken_by: &[("stamp", "replica")],
-                ..none
+                ..unconditional
             },
             // The repair of an earlier read may arrive last.
             Self::RepairsWhatIsRead => PromiseConditions {
                 needs: &[Self::AgreesInAnyOrder],
-                ..none
+                ..unconditional
             },
             Self::PlacesEveryKey
             | Self::EveryNodeOwns
@@ -221,7 +229,7 @@ impl Promise {
             | Self::DetectsCrashes
             | Self::Linearizable
             | Self::OneLog
-            | Self::NoDeposedReads => none,
+            | Self::NoDeposedReads => unconditional,
         }
     }
 }
@@ -231,9 +239,9 @@ impl Promise {
 pub struct PromiseConditions {
     /// Promises that the cluster's other strategies must make.
     pub needs: &'static [Promise],
-    /// Promises that they must also make if clients delete.
+    /// Further promises that the other strategies must make if clients delete keys.
     pub with_deletes: &'static [Promise],
-    /// Options of the strategy that break the promise, with the values that do so.
+    /// The settings that break the promise, as pairs of an option's name and its value.
     pub broken_by: &'static [(&'static str, &'static str)],
 }
 
@@ -243,7 +251,7 @@ pub struct PromiseConditions {
 pub struct OptionError {
     /// The path of the wrong option, like `mixture[0].weight`; `None` if no single option is wrong.
     pub option: Option<String>,
-    /// What is wrong. It starts with the option's name if there is a value: `w is 4, but n is 3; choose 1 to 3`.
+    /// What is wrong. If it quotes the option's value, it starts with the option's name: `w is 4, but n is 3; choose 1 to 3`.
     pub reason: String,
 }
 
@@ -261,27 +269,37 @@ impl OptionError {
     #[must_use]
     pub fn of_text(path: &str, reason: String) -> Self {
         let mut words = reason.split(' ');
-        let subject = words
-            .next()
-            .filter(|_| matches!(words.next(), Some("is" | "has")));
-        let is_path = |text: &&str| {
+        let first_word = words.next();
+        let starts_with_subject = matches!(words.next(), Some("is" | "has"));
+        let is_option_path = |text: &str| {
             text.chars()
                 .all(|c| c.is_ascii_alphanumeric() || "_.[]".contains(c))
         };
-        let path = Some(path).filter(|path| *path != ".");
-        let option: Vec<_> = path.into_iter().chain(subject.filter(is_path)).collect();
+
+        let mut option = Vec::new();
+        // Serde writes the path of the root as a dot.
+        if path != "." {
+            option.push(path);
+        }
+        if let Some(subject) = first_word
+            && starts_with_subject
+            && is_option_path(subject)
+        {
+            option.push(subject);
+        }
         Self {
             option: (!option.is_empty()).then(|| option.join(".")),
             reason,
         }
     }
 
-    /// Returns the reason with the full path of the option: `latency.uniform.from is 9ms, but …`.
+    /// Returns the message for the user: the reason with the full path of the option, like `latency.uniform.from is 9ms, but …`.
     #[must_use]
     pub fn told(&self) -> String {
         let Some(option) = &self.option else {
             return self.reason.clone();
         };
+        // If the reason starts with the last part of the path, the full path replaces that word, so that the name is not repeated.
         let (subject, rest) = self.reason.split_once(' ').unwrap_or_default();
         match option.strip_suffix(subject) {
             Some(start) if start.is_empty() || start.ends_with('.') => format!("{option} {rest}"),
@@ -298,7 +316,7 @@ impl OptionError {
     }
 }
 
-/// A `kind` that a seam does not have.
+/// The error for a plan that chooses a strategy which does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{seam} has no kind {kind:?}; choose one of: {}", choices.join(", "))]
 pub struct UnknownKind {
@@ -310,18 +328,19 @@ pub struct UnknownKind {
     pub choices: Vec<&'static str>,
 }
 
-/// The name that an entry had in earlier releases, which plans and configurations may still use.
+/// Returns the name that a strategy had in earlier releases, which plans and configurations may still use; `None` if it had no other.
 pub fn former_name(name: &str) -> Option<&'static str> {
-    let found = FORMER_NAMES.iter().find(|(_, current)| *current == name);
-    found.map(|(former, _)| *former)
+    let renaming = FORMER_NAMES.iter().find(|(_, current)| *current == name);
+    renaming.map(|(former, _)| *former)
 }
 
-/// The name of the entry that a plan calls `kind`.
+/// Returns the current name of the strategy that a plan calls `kind`. That is `kind` itself, unless it is a former name.
 pub fn current_name(kind: &str) -> &str {
-    let found = FORMER_NAMES.iter().find(|(former, _)| *former == kind);
-    found.map_or(kind, |(_, current)| current)
+    let renaming = FORMER_NAMES.iter().find(|(former, _)| *former == kind);
+    renaming.map_or(kind, |(_, current)| current)
 }
 
+/// The strategies that have two names, as pairs of the former and the current name.
 const FORMER_NAMES: [(&str, &str); 1] = [("sweep", "anti-entropy")];
 
 /// Finds the entry of a seam by its `kind`. The error names the choices.
@@ -342,19 +361,21 @@ pub fn find<'a, B>(
 
 /// Parses a strategy's options. The error names the option that is unknown, missing or of the wrong type.
 pub fn parse<T: DeserializeOwned>(options: &Options) -> Result<T, OptionError> {
-    serde_path_to_error::deserialize(options).map_err(located)
+    serde_path_to_error::deserialize(options).map_err(option_error)
 }
 
-fn located(error: serde_path_to_error::Error<serde_json::Error>) -> OptionError {
+/// Converts a serde error into an error that names the wrong option.
+fn option_error(error: serde_path_to_error::Error<serde_json::Error>) -> OptionError {
     OptionError::of_text(&error.path().to_string(), error.inner().to_string())
 }
 
 /// Fills in the defaults of a strategy's options, for [`Entry::resolve`].
 pub fn resolve<T: DeserializeOwned + Serialize>(options: &Options) -> Result<Options, OptionError> {
-    table(serde_json::to_value(parse::<T>(options)?))
+    into_options(serde_json::to_value(parse::<T>(options)?))
 }
 
-fn table(value: serde_json::Result<Value>) -> Result<Options, OptionError> {
+/// Returns serialized options as a table. Fails if they could not be serialized, or are not a table.
+fn into_options(value: serde_json::Result<Value>) -> Result<Options, OptionError> {
     match value {
         Ok(Value::Object(resolved)) => Ok(resolved),
         Ok(other) => Err(OptionError::new(format!(
@@ -367,10 +388,10 @@ fn table(value: serde_json::Result<Value>) -> Result<Options, OptionError> {
 /// Returns the JSON Schema of a strategy's options, for [`Entry::schema`]. Only recursive types are not inlined.
 #[must_use]
 pub fn schema<T: JsonSchema>() -> Schema {
-    generator().into_root_schema_for::<T>()
+    schema_generator().into_root_schema_for::<T>()
 }
 
-fn generator() -> schemars::SchemaGenerator {
+fn schema_generator() -> schemars::SchemaGenerator {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.inline_subschemas = true;
         settings.meta_schema = None;

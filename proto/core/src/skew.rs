@@ -10,7 +10,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The error of a machine's clocks. All but the steady drift concern its wall clock.
+/// The error of a machine's clocks. `SteadyDrift` affects the monotonic clock that timers use; all other errors affect the wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Skew {
@@ -19,20 +19,20 @@ pub enum Skew {
     None,
     /// The steady clock gains this many seconds per second; negative if it loses time.
     SteadyDrift(f64),
-    /// The clock is ahead by a fixed time.
+    /// The wall clock is ahead by a fixed time, or behind if the offset is negative.
     Offset(Offset),
-    /// The clock gains time.
+    /// The wall clock gains time at a constant rate.
     Drift {
         /// When the clock was last right.
         since: Duration,
         /// Seconds gained per second; negative if the clock loses time.
         rate: f64,
     },
-    /// The clock jumps ahead and back again.
+    /// The wall clock repeatedly jumps ahead and back again.
     Strobe {
-        /// When it first jumped ahead.
+        /// When the clock first jumped ahead.
         since: Duration,
-        /// How far it jumps ahead; negative if it jumps back.
+        /// How far the clock jumps ahead; negative if it jumps back.
         by: Offset,
         /// The time between two jumps.
         every: Duration,
@@ -49,7 +49,7 @@ impl Skew {
         }
     }
 
-    /// Returns the time with the wall clock as the machine reads it.
+    /// Returns `now` with this error added to its wall clock.
     #[must_use]
     pub fn apply(self, now: Now) -> Now {
         let wall = now.wall.0.saturating_add_signed(self.ahead(now.elapsed));
@@ -65,13 +65,15 @@ impl Skew {
     pub fn ahead(self, elapsed: Duration) -> i64 {
         match self {
             Self::None | Self::SteadyDrift(_) => 0,
-            Self::Offset(offset) => offset.0,
+            Self::Offset(Offset(offset_ns)) => offset_ns,
             Self::Drift { since, rate } => {
                 (Span(elapsed.saturating_sub(since)).as_f64() * rate).round() as i64
             }
             Self::Strobe { since, by, every } => {
-                let turn = nanoseconds(elapsed.saturating_sub(since)) / nanoseconds(every).max(1);
-                if turn.is_multiple_of(2) { by.0 } else { 0 }
+                let jumps_after_first =
+                    nanoseconds(elapsed.saturating_sub(since)) / nanoseconds(every).max(1);
+                let is_ahead = jumps_after_first.is_multiple_of(2);
+                if is_ahead { by.0 } else { 0 }
             }
         }
     }
@@ -80,26 +82,27 @@ impl Skew {
 /// A clock that never jumps, but may run too fast or too slowly for a while.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct SteadyClock {
-    /// When it last changed its speed.
+    /// The true time at which the clock last changed its speed.
     since: Duration,
-    /// What it showed then.
+    /// The time that the clock showed at `since`.
     shown: Duration,
-    /// How many seconds it gains per second.
+    /// How many seconds the clock gains per second; negative if it loses time.
     drift: f64,
 }
 
 impl SteadyClock {
     /// Makes the clock gain `drift` seconds per second from `now` on. Returns `false` if it does so already.
     pub fn set_drift(&mut self, now: Duration, drift: f64) -> bool {
-        let changes = drift != self.drift;
-        if changes {
-            *self = Self {
-                since: now,
-                shown: self.read(now),
-                drift,
-            };
+        if drift == self.drift {
+            return false;
         }
-        changes
+        // The new speed applies from the current reading on, so that the clock does not jump.
+        *self = Self {
+            since: now,
+            shown: self.read(now),
+            drift,
+        };
+        true
     }
 
     /// Returns what the clock shows at `now`.
@@ -110,33 +113,36 @@ impl SteadyClock {
         if self.drift == 0.0 {
             return self.shown.saturating_add(passed);
         }
-        let counted = product(passed, self.speed()) / u128::from(SECOND);
-        self.shown.saturating_add(duration(counted))
+        let counted_ns = nanoseconds_times(passed, self.speed()) / u128::from(SECOND);
+        self.shown.saturating_add(saturating_duration(counted_ns))
     }
 
-    /// Returns when the clock will first show `time` or more.
+    /// Returns the true time at which the clock will first show `time` or more.
     #[must_use]
     #[inline]
     pub fn when(&self, time: Duration) -> Duration {
-        let left = time.saturating_sub(self.shown);
+        let remaining = time.saturating_sub(self.shown);
         if self.drift == 0.0 {
-            return self.since.saturating_add(left);
+            return self.since.saturating_add(remaining);
         }
-        let takes = product(left, SECOND).div_ceil(u128::from(self.speed()));
-        self.since.saturating_add(duration(takes))
+        // Round up, or a timer would fire before the clock shows its time.
+        let true_ns = nanoseconds_times(remaining, SECOND).div_ceil(u128::from(self.speed()));
+        self.since.saturating_add(saturating_duration(true_ns))
     }
 
-    /// Returns how many nanoseconds it counts per second.
+    /// Returns how many nanoseconds the clock counts per true second; at least 1.
     fn speed(&self) -> u64 {
         ((1.0 + self.drift) * SECOND as f64).round().max(1.0) as u64
     }
 }
 
-fn product(time: Duration, times: u64) -> u128 {
-    u128::from(nanoseconds(time)) * u128::from(times)
+/// Returns `time` in nanoseconds, multiplied by `factor`. The result is wide enough not to overflow.
+fn nanoseconds_times(time: Duration, factor: u64) -> u128 {
+    u128::from(nanoseconds(time)) * u128::from(factor)
 }
 
-fn duration(nanoseconds: u128) -> Duration {
+/// Converts nanoseconds to a duration of at most 584 years.
+fn saturating_duration(nanoseconds: u128) -> Duration {
     Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX))
 }
 
@@ -168,13 +174,16 @@ impl FromStr for Offset {
     type Err = SpanError;
 
     fn from_str(text: &str) -> Result<Self, SpanError> {
-        let (sign, length) = match text.strip_prefix('-') {
+        let (sign, unsigned_text) = match text.strip_prefix('-') {
             Some(rest) => (-1, rest),
             None => (1, text),
         };
-        let length = length.parse::<Span>().map_err(|error| error.of(text))?;
-        let length = i64::try_from(nanoseconds(length.0));
-        Ok(Self(sign * length.map_err(|_| SpanError::too_long(text))?))
+        let Span(length) = unsigned_text
+            .parse::<Span>()
+            .map_err(|error| error.quoting(text))?;
+        let length_ns =
+            i64::try_from(nanoseconds(length)).map_err(|_| SpanError::too_long(text))?;
+        Ok(Self(sign * length_ns))
     }
 }
 
@@ -258,7 +267,8 @@ mod tests {
         let mut clock = SteadyClock::default();
         let shown = |clock: SteadyClock, seconds| clock.read(Duration::from_secs(seconds));
         for (from, drift) in [(10, 0.5), (20, -0.5), (40, 0.0)] {
-            let (now, before) = (Duration::from_secs(from), clock);
+            let now = Duration::from_secs(from);
+            let before = clock;
             assert!(clock.set_drift(now, drift));
             assert!(!clock.set_drift(now, drift), "it runs at that speed");
             assert_eq!(clock.read(now), before.read(now), "it jumps at {from} s");
@@ -286,7 +296,8 @@ mod tests {
         ) {
             let mut clock = SteadyClock::default();
             clock.set_drift(Duration::from_nanos(since), drift);
-            let (time, nanosecond) = (Duration::from_nanos(time), Duration::from_nanos(1));
+            let time = Duration::from_nanos(time);
+            let nanosecond = Duration::from_nanos(1);
             let due = clock.when(time);
             prop_assert!(clock.read(due) >= time);
             prop_assert!(due <= clock.since || clock.read(due - nanosecond) < time);

@@ -26,7 +26,7 @@ impl Span {
     }
 }
 
-/// The time between repetitions of something that goes on as long as a process runs; at least [`Period::LEAST`].
+/// The interval of a task that repeats for as long as a process runs, such as gossip; at least [`Period::LEAST`].
 ///
 /// Timers of real processes tick once per millisecond. In the simulator, a shorter period would take longer to simulate
 /// than it lasts.
@@ -53,10 +53,10 @@ impl fmt::Display for Period {
 /// Text that is not a valid period.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeriodError {
-    /// It is not a duration.
+    /// The text is not a duration.
     #[error(transparent)]
     Span(#[from] SpanError),
-    /// It is shorter than [`Period::LEAST`].
+    /// The duration is shorter than [`Period::LEAST`].
     #[error("\"{0}\" is too short; choose {least} or more", least = Period::LEAST)]
     Short(Span),
 }
@@ -75,21 +75,24 @@ impl FromStr for Period {
 
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let length = nanoseconds(self.0);
-        let (unit, scale) = UNITS
+        let length_ns = nanoseconds(self.0);
+        // Hours and minutes are used only for whole numbers, so 90 seconds are `90s`. The smaller units may have decimals.
+        let is_suitable = |unit_ns: u64| {
+            if unit_ns > SECOND {
+                length_ns > 0 && length_ns.is_multiple_of(unit_ns)
+            } else {
+                length_ns >= unit_ns
+            }
+        };
+        let (unit, unit_ns) = UNITS
             .into_iter()
-            .find(|(_, scale)| {
-                if *scale > SECOND {
-                    length > 0 && length.is_multiple_of(*scale)
-                } else {
-                    length >= *scale
-                }
-            })
+            .find(|(_, unit_ns)| is_suitable(*unit_ns))
             .unwrap_or(("s", SECOND));
-        write!(f, "{}", length / scale)?;
-        let rest = length % scale;
+
+        write!(f, "{}", length_ns / unit_ns)?;
+        let rest = length_ns % unit_ns;
         if rest > 0 {
-            let digits = scale.ilog10() as usize;
+            let digits = unit_ns.ilog10() as usize;
             write!(f, ".{}", format!("{rest:0digits$}").trim_end_matches('0'))?;
         }
         f.write_str(unit)
@@ -104,18 +107,20 @@ impl fmt::Display for Span {
 )]
 pub struct SpanError {
     text: String,
+    /// The reason with a leading colon, like `: the unit is missing`; empty if there is no specific reason.
     why: &'static str,
 }
 
 impl SpanError {
-    /// Quotes `text` instead, of which the wrong text was a part.
-    pub(crate) fn of(self, text: &str) -> Self {
+    /// Returns the same error, but quoting `text`. This is for a duration that was only a part of what the user wrote.
+    pub(crate) fn quoting(self, text: &str) -> Self {
         Self {
             text: text.to_owned(),
             ..self
         }
     }
 
+    /// Creates the error for a duration that is too long to be represented.
     pub(crate) fn too_long(text: &str) -> Self {
         Self {
             text: text.to_owned(),
@@ -128,43 +133,45 @@ impl FromStr for Span {
     type Err = SpanError;
 
     fn from_str(text: &str) -> Result<Self, SpanError> {
-        let refuse = |why| SpanError {
+        let invalid = |why| SpanError {
             text: text.to_owned(),
             why,
         };
-        let end = text
+        let unit_start = text
             .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .ok_or_else(|| refuse(": the unit is missing"))?;
-        let (number, unit) = text.split_at(end);
+            .ok_or_else(|| invalid(": the unit is missing"))?;
+        let (number, unit) = text.split_at(unit_start);
         // Reports and dashboards print "950 µs".
         let unit = match unit.trim_start() {
             "µs" | "μs" => "us",
             unit => unit,
         };
-        let (_, scale) = UNITS
+        let (_, unit_ns) = UNITS
             .into_iter()
             .find(|(name, _)| *name == unit)
-            .ok_or_else(|| refuse(": the unit is unknown"))?;
+            .ok_or_else(|| invalid(": the unit is unknown"))?;
         let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
         if whole.is_empty() || fraction.is_empty() || fraction.contains('.') {
-            return Err(refuse(""));
+            return Err(invalid(""));
         }
-        let too_long = || refuse(": it is too long");
+        let too_long = || invalid(": it is too long");
         let whole: u64 = whole.parse().map_err(|_| too_long())?;
-        let too_fine = || refuse(": it is finer than 1 ns");
-        let digits = fraction.trim_end_matches('0');
-        let power = 10u64
-            .checked_pow(digits.len() as u32)
+        let too_fine = || invalid(": it is finer than 1 ns");
+
+        // The fraction is computed with integers, so that the result is exact to the nanosecond.
+        let decimals = fraction.trim_end_matches('0');
+        let denominator = 10u64
+            .checked_pow(decimals.len() as u32)
             .ok_or_else(too_fine)?;
-        let parts = u128::from(digits.parse::<u64>().unwrap_or(0)) * u128::from(scale);
-        if parts % u128::from(power) != 0 {
+        let numerator = u128::from(decimals.parse::<u64>().unwrap_or(0)) * u128::from(unit_ns);
+        if numerator % u128::from(denominator) != 0 {
             return Err(too_fine());
         }
-        whole
-            .checked_mul(scale)
-            .and_then(|ns| ns.checked_add((parts / u128::from(power)) as u64))
-            .map(|ns| Self(Duration::from_nanos(ns)))
-            .ok_or_else(too_long)
+        let fraction_ns = (numerator / u128::from(denominator)) as u64;
+
+        let whole_ns = whole.checked_mul(unit_ns).ok_or_else(too_long)?;
+        let total_ns = whole_ns.checked_add(fraction_ns).ok_or_else(too_long)?;
+        Ok(Self(Duration::from_nanos(total_ns)))
     }
 }
 
@@ -217,6 +224,7 @@ impl Serialize for Period {
 impl<'de> Deserialize<'de> for Period {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let span = Span::deserialize(deserializer)?;
+        // Parsing the text again checks the lower limit.
         let period = span.to_string().parse();
         period.map_err(serde::de::Error::custom)
     }
@@ -247,7 +255,9 @@ impl<'de> Deserialize<'de> for Span {
     }
 }
 
+/// A second in nanoseconds.
 const SECOND: u64 = 1_000_000_000;
+/// The units of a duration, largest first: the name of each, and its length in nanoseconds.
 const UNITS: [(&str, u64); 6] = [
     ("h", 3600 * SECOND),
     ("m", 60 * SECOND),

@@ -1,4 +1,4 @@
-//! The period of a fault, and whom it struck.
+//! The period of a fault, and the nodes that it affected.
 
 use crate::id::NodeId;
 use serde::{Deserialize, Serialize};
@@ -13,34 +13,34 @@ pub struct FaultSpan {
     pub name: String,
     /// The kind of rule, machine fault or membership change.
     pub kind: String,
-    /// When it began.
+    /// When the fault began.
     pub from: Duration,
-    /// When it ended or will end; [`FaultSpan::OPEN`] if that is not known yet.
+    /// When the fault ended or will end; [`FaultSpan::OPEN`] if that is not known yet.
     pub until: Duration,
-    /// What it affects, in words.
+    /// A description of what the fault affects, for people.
     pub about: String,
     /// The start and end of the whole series, if the fault repeats.
     pub series: Option<(Duration, Duration)>,
-    /// What `about` says of nodes, for programs.
+    /// The affected nodes in a form that programs can read. `about` names them too.
     #[serde(default)]
     pub targets: FaultTargets,
 }
 
 impl FaultSpan {
-    /// Stands for an end that is not known yet.
+    /// The value of `until` while the end of a fault is not known yet.
     pub const OPEN: Duration = Duration::from_nanos(u64::MAX);
-    /// The part of `about` that marks a partition that closes connections. Stored histories have it, so it must not change.
+    /// The suffix of `about` for a network partition that closes connections. Stored histories contain this text, so it must not change.
     #[doc(hidden)]
     pub const CLOSES: &str = ", connections closed";
     /// The kind of a fault that runs a command of the user's.
     pub const COMMAND: &str = "command";
 
-    /// Returns `true` if a machine fault struck this node.
+    /// Returns `true` if this node is one of the fault's targets.
     pub fn concerns(&self, node: NodeId) -> bool {
         self.targets.nodes.contains(&node)
     }
 
-    /// Returns `true` if both describe the same fault.
+    /// Returns `true` if both reports describe the same fault, even if they give different ends.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         (self.from, &self.kind, &self.name) == (other.from, &other.kind, &other.name)
@@ -59,7 +59,7 @@ impl FaultSpan {
     }
 }
 
-/// Leaves out the targets, which `about` repeats, so that the fingerprints of stored runs stay valid.
+/// The hash leaves out `targets`, which only repeats `about`, so that the fingerprints of stored runs stay valid.
 impl Hash for FaultSpan {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&self.name, &self.kind, self.from, self.until).hash(state);
@@ -67,17 +67,17 @@ impl Hash for FaultSpan {
     }
 }
 
-/// Whom a machine fault or a membership change is about. A rule of the network has no targets.
+/// The nodes that a machine fault or a membership change affects. A network fault has no targets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultTargets {
-    /// Of a replacement, the old node comes first.
+    /// The affected nodes. If one node replaces another, the old node comes first.
     pub nodes: Vec<NodeId>,
-    /// Whether a membership change has ended without being complete.
+    /// True if a membership change ended before it was complete.
     pub has_failed: bool,
 }
 
 impl FaultTargets {
-    /// The targets of a machine fault.
+    /// Creates the targets of a machine fault that affects these nodes.
     pub fn of(nodes: &[NodeId]) -> Self {
         Self {
             nodes: nodes.to_vec(),
@@ -85,22 +85,28 @@ impl FaultTargets {
         }
     }
 
-    /// Reads them from `about`, for the results and the programs of releases that had only these words.
+    /// Parses the targets from a fault's description, like `n1, n3, 5s ahead`. Earlier releases recorded only that description.
     pub fn of_words(kind: &str, about: &str) -> Self {
-        let is_change = CHANGES_OF_MEMBERS.contains(&kind);
-        let is_of_machines = kind == FaultSpan::COMMAND
+        let is_membership_change = CHANGES_OF_MEMBERS.contains(&kind);
+        let is_machine_fault = kind == FaultSpan::COMMAND
             || super::MachineChange::ALL
                 .iter()
-                .any(|it| it.fault() == Some(kind));
-        let parts = about.split(", ").filter(|_| is_change || is_of_machines);
-        let nodes: Vec<_> = parts.clone().map_while(|it| it.parse().ok()).collect();
+                .any(|change| change.fault() == Some(kind));
+        if !is_membership_change && !is_machine_fault {
+            return Self::default();
+        }
+
+        // The description starts with the nodes. For a membership change, any text after them says why it failed.
+        let parts = about.split(", ");
+        let nodes: Vec<_> = parts.clone().map_while(|part| part.parse().ok()).collect();
         Self {
-            has_failed: is_change && nodes.len() < parts.count(),
+            has_failed: is_membership_change && nodes.len() < parts.count(),
             nodes,
         }
     }
 }
 
+/// The values of [`FaultSpan::kind`] that are membership changes.
 const CHANGES_OF_MEMBERS: [&str; 3] = ["join", "leave", "replace"];
 
 #[cfg(test)]

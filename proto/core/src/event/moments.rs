@@ -25,34 +25,39 @@ impl Event {
         }
     }
 
-    /// Calls `f` with each point in time in the event. Lengths of time are left out.
-    pub fn each_moment(&mut self, mut f: impl FnMut(&mut Duration)) {
-        let mut all = |moments: &mut [&mut Duration]| moments.iter_mut().for_each(|at| f(at));
+    /// Calls `visit` with each point in time in the event, so that it can change them. Lengths of time, such as delays, are left out.
+    pub fn each_moment(&mut self, mut visit: impl FnMut(&mut Duration)) {
         match self {
             Self::Invoked(invocation) => {
-                all(&mut [&mut invocation.intended, &mut invocation.invoked])
+                visit(&mut invocation.intended);
+                visit(&mut invocation.invoked);
             }
-            Self::Returned(operation) => all(&mut [
-                &mut operation.intended,
-                &mut operation.invoked,
-                &mut operation.returned,
-            ]),
+            Self::Returned(operation) => {
+                visit(&mut operation.intended);
+                visit(&mut operation.invoked);
+                visit(&mut operation.returned);
+            }
             Self::Placed { .. } => {}
-            Self::Stored(stored) => all(&mut [&mut stored.at]),
-            Self::Upkeep(upkeep) => all(&mut [&mut upkeep.at]),
-            Self::Fate(message_record) => all(&mut [&mut message_record.at]),
+            Self::Stored(stored) => visit(&mut stored.at),
+            Self::Upkeep(upkeep) => visit(&mut upkeep.at),
+            Self::Fate(message_record) => visit(&mut message_record.at),
             Self::Fault(span) => {
-                all(&mut [&mut span.from, &mut span.until]);
+                visit(&mut span.from);
+                visit(&mut span.until);
                 if let Some((from, until)) = &mut span.series {
-                    all(&mut [from, until]);
+                    visit(from);
+                    visit(until);
                 }
             }
-            Self::Gap(gap) => all(&mut [&mut gap.from, &mut gap.until]),
+            Self::Gap(gap) => {
+                visit(&mut gap.from);
+                visit(&mut gap.until);
+            }
             Self::Sent { at, .. }
             | Self::Received { at, .. }
             | Self::Refused { at, .. }
             | Self::Machine { at, .. }
-            | Self::Milestone { at, .. } => all(&mut [at]),
+            | Self::Milestone { at, .. } => visit(at),
         }
     }
 }

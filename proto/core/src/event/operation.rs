@@ -11,19 +11,19 @@ use std::time::Duration;
 /// A client's operation: one row of `ops.csv`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Operation {
-    /// The operation's ID. For requests made by hand, the issuer is the node that was asked.
+    /// The operation's ID. If the request came from outside the run's own clients, the issuer is the node that was asked.
     pub id: OperationId,
-    /// Why it was issued.
+    /// Why the client issued the operation.
     pub purpose: Purpose,
     /// The type of operation.
     pub kind: OperationKind,
     /// The key.
     pub key: Bytes,
-    /// When the workload wanted it to start. Latency is measured from here.
+    /// When the workload wanted the operation to start. Latency is measured from here.
     pub intended: Duration,
-    /// When it started. Staleness is measured from here.
+    /// When the operation actually started. Staleness is measured from here.
     pub invoked: Duration,
-    /// When its answer arrived, or the client gave up.
+    /// When the answer arrived, or the client gave up.
     pub returned: Duration,
     /// The outcome.
     pub outcome: Outcome,
@@ -31,27 +31,30 @@ pub struct Operation {
     pub status: Cow<'static, str>,
     /// The node that the client asked.
     pub asked: NodeId,
-    /// The node that coordinated it; `None` if no answer named one.
+    /// The node that coordinated the operation; `None` if no answer named one.
     pub coordinator: Option<NodeId>,
     /// The replicas that had answered, in the order of their answers.
     pub answered: Vec<NodeId>,
-    /// The writes whose values were returned; more than one means siblings. A read also lists the expired values that it found. An update
-    /// lists the writes that it read. So does a delete without a context if its store reports them; it may also list itself.
+    /// The IDs of the writes that the operation saw; more than one means siblings.
+    ///
+    /// - A read lists the writes whose values it returned, and the expired values that it found.
+    /// - An update lists the writes that it read.
+    /// - A delete without a context lists the writes that it read, if its store reports them. It may also list itself.
     pub versions: Vec<OperationId>,
-    /// The operation that returned the context it carried; `None` for a read or a blind write. An update names itself.
+    /// The operation that returned the causal context which this one carried; `None` for a read or a blind write. An update names itself.
     /// [`OperationId::NONE`] stands for a context that no recorded operation returned.
     pub context_from: Option<OperationId>,
-    /// The returned context in readable form.
+    /// The returned causal context as a vector clock: a counter for each actor.
     pub clock: Vec<(Actor, u64)>,
     /// The size of the returned context in bytes.
     pub context_bytes: u32,
     /// The size in bytes of the value written, or of all values read.
     pub value_bytes: u32,
-    /// How often it was sent: 1 without retries, and 0 if the read before a write failed.
+    /// How often the request was sent: 1 without retries, and 0 if the read before a write failed.
     pub attempts: u32,
-    /// What an increment added, or the total that a read of its key returned. `None` if the workload does not count.
+    /// For counters: the amount that an increment added, or the total that a read returned. `None` if the workload has no counters.
     pub count: Option<i64>,
-    /// `None` for the operations of a generated load.
+    /// Further details of a call from outside the run's own clients; `None` for the operations of a generated load.
     pub manual: Option<Box<ManualCall>>,
 }
 
@@ -67,32 +70,34 @@ impl Operation {
         self.outcome == Outcome::Ok || self.status == Self::NOT_APPLIED
     }
 
-    /// Returns `true` for a successful read whose answer says something about the store's consistency.
+    /// Returns `true` for a successful read, unless it was a `local` read at a node that is not a replica of the key. Only such reads
+    /// say something about the store's consistency.
     #[must_use]
     #[inline]
     pub fn is_replica_read(&self) -> bool {
-        (self.kind, self.outcome) == (OperationKind::Get, Outcome::Ok)
+        self.kind == OperationKind::Get
+            && self.outcome == Outcome::Ok
             && self.status != Self::NOT_A_REPLICA
     }
 
-    /// The value that it wrote, or those that it read, if they were recorded.
+    /// Returns the value that the operation wrote, or the values that it read; empty if they were not recorded.
     #[must_use]
     pub fn values(&self) -> &[RecordedValue] {
         self.manual.as_ref().map_or(&[], |call| &call.values)
     }
 
-    /// Returns `true` if its times and its outcome are the node's, and may not be the client's.
+    /// Returns `true` if the node recorded the times and the outcome. The client may then have seen different ones.
     #[must_use]
     #[inline]
     pub fn is_timed_by_node(&self) -> bool {
         match &self.manual {
             Some(call) => call.timed_by == VantagePoint::Node,
-            // In results of formats 0 and 1, nodes recorded all operations that are named after them.
+            // Results of formats 0 and 1 have no `manual`. There, a node recorded every operation of which it is the issuer.
             None => self.id.issuer().role() != Role::Client,
         }
     }
 
-    /// Its start.
+    /// Returns the part of the operation that was known when it started.
     #[must_use]
     pub fn invocation(&self) -> Invocation {
         Invocation {
@@ -107,7 +112,7 @@ impl Operation {
     }
 }
 
-/// Leaves out `manual`, which no simulated operation has: stored runs have a hash of their events, and a replay must match it.
+/// The hash leaves out `manual`, which no simulated operation has. Stored runs have a hash of their events, and a replay must match it.
 impl Hash for Operation {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.id, self.purpose, self.kind, &self.key).hash(state);
@@ -119,12 +124,12 @@ impl Hash for Operation {
     }
 }
 
-/// What else is recorded of a call that no client of the run made.
+/// The extra details that are recorded of a call from outside the run's own clients, such as one made by hand.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManualCall {
-    /// Where its times and its outcome were taken.
+    /// Where the call's times and outcome were observed.
     pub timed_by: VantagePoint,
-    /// The value that it wrote, or those that it read.
+    /// The value that the call wrote, or the values that it read.
     pub values: Vec<RecordedValue>,
 }
 
@@ -134,34 +139,38 @@ pub struct ManualCall {
 pub enum VantagePoint {
     /// In the client itself.
     Client,
-    /// At the client's end of the fault proxy, so faults of the client's link count.
+    /// At the client's end of the fault proxy, so the times and the outcome include the faults of the client's link.
     Proxy,
     /// In the node that was asked, which cannot know whether the client got the answer.
     Node,
 }
 
-/// A value, or its beginning.
+/// A value as the history records it. A long value is truncated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedValue {
     /// The bytes that were kept.
     pub bytes: Bytes,
-    /// Whether the value is longer.
+    /// True if the value was truncated.
     pub is_cut: bool,
 }
 
 impl RecordedValue {
-    /// The most bytes of all values of one operation. A batch of events must fit into one message to the observer.
+    /// The limit on the recorded bytes of all values of one operation, because a batch of events must fit into one message to the observer.
     pub const MOST_BYTES: u32 = 32 << 10;
 
-    /// Copies the first `limit_bytes` of each value. With a limit of 0, the list is empty.
+    /// Records the first `limit_bytes` of each value, or fewer if the values together would exceed [`Self::MOST_BYTES`]. With a limit
+    /// of 0, the list is empty.
     #[must_use]
     pub fn list(values: &[Bytes], limit_bytes: u32) -> Vec<Self> {
-        let most = (limit_bytes as usize).min(Self::MOST_BYTES as usize / values.len().max(1));
-        let recorded = |value: &Bytes| Self {
-            bytes: Bytes::copy_from_slice(&value[..most.min(value.len())]),
-            is_cut: value.len() > most,
+        if limit_bytes == 0 {
+            return Vec::new();
+        }
+        let equal_share = Self::MOST_BYTES as usize / values.len().max(1);
+        let max_bytes = (limit_bytes as usize).min(equal_share);
+        let record = |value: &Bytes| Self {
+            bytes: Bytes::copy_from_slice(&value[..max_bytes.min(value.len())]),
+            is_cut: value.len() > max_bytes,
         };
-        let kept = values.iter().filter(|_| limit_bytes > 0);
-        kept.map(recorded).collect()
+        values.iter().map(record).collect()
     }
 }
