@@ -117,27 +117,33 @@ pub struct MixtureComponent {
 impl Distribution {
     /// Draws one value.
     #[must_use]
-    pub fn sample(&self, draw: &mut MessageRng) -> Duration {
+    pub fn sample(&self, rng: &mut MessageRng) -> Duration {
         match &self.0 {
             DistributionSpec::Constant(value) => value.0,
             DistributionSpec::Gamma { scale, shape } => {
-                duration(scale.as_f64() * gamma::sample(*shape, draw))
+                duration(scale.as_f64() * gamma::sample(*shape, rng))
             }
-            DistributionSpec::Mixture(parts) => {
-                let mut left = draw.unit();
-                let chosen = parts.iter().find(|part| {
-                    left -= part.weight;
-                    left <= 0.0
-                });
-                chosen
-                    .or(parts.last())
-                    .map_or(Duration::ZERO, |part| part.distribution.sample(draw))
+            DistributionSpec::Mixture(components) => {
+                // Each component takes a part of the unit interval that is as wide as its weight.
+                let mut remaining = rng.unit();
+                for component in components {
+                    remaining -= component.weight;
+                    if remaining <= 0.0 {
+                        return component.distribution.sample(rng);
+                    }
+                }
+                // The weights may sum to slightly less than 1.
+                components.last().map_or(Duration::ZERO, |component| {
+                    component.distribution.sample(rng)
+                })
             }
-            _ => duration(self.exceeded_by(draw.unit())),
+            // All other distributions are sampled by inversion.
+            _ => duration(self.exceeded_by(rng.unit())),
         }
     }
 
-    /// Returns the time in nanoseconds that a `share` of all values exceeds; `share` is above 0 and at most 1.
+    /// Returns the time in nanoseconds that a `share` of all values exceeds: the inverse of the survival function. `share` is above 0
+    /// and at most 1.
     #[must_use]
     pub fn exceeded_by(&self, share: f64) -> f64 {
         match &self.0 {
@@ -153,43 +159,48 @@ impl Distribution {
                 median.as_f64() * libm::exp(sigma * normal::exceeded_by(share))
             }
             DistributionSpec::Normal { mean, deviation } => {
-                let kept = normal::exceeding(-mean.as_f64() / deviation.as_f64());
-                let value = mean.as_f64() + deviation.as_f64() * normal::exceeded_by(share * kept);
+                // The distribution is truncated at 0, so `share` refers only to the positive part of the full normal distribution.
+                let positive_share = normal::share_above(-mean.as_f64() / deviation.as_f64());
+                let value = mean.as_f64()
+                    + deviation.as_f64() * normal::exceeded_by(share * positive_share);
                 value.max(0.0)
             }
             DistributionSpec::Weibull { scale, shape } => {
                 scale.as_f64() * libm::pow(-libm::log(share), 1.0 / shape)
             }
             DistributionSpec::Gamma { scale, shape } => {
+                // There is no closed form. Find an upper bound by doubling, and then solve numerically.
                 let mut high = scale.as_f64() * (shape + 1.0);
-                while self.exceeding(high) > share {
+                while self.share_above(high) > share {
                     high *= 2.0;
                 }
-                solve(|ns| self.exceeding(ns), share, (0.0, high))
+                solve(|ns| self.share_above(ns), share, 0.0, high)
             }
             DistributionSpec::Percentiles(percentiles) => percentiles.exceeded_by(share),
             DistributionSpec::Samples(sorted) => {
                 let longer = (share * sorted.len() as f64).ceil() as usize;
                 sorted[sorted.len() - longer.clamp(1, sorted.len())].as_f64()
             }
-            DistributionSpec::Mixture(parts) => {
-                let ends = parts
-                    .iter()
-                    .map(|part| part.distribution.exceeded_by(share));
-                let between = ends.fold((f64::INFINITY, 0.0_f64), |(low, high), end| {
-                    (low.min(end), high.max(end))
-                });
-                solve(|ns| self.exceeding(ns), share, between)
+            DistributionSpec::Mixture(components) => {
+                // The mixture's quantile lies between the lowest and the highest quantile of its components.
+                let mut low = f64::INFINITY;
+                let mut high = 0.0_f64;
+                for component in components {
+                    let quantile = component.distribution.exceeded_by(share);
+                    low = low.min(quantile);
+                    high = high.max(quantile);
+                }
+                solve(|ns| self.share_above(ns), share, low, high)
             }
         }
     }
 
-    fn exceeding(&self, ns: f64) -> f64 {
+    /// Returns the share of values that are longer than `ns` nanoseconds: the survival function.
+    fn share_above(&self, ns: f64) -> f64 {
+        let all_or_none = |is_longer: bool| if is_longer { 1.0 } else { 0.0 };
         match &self.0 {
-            DistributionSpec::Constant(value) => f64::from(u8::from(ns < value.as_f64())),
-            DistributionSpec::Uniform { from, to } if from == to => {
-                f64::from(u8::from(ns < from.as_f64()))
-            }
+            DistributionSpec::Constant(value) => all_or_none(ns < value.as_f64()),
+            DistributionSpec::Uniform { from, to } if from == to => all_or_none(ns < from.as_f64()),
             DistributionSpec::Uniform { from, to } => {
                 ((to.as_f64() - ns) / (to.as_f64() - from.as_f64())).clamp(0.0, 1.0)
             }
@@ -198,26 +209,28 @@ impl Distribution {
             DistributionSpec::Pareto { scale, .. } if ns <= scale.as_f64() => 1.0,
             DistributionSpec::Pareto { scale, shape } => libm::pow(scale.as_f64() / ns, *shape),
             DistributionSpec::Lognormal { median, sigma } => {
-                normal::exceeding(libm::log(ns / median.as_f64()) / sigma)
+                normal::share_above(libm::log(ns / median.as_f64()) / sigma)
             }
             DistributionSpec::Normal { mean, deviation } => {
-                let exceeding = |ns| normal::exceeding((ns - mean.as_f64()) / deviation.as_f64());
-                exceeding(ns) / exceeding(0.0)
+                // The distribution is truncated at 0, so the tail is relative to the positive part.
+                let untruncated =
+                    |ns| normal::share_above((ns - mean.as_f64()) / deviation.as_f64());
+                untruncated(ns) / untruncated(0.0)
             }
             DistributionSpec::Weibull { scale, shape } => {
                 libm::exp(-libm::pow(ns / scale.as_f64(), *shape))
             }
             DistributionSpec::Gamma { scale, shape } => {
-                gamma::exceeding(*shape, ns / scale.as_f64())
+                gamma::share_above(*shape, ns / scale.as_f64())
             }
-            DistributionSpec::Percentiles(percentiles) => percentiles.exceeding(ns),
+            DistributionSpec::Percentiles(percentiles) => percentiles.share_above(ns),
             DistributionSpec::Samples(sorted) => {
                 let shorter = sorted.partition_point(|sample| sample.as_f64() <= ns);
                 1.0 - shorter as f64 / sorted.len() as f64
             }
-            DistributionSpec::Mixture(parts) => parts
+            DistributionSpec::Mixture(components) => components
                 .iter()
-                .map(|part| part.weight * part.distribution.exceeding(ns))
+                .map(|component| component.weight * component.distribution.share_above(ns))
                 .sum(),
         }
     }
@@ -225,7 +238,7 @@ impl Distribution {
     /// Returns the probability that a value is at most `time`.
     #[must_use]
     pub fn cdf(&self, time: Duration) -> f64 {
-        1.0 - self.exceeding(Span(time).as_f64())
+        1.0 - self.share_above(Span(time).as_f64())
     }
 
     /// Returns the `p`-quantile; `p` is at least 0 and below 1.
@@ -247,46 +260,46 @@ impl Distribution {
     /// Returns the distribution with every value multiplied by `factor`.
     #[must_use]
     pub fn scaled(&self, factor: f64) -> Self {
-        let longer = |span: &Span| span.scaled(factor);
+        let scale_span = |span: &Span| span.scaled(factor);
         Self(match &self.0 {
-            DistributionSpec::Constant(value) => DistributionSpec::Constant(longer(value)),
+            DistributionSpec::Constant(value) => DistributionSpec::Constant(scale_span(value)),
             DistributionSpec::Uniform { from, to } => DistributionSpec::Uniform {
-                from: longer(from),
-                to: longer(to),
+                from: scale_span(from),
+                to: scale_span(to),
             },
-            DistributionSpec::Exponential(mean) => DistributionSpec::Exponential(longer(mean)),
+            DistributionSpec::Exponential(mean) => DistributionSpec::Exponential(scale_span(mean)),
             DistributionSpec::Pareto { scale, shape } => DistributionSpec::Pareto {
-                scale: longer(scale),
+                scale: scale_span(scale),
                 shape: *shape,
             },
             DistributionSpec::Lognormal { median, sigma } => DistributionSpec::Lognormal {
-                median: longer(median),
+                median: scale_span(median),
                 sigma: *sigma,
             },
             DistributionSpec::Normal { mean, deviation } => DistributionSpec::Normal {
-                mean: longer(mean),
-                deviation: longer(deviation),
+                mean: scale_span(mean),
+                deviation: scale_span(deviation),
             },
             DistributionSpec::Weibull { scale, shape } => DistributionSpec::Weibull {
-                scale: longer(scale),
+                scale: scale_span(scale),
                 shape: *shape,
             },
             DistributionSpec::Gamma { scale, shape } => DistributionSpec::Gamma {
-                scale: longer(scale),
+                scale: scale_span(scale),
                 shape: *shape,
             },
             DistributionSpec::Percentiles(percentiles) => {
                 DistributionSpec::Percentiles(percentiles.scaled(factor))
             }
             DistributionSpec::Samples(samples) => {
-                DistributionSpec::Samples(samples.iter().map(longer).collect())
+                DistributionSpec::Samples(samples.iter().map(scale_span).collect())
             }
-            DistributionSpec::Mixture(parts) => {
-                let scale = |part: &MixtureComponent| MixtureComponent {
-                    weight: part.weight,
-                    distribution: part.distribution.scaled(factor),
+            DistributionSpec::Mixture(components) => {
+                let scale_component = |component: &MixtureComponent| MixtureComponent {
+                    weight: component.weight,
+                    distribution: component.distribution.scaled(factor),
                 };
-                DistributionSpec::Mixture(parts.iter().map(scale).collect())
+                DistributionSpec::Mixture(components.iter().map(scale_component).collect())
             }
         })
     }
@@ -309,14 +322,16 @@ impl fmt::Display for Distribution {
             DistributionSpec::Gamma { scale, shape } => write!(f, "gamma({scale}, {shape})"),
             DistributionSpec::Percentiles(percentiles) => write!(f, "percentiles({percentiles})"),
             DistributionSpec::Samples(sorted) => {
-                let (least, most) = (sorted[0], sorted[sorted.len() - 1]);
-                write!(f, "{} samples({least} to {most})", sorted.len())
+                let shortest = sorted[0];
+                let longest = sorted[sorted.len() - 1];
+                write!(f, "{} samples({shortest} to {longest})", sorted.len())
             }
-            DistributionSpec::Mixture(parts) => {
-                parts.iter().enumerate().try_for_each(|(i, part)| {
-                    let plus = if i == 0 { "" } else { " + " };
-                    write!(f, "{plus}{} {}", part.weight, part.distribution)
-                })
+            DistributionSpec::Mixture(components) => {
+                for (index, component) in components.iter().enumerate() {
+                    let plus = if index == 0 { "" } else { " + " };
+                    write!(f, "{plus}{} {}", component.weight, component.distribution)?;
+                }
+                Ok(())
             }
         }
     }
@@ -325,10 +340,10 @@ impl fmt::Display for Distribution {
 impl TryFrom<DistributionSpec> for Distribution {
     type Error = OptionError;
 
-    fn try_from(mut law: DistributionSpec) -> Result<Self, OptionError> {
+    fn try_from(mut spec: DistributionSpec) -> Result<Self, OptionError> {
         // Serde passes on only the text of an error, so the text starts with the name of the wrong option.
         let refuse = |reason| Err(OptionError::new(reason));
-        match &mut law {
+        match &mut spec {
             DistributionSpec::Constant(_)
             | DistributionSpec::Exponential(_)
             | DistributionSpec::Percentiles(_) => {}
@@ -338,23 +353,23 @@ impl TryFrom<DistributionSpec> for Distribution {
                 }
             }
             DistributionSpec::Pareto { scale, shape } => {
-                above_zero("pareto.scale", *scale)?;
-                within("pareto.shape", *shape, f64::MAX)?;
+                check_above_zero("pareto.scale", *scale)?;
+                check_parameter("pareto.shape", *shape, f64::MAX)?;
             }
             DistributionSpec::Lognormal { median, sigma } => {
-                above_zero("lognormal.median", *median)?;
-                within("lognormal.sigma", *sigma, f64::MAX)?;
+                check_above_zero("lognormal.median", *median)?;
+                check_parameter("lognormal.sigma", *sigma, f64::MAX)?;
             }
             DistributionSpec::Normal { deviation, .. } => {
-                above_zero("normal.deviation", *deviation)?
+                check_above_zero("normal.deviation", *deviation)?
             }
             DistributionSpec::Weibull { scale, shape } => {
-                above_zero("weibull.scale", *scale)?;
-                within("weibull.shape", *shape, f64::MAX)?;
+                check_above_zero("weibull.scale", *scale)?;
+                check_parameter("weibull.shape", *shape, f64::MAX)?;
             }
             DistributionSpec::Gamma { scale, shape } => {
-                above_zero("gamma.scale", *scale)?;
-                within("gamma.shape", *shape, MOST_GAMMA)?;
+                check_above_zero("gamma.scale", *scale)?;
+                check_parameter("gamma.shape", *shape, MAX_GAMMA_SHAPE)?;
             }
             DistributionSpec::Samples(samples) => {
                 if samples.is_empty() {
@@ -362,14 +377,18 @@ impl TryFrom<DistributionSpec> for Distribution {
                 }
                 samples.sort_unstable();
             }
-            DistributionSpec::Mixture(parts) => {
-                let mut weights = parts.iter().map(|part| part.weight).enumerate();
-                if let Some((i, weight)) = weights.find(|(_, one)| !(0.0..=1.0).contains(one)) {
+            DistributionSpec::Mixture(components) => {
+                let mut weights = components
+                    .iter()
+                    .map(|component| component.weight)
+                    .enumerate();
+                if let Some((i, weight)) = weights.find(|(_, weight)| !(0.0..=1.0).contains(weight))
+                {
                     return refuse(format!(
                         "mixture[{i}].weight is {weight}, but must be from 0 to 1"
                     ));
                 }
-                let sum: f64 = parts.iter().map(|part| part.weight).sum();
+                let sum: f64 = components.iter().map(|component| component.weight).sum();
                 if (sum - 1.0).abs() > 1e-6 {
                     return refuse(format!(
                         "mixture has weights that sum to {}, but must sum to 1",
@@ -378,11 +397,12 @@ impl TryFrom<DistributionSpec> for Distribution {
                 }
             }
         }
-        Ok(Self(law))
+        Ok(Self(spec))
     }
 }
 
-fn above_zero(name: &str, span: Span) -> Result<(), OptionError> {
+/// Checks that the duration in the option `name` is above 0.
+fn check_above_zero(name: &str, span: Span) -> Result<(), OptionError> {
     if span.0.is_zero() {
         return Err(OptionError::new(format!(
             "{name} is 0s, but must be above 0"
@@ -391,12 +411,13 @@ fn above_zero(name: &str, span: Span) -> Result<(), OptionError> {
     Ok(())
 }
 
-fn within(name: &str, number: f64, most: f64) -> Result<(), OptionError> {
-    if number > 0.0 && number <= most {
+/// Checks that the number in the option `name` is above 0 and at most `max`. A `max` of `f64::MAX` means no upper limit.
+fn check_parameter(name: &str, number: f64, max: f64) -> Result<(), OptionError> {
+    if number > 0.0 && number <= max {
         return Ok(());
     }
-    let limit = if most < f64::MAX {
-        format!(" and at most {most}")
+    let limit = if max < f64::MAX {
+        format!(" and at most {max}")
     } else {
         String::new()
     };
@@ -411,12 +432,13 @@ impl From<Distribution> for DistributionSpec {
     }
 }
 
+/// Converts nanoseconds to a duration. The fraction is dropped, and values beyond 584 years are capped.
 fn duration(ns: f64) -> Duration {
     Duration::from_nanos(ns as u64)
 }
 
 /// Above this shape, a gamma distribution is nearly normal, and slow to compute.
-const MOST_GAMMA: f64 = 1_000.0;
+const MAX_GAMMA_SHAPE: f64 = 1_000.0;
 
 #[cfg(test)]
 mod tests {
@@ -427,7 +449,8 @@ mod tests {
     use tidemark_core::id::NodeId;
 
     fn samples(distribution: &Distribution, count: u64) -> Vec<Duration> {
-        let (from, to) = (NodeId::node(1), NodeId::node(2));
+        let from = NodeId::node(1);
+        let to = NodeId::node(2);
         let lane = LaneSeed::new(1, "ks", from, to, "Store", Direction::Request);
         let mut samples: Vec<_> = (0..count)
             .map(|k| distribution.sample(&mut MessageRng::new(lane, k)))
@@ -496,7 +519,8 @@ mod tests {
             let distribution = read(&form);
             let sorted = samples(&distribution, 100_000);
             for p in [0.1, 0.5, 0.9] {
-                let (theory, seen) = (distribution.quantile(p), sorted[(p * 1e5) as usize]);
+                let theory = distribution.quantile(p);
+                let seen = sorted[(p * 1e5) as usize];
                 let ratio = seen.as_secs_f64() / theory.as_secs_f64();
                 assert!(
                     (ratio - 1.0).abs() < 0.05,
@@ -543,15 +567,15 @@ mod tests {
         ] {
             let distribution = read(&form);
             let sum: Duration = samples(&distribution, 400_000).iter().sum();
-            let found = sum.as_secs_f64() * 1e3 / 400_000.0;
+            let actual = sum.as_secs_f64() * 1e3 / 400_000.0;
             assert!(
-                (found / mean - 1.0).abs() < 0.015,
-                "{form}: mean {found}, not {mean}"
+                (actual / mean - 1.0).abs() < 0.015,
+                "{form}: mean {actual}, not {mean}"
             );
-            let found = distribution.exceeded_by(0.1) / 1e6;
+            let actual = distribution.exceeded_by(0.1) / 1e6;
             assert!(
-                (found / exceeded - 1.0).abs() < 1e-5,
-                "{form}: {found}, not {exceeded}"
+                (actual / exceeded - 1.0).abs() < 1e-5,
+                "{form}: {actual}, not {exceeded}"
             );
         }
     }
@@ -562,8 +586,8 @@ mod tests {
         let given = json!({ "p50": "1ms", "p90": "2ms", "p99": "9ms", "p99.9": "50ms" });
         let distribution = read(&json!({ "percentiles": given }));
         for (p, ms) in [(0.5, 1.0), (0.9, 2.0), (0.99, 9.0), (0.999, 50.0)] {
-            let found = distribution.exceeded_by(1.0 - p) / 1e6;
-            assert!((found / ms - 1.0).abs() < 1e-6, "{p}: {found}");
+            let actual = distribution.exceeded_by(1.0 - p) / 1e6;
+            assert!((actual / ms - 1.0).abs() < 1e-6, "{p}: {actual}");
         }
         let highest = distribution.highest_percentile().unwrap();
         assert_eq!(highest, (99.9, "50ms".parse().unwrap()));
@@ -575,7 +599,7 @@ mod tests {
         let seen = samples(&measured, 10_000);
         let count = |ms| {
             seen.iter()
-                .filter(|one| **one == Duration::from_millis(ms))
+                .filter(|sample| **sample == Duration::from_millis(ms))
                 .count()
         };
         assert_eq!(count(1) + count(3) + count(9), 10_000);
@@ -588,10 +612,8 @@ mod tests {
     fn a_scaled_distribution_is_the_same_draw_made_longer() {
         for form in forms() {
             let distribution = read(&form);
-            let (short, long) = (
-                samples(&distribution, 1000),
-                samples(&distribution.scaled(10.0), 1000),
-            );
+            let short = samples(&distribution, 1000);
+            let long = samples(&distribution.scaled(10.0), 1000);
             for (short, long) in short.into_iter().zip(long) {
                 let off = long.as_nanos().abs_diff(short.as_nanos() * 10);
                 assert!(off <= 20, "{form}: {short:?} became {long:?}");

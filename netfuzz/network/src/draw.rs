@@ -6,7 +6,7 @@ use tidemark_core::event::Direction;
 use tidemark_core::id::NodeId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The seed for all draws of one rule on one lane.
+/// The seed for all random numbers that one rule draws on one lane (one direction of one method on one link).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaneSeed(u64);
 
@@ -25,18 +25,19 @@ impl LaneSeed {
             Direction::Request => 0,
             Direction::Response => 1,
         };
-        let mut text = Vec::with_capacity(rule.len() + method.len() + 13);
-        text.extend((rule.len() as u64).to_le_bytes());
-        text.extend(rule.as_bytes());
-        text.extend(from.bits().to_le_bytes());
-        text.extend(to.bits().to_le_bytes());
-        text.push(direction);
-        text.extend(method.as_bytes());
-        Self(xxh3_64_with_seed(&text, seed))
+        // The rule's name is preceded by its length, so that different inputs never give the same bytes.
+        let mut input = Vec::with_capacity(rule.len() + method.len() + 13);
+        input.extend((rule.len() as u64).to_le_bytes());
+        input.extend(rule.as_bytes());
+        input.extend(from.bits().to_le_bytes());
+        input.extend(to.bits().to_le_bytes());
+        input.push(direction);
+        input.extend(method.as_bytes());
+        Self(xxh3_64_with_seed(&input, seed))
     }
 }
 
-/// The random numbers of one rule for one message.
+/// The random generator of one rule for one message. Its numbers depend only on the lane's seed and the message's number.
 #[derive(Clone, Debug)]
 pub struct MessageRng {
     lane: LaneSeed,
@@ -44,17 +45,17 @@ pub struct MessageRng {
 }
 
 impl MessageRng {
-    /// Creates the random numbers for message `k` of a lane.
+    /// Creates the generator for message number `k` of a lane.
     #[must_use]
     pub fn new(lane: LaneSeed, k: u64) -> Self {
         Self {
             lane,
-            state: mix(lane.0 ^ mix(k.wrapping_add(STEP))),
+            state: mix(lane.0 ^ mix(k.wrapping_add(GOLDEN_GAMMA))),
         }
     }
 
-    /// Returns a random number in (0, 1] that is the same whenever it is asked for message `k` of this lane. It does not depend on the
-    /// numbers drawn for single messages.
+    /// Returns a fixed random number in (0, 1] for message `k` of this lane, so that a rule can look at the numbers of earlier messages.
+    /// It comes from a separate stream, and does not advance this generator.
     #[must_use]
     pub fn unit_of(&self, k: u64) -> f64 {
         Self::new(LaneSeed(mix(self.lane.0)), k).unit()
@@ -62,12 +63,13 @@ impl MessageRng {
 
     /// Returns 64 random bits.
     pub fn bits(&mut self) -> u64 {
-        self.state = self.state.wrapping_add(STEP);
+        self.state = self.state.wrapping_add(GOLDEN_GAMMA);
         mix(self.state)
     }
 
     /// Returns a random number in (0, 1], uniform over multiples of 2⁻⁵³.
     pub fn unit(&mut self) -> f64 {
+        // An `f64` holds 53 bits exactly. Adding 1 excludes 0, whose logarithm samplers could not use.
         ((self.bits() >> 11) + 1) as f64 * (1.0 / (1u64 << 53) as f64)
     }
 
@@ -77,20 +79,23 @@ impl MessageRng {
     }
 }
 
+/// Scrambles the bits of a number. This is the output function of SplitMix64.
 fn mix(mut z: u64) -> u64 {
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     z ^ (z >> 31)
 }
 
-const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
+/// The step by which SplitMix64 advances its state: 2⁶⁴ divided by the golden ratio.
+const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn draw(k: u64) -> MessageRng {
-        let (from, to) = (NodeId::node(1), NodeId::node(2));
+    fn rng(k: u64) -> MessageRng {
+        let from = NodeId::node(1);
+        let to = NodeId::node(2);
         MessageRng::new(
             LaneSeed::new(7, "peer legs", from, to, "Store", Direction::Request),
             k,
@@ -99,9 +104,9 @@ mod tests {
 
     #[test]
     fn the_stream_is_the_one_that_results_were_made_with() {
-        let seen: Vec<u64> = (0..4).map(|k| draw(k).bits()).collect();
+        let seen: Vec<u64> = (0..4).map(|k| rng(k).bits()).collect();
         assert_eq!(seen, GOLDEN);
-        let mut first = draw(0);
+        let mut first = rng(0);
         assert_eq!([first.bits(), first.bits()], [GOLDEN[0], GOLDEN_SECOND]);
     }
 
@@ -109,7 +114,7 @@ mod tests {
     fn units_fill_their_interval_evenly() {
         let mut bins = [0u32; 20];
         for k in 0..100_000 {
-            let unit = draw(k).unit();
+            let unit = rng(k).unit();
             assert!(unit > 0.0 && unit <= 1.0);
             bins[((unit * 20.0) as usize).min(19)] += 1;
         }
@@ -123,8 +128,8 @@ mod tests {
     #[test]
     fn certain_and_impossible_are_that() {
         for k in 0..1000 {
-            assert!(draw(k).happens(1.0));
-            assert!(!draw(k).happens(0.0));
+            assert!(rng(k).happens(1.0));
+            assert!(!rng(k).happens(0.0));
         }
     }
 

@@ -6,35 +6,43 @@
 use super::normal;
 use crate::draw::MessageRng;
 
-/// Returns the share of values above `x`.
-pub(super) fn exceeding(shape: f64, x: f64) -> f64 {
+/// Returns the share of values above `x`: the regularized upper incomplete gamma function Q(shape, x).
+pub(super) fn share_above(shape: f64, x: f64) -> f64 {
     if x <= 0.0 {
         return 1.0;
     }
-    let front = libm::exp(shape * libm::log(x) - x - libm::lgamma(shape));
+    let prefactor = libm::exp(shape * libm::log(x) - x - libm::lgamma(shape));
+    // The series converges quickly below `shape + 1`, and the continued fraction above.
     if x < shape + 1.0 {
-        1.0 - front * series(shape, x)
+        1.0 - prefactor * lower_tail_series(shape, x)
     } else {
-        front * fraction(shape, x)
+        prefactor * continued_fraction(shape, x)
     }
 }
 
-fn series(shape: f64, x: f64) -> f64 {
-    let (mut term, mut sum, mut below) = (1.0 / shape, 1.0 / shape, shape);
+/// Sums the series for the share of values below `x`, without the factor that [`share_above`] applies.
+fn lower_tail_series(shape: f64, x: f64) -> f64 {
+    let mut term = 1.0 / shape;
+    let mut sum = term;
+    let mut denominator = shape;
     while term > sum * f64::EPSILON {
-        below += 1.0;
-        term *= x / below;
+        denominator += 1.0;
+        term *= x / denominator;
         sum += term;
     }
     sum
 }
 
-/// Evaluates a continued fraction by Lentz's method.
-fn fraction(shape: f64, x: f64) -> f64 {
+/// Evaluates the continued fraction for the share of values above `x`, without the factor that [`share_above`] applies.
+///
+/// This is Lentz's method, with the variable names of Numerical Recipes: `a` and `b` are the partial numerator and denominator of a
+/// step, and `c * d` is the ratio of one approximation to the one before.
+fn continued_fraction(shape: f64, x: f64) -> f64 {
     let mut b = x + 1.0 - shape;
-    let (mut c, mut d) = (f64::MAX, 1.0 / b);
+    let mut c = f64::MAX;
+    let mut d = 1.0 / b;
     let mut product = d;
-    for step in 1..MOST_STEPS {
+    for step in 1..MAX_STEPS {
         let step = f64::from(step);
         let a = -step * (step - shape);
         b += 2.0;
@@ -48,23 +56,25 @@ fn fraction(shape: f64, x: f64) -> f64 {
     product
 }
 
-/// Draws a value by rejection; it rarely takes more than two attempts.
-pub(super) fn sample(shape: f64, draw: &mut MessageRng) -> f64 {
+/// Draws a value by the rejection method of Marsaglia and Tsang, with the names of their paper. It rarely takes more than two attempts.
+pub(super) fn sample(shape: f64, rng: &mut MessageRng) -> f64 {
+    // The method needs a shape of at least 1. A value for `shape + 1`, times U^(1 / shape), has the smaller shape.
     if shape < 1.0 {
-        return sample(shape + 1.0, draw) * libm::pow(draw.unit(), 1.0 / shape);
+        return sample(shape + 1.0, rng) * libm::pow(rng.unit(), 1.0 / shape);
     }
     let d = shape - 1.0 / 3.0;
     loop {
-        let z = normal::exceeded_by(draw.unit());
+        let z = normal::exceeded_by(rng.unit());
         let root = 1.0 + z / (9.0 * d).sqrt();
         let v = root * root * root;
-        if root > 0.0 && libm::log(draw.unit()) < z * z / 2.0 + d * (1.0 - v + libm::log(v)) {
+        if root > 0.0 && libm::log(rng.unit()) < z * z / 2.0 + d * (1.0 - v + libm::log(v)) {
             return d * v;
         }
     }
 }
 
-const MOST_STEPS: u32 = 10_000;
+/// The limit on the steps of the continued fraction.
+const MAX_STEPS: u32 = 10_000;
 
 #[cfg(test)]
 mod tests {
@@ -79,15 +89,20 @@ mod tests {
                 (2.0, 1.0 + x),
                 (4.0, 1.0 + x + x * x / 2.0 + x * x * x / 6.0),
             ] {
-                let (found, exact) = (exceeding(shape, x), polynomial * (-x).exp());
+                let actual = share_above(shape, x);
+                let exact = polynomial * (-x).exp();
                 assert!(
-                    (found / exact - 1.0).abs() < 1e-12,
-                    "shape {shape}: {found} exceed {x}, not {exact}"
+                    (actual / exact - 1.0).abs() < 1e-12,
+                    "shape {shape}: {actual} exceed {x}, not {exact}"
                 );
             }
         }
         // Half the square of a standard normal value.
-        let (found, exact) = (exceeding(0.5, 2.0), 2.0 * normal::exceeding(2.0));
-        assert!((found / exact - 1.0).abs() < 1e-12, "{found}, not {exact}");
+        let actual = share_above(0.5, 2.0);
+        let exact = 2.0 * normal::share_above(2.0);
+        assert!(
+            (actual / exact - 1.0).abs() < 1e-12,
+            "{actual}, not {exact}"
+        );
     }
 }

@@ -3,54 +3,71 @@
 //! Reference: T. Chandrupatla, "A new hybrid quadratic/bisection algorithm for finding the zero of a nonlinear function
 //! without using derivatives", Advances in Engineering Software 28 (1997).
 
-/// Finds the time in nanoseconds, between `low` and `high`, at which the falling function `exceeding` equals `share`.
-pub(super) fn solve(exceeding: impl Fn(f64) -> f64, share: f64, (low, high): (f64, f64)) -> f64 {
+/// Finds the time in nanoseconds, between `low` and `high`, at which the falling function `share_above` equals `share`.
+///
+/// This is Chandrupatla's method, with the names of the paper. The solution is always between `a`, the newest point, and `b`. `c` is
+/// the point that was dropped last.
+pub(super) fn solve(share_above: impl Fn(f64) -> f64, share: f64, low: f64, high: f64) -> f64 {
     // Tails fall by orders of magnitude, so their logarithm is closer to a line.
-    let off = |ns| libm::log(exceeding(ns) / share);
+    let error_at = |ns| libm::log(share_above(ns) / share);
     // Very heavy tails have quantiles that no duration holds, and that may be infinite.
-    if high > LONGEST_NS && off(LONGEST_NS) >= 0.0 {
-        return LONGEST_NS.max(low);
+    if high > MAX_NS && error_at(MAX_NS) >= 0.0 {
+        return MAX_NS.max(low);
     }
-    let (mut a, mut b) = (high.min(LONGEST_NS), low);
-    let (mut off_a, mut off_b) = (off(a), off(b));
-    if off_b <= 0.0 {
+    let mut a = high.min(MAX_NS);
+    let mut b = low;
+    let mut error_a = error_at(a);
+    let mut error_b = error_at(b);
+    if error_b <= 0.0 {
         return low;
     }
+    // Where the next point is, as a fraction of the way from `a` to `b`.
     let mut step = 0.5;
-    for _ in 0..MOST_STEPS {
+    for _ in 0..MAX_STEPS {
         let next = a + step * (b - a);
-        let off_next = off(next);
-        let (c, off_c) = if (off_next > 0.0) == (off_a > 0.0) {
-            (a, off_a)
+        let error_next = error_at(next);
+        // The new point replaces the end whose error has the same sign, so that the solution stays between the ends.
+        let c;
+        let error_c;
+        if (error_next > 0.0) == (error_a > 0.0) {
+            c = a;
+            error_c = error_a;
         } else {
-            let other = (b, off_b);
-            (b, off_b) = (a, off_a);
-            other
-        };
-        (a, off_a) = (next, off_next);
-        let least_step = (CLOSE * a + LEAST_NS) / (b - a).abs();
-        if off_a == 0.0 || least_step > 0.5 {
+            c = b;
+            error_c = error_b;
+            b = a;
+            error_b = error_a;
+        }
+        a = next;
+        error_a = error_next;
+
+        // A step must be at least as long as the tolerance. If that is more than half of the interval, the search is done.
+        let min_step = (RELATIVE_TOLERANCE * a + ABSOLUTE_TOLERANCE_NS) / (b - a).abs();
+        if error_a == 0.0 || min_step > 0.5 {
             break;
         }
-        let (xi, phi) = ((a - b) / (c - b), (off_a - off_b) / (off_c - off_b));
+        // Use inverse quadratic interpolation if the three points allow it, and bisection otherwise.
+        let xi = (a - b) / (c - b);
+        let phi = (error_a - error_b) / (error_c - error_b);
         let is_smooth = phi * phi < xi && (1.0 - phi) * (1.0 - phi) < 1.0 - xi;
         step = if is_smooth {
-            off_a / (off_b - off_a) * off_c / (off_b - off_c)
-                + (c - a) / (b - a) * off_a / (off_c - off_a) * off_b / (off_c - off_b)
+            error_a / (error_b - error_a) * error_c / (error_b - error_c)
+                + (c - a) / (b - a) * error_a / (error_c - error_a) * error_b / (error_c - error_b)
         } else {
             0.5
         };
-        step = step.clamp(least_step, 1.0 - least_step);
+        step = step.clamp(min_step, 1.0 - min_step);
     }
     a
 }
 
-/// The tolerance, relative to the time.
-const CLOSE: f64 = 1e-12;
-const LEAST_NS: f64 = 1e-6;
-const MOST_STEPS: u32 = 200;
-/// More than 3,000 years.
-const LONGEST_NS: f64 = 1e20;
+/// The tolerance of a solution, as a fraction of the solution itself.
+const RELATIVE_TOLERANCE: f64 = 1e-12;
+/// Added to the relative tolerance, which vanishes for solutions near 0.
+const ABSOLUTE_TOLERANCE_NS: f64 = 1e-6;
+const MAX_STEPS: u32 = 200;
+/// The upper limit of the search: more than 3,000 years.
+const MAX_NS: f64 = 1e20;
 
 #[cfg(test)]
 mod tests {
@@ -59,11 +76,11 @@ mod tests {
     /// If this fails, a mixture with a very heavy tail panics, or has wrong quantiles.
     #[test]
     fn the_upper_end_may_be_infinite() {
-        let exceeding = |ns: f64| libm::pow(ns, -0.1);
+        let share_above = |ns: f64| libm::pow(ns, -0.1);
         for high in [1e200, f64::INFINITY] {
-            let found = solve(exceeding, 0.1, (1.0, high));
-            assert!((found / 1e10 - 1.0).abs() < 1e-9, "{found}");
-            assert!(solve(exceeding, 1e-3, (1.0, high)) >= LONGEST_NS);
+            let solution = solve(share_above, 0.1, 1.0, high);
+            assert!((solution / 1e10 - 1.0).abs() < 1e-9, "{solution}");
+            assert!(solve(share_above, 1e-3, 1.0, high) >= MAX_NS);
         }
     }
 }
