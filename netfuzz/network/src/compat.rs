@@ -1,4 +1,4 @@
-//! The released methods of [`Network`] that return released types.
+//! The methods of [`Network`] that exist for the public API of earlier releases, and return the types of that API.
 
 use crate::schedule::Network;
 use tidemark_proto::compat::released;

@@ -5,14 +5,14 @@ use std::borrow::Cow;
 use std::time::Duration;
 use tidemark_core::event::DeliveryOutcome;
 
-/// What happens to one message. Without copies it is lost; with two it is duplicated.
+/// What the network does with one message. If no copy arrives, the message is lost; if several do, it is duplicated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fate {
     /// The copies that arrive.
     pub copies: SmallVec<[DeliveredCopy; 1]>,
     /// The status that the caller gets in place of the receiver's response.
     pub answer: Option<InjectedStatus>,
-    /// Whether the call is reset.
+    /// True if the call that carries the message is reset.
     pub reset: bool,
     /// The rules that affected the message.
     pub touched_by: RuleSet,
@@ -30,25 +30,29 @@ impl Fate {
         }
     }
 
-    /// Summarizes the fate in one word.
+    /// Classifies the fate as delivered, lost, duplicated, answered with a status, or reset.
     #[must_use]
     pub fn verdict(&self) -> DeliveryOutcome {
-        match (self.reset, &self.answer, self.copies.len()) {
-            (true, _, _) => DeliveryOutcome::Reset,
-            (false, Some(_), _) => DeliveryOutcome::Answered,
-            (false, None, 0) => DeliveryOutcome::Lost,
-            (false, None, 1) => DeliveryOutcome::Delivered,
-            (false, None, _) => DeliveryOutcome::Duplicated,
+        if self.reset {
+            return DeliveryOutcome::Reset;
+        }
+        if self.answer.is_some() {
+            return DeliveryOutcome::Answered;
+        }
+        match self.copies.len() {
+            0 => DeliveryOutcome::Lost,
+            1 => DeliveryOutcome::Delivered,
+            _ => DeliveryOutcome::Duplicated,
         }
     }
 
-    /// Returns `true` if the call ends without the receiver: with a status or a reset.
+    /// Returns `true` if the network itself ends the call, with an injected status or a reset.
     #[must_use]
     pub fn ends_call(&self) -> bool {
         self.reset || self.answer.is_some()
     }
 
-    /// Returns the delay of the first copy; zero without one.
+    /// Returns the delay of the first copy; zero if no copy arrives.
     #[must_use]
     pub fn delay(&self) -> Duration {
         self.copies
@@ -62,27 +66,28 @@ impl Fate {
 pub struct DeliveredCopy {
     /// The time from sending to arrival.
     pub delay: Duration,
-    /// `None` if the copy arrives intact.
+    /// The damage to the copy's payload; `None` if the copy arrives intact.
     pub corruption: Option<Corruption>,
 }
 
 /// Flips one bit of a payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Corruption {
-    /// Determines which bit.
+    /// A random number that determines which bit is flipped.
     pub seed: u64,
 }
 
 impl Corruption {
     /// Flips the bit. An empty payload stays as it is.
     pub fn apply(self, payload: &mut [u8]) {
-        if let Some(place) = self.seed.checked_rem(payload.len() as u64 * 8) {
-            payload[(place / 8) as usize] ^= 1 << (place % 8);
+        let payload_bits = payload.len() as u64 * 8;
+        if let Some(bit) = self.seed.checked_rem(payload_bits) {
+            payload[(bit / 8) as usize] ^= 1 << (bit % 8);
         }
     }
 }
 
-/// A gRPC status in place of a response.
+/// A gRPC status that a rule gives the caller in place of the real response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InjectedStatus {
     /// The numeric status code.
@@ -91,15 +96,15 @@ pub struct InjectedStatus {
     pub message: Cow<'static, str>,
 }
 
-/// A set of rules, by their positions in the network's order.
+/// A set of a network's rules, as a bit mask of their indices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RuleSet(u64);
 
 impl RuleSet {
-    /// The largest number of rules.
+    /// The largest number of rules that a network can have, because each needs a bit in this set.
     pub const LIMIT: usize = 64;
 
-    /// Adds the rule at position `place`.
+    /// Adds the rule with this index.
     pub fn insert(&mut self, index: usize) {
         debug_assert!(index < Self::LIMIT);
         self.0 |= 1 << index;
@@ -117,12 +122,13 @@ impl RuleSet {
         self.0 & other.0 != 0
     }
 
-    /// Returns the positions of the rules in ascending order.
+    /// Returns the indices of the rules in ascending order.
     pub fn places(self) -> impl Iterator<Item = usize> {
-        let mut left = self.0;
+        let mut remaining = self.0;
         std::iter::from_fn(move || {
-            let index = left.trailing_zeros();
-            left &= left.checked_sub(1)?;
+            let index = remaining.trailing_zeros();
+            // Clears the lowest set bit. The subtraction fails when no bit is left, which ends the iteration.
+            remaining &= remaining.checked_sub(1)?;
             Some(index as usize)
         })
     }

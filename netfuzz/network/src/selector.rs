@@ -38,7 +38,7 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Returns `true` if the rule applies to messages of this lane.
+    /// Returns `true` if the selector matches this link, method and direction. [`Self::takes`] then chooses among those messages.
     #[must_use]
     pub fn concerns(&self, from: NodeId, to: NodeId, method: &str, direction: Direction) -> bool {
         self.links.contains(from, to)
@@ -49,21 +49,26 @@ impl Selector {
             && self.direction.is_none_or(|chosen| chosen == direction)
     }
 
-    /// Returns `true` if the rule applies to message `k` of a lane that it applies to.
-    pub fn takes(&self, k: u64, draw: &mut MessageRng) -> bool {
+    /// Returns `true` if the options `every`, `first` and `probability` select message number `k` of a lane.
+    pub fn takes(&self, k: u64, rng: &mut MessageRng) -> bool {
         self.every.is_none_or(|n| k.is_multiple_of(n))
             && self.first.is_none_or(|n| k <= n)
-            && self.probability.is_none_or(|share| draw.happens(share))
+            && self
+                .probability
+                .is_none_or(|probability| rng.happens(probability))
     }
 
-    /// Returns `true` if the rule applies to every message of a lane that it applies to.
+    /// Returns `true` if the options `every`, `first` and `probability` leave out no message.
     pub(crate) fn takes_all(&self) -> bool {
         self.every.is_none_or(|n| n == 1)
             && self.first.is_none()
-            && self.probability.is_none_or(|share| share >= 1.0)
+            && self
+                .probability
+                .is_none_or(|probability| probability >= 1.0)
     }
 
-    /// Checks that the selector names requests between nodes and their replies only in pairs.
+    /// Checks that `methods` names a request between nodes only together with its reply, and the reverse. Otherwise a rule for round trips
+    /// would apply only half of its delay.
     pub(crate) fn check_replies(&self) -> Result<(), OptionError> {
         let is_named = |method: Method| {
             self.methods
@@ -71,15 +76,17 @@ impl Selector {
                 .flatten()
                 .any(|name| name == method.name())
         };
-        let pairs = Method::PEER
-            .iter()
-            .filter_map(|reply| Some((reply.answers()?, *reply)));
-        for (one, other) in pairs.flat_map(|(request, reply)| [(request, reply), (reply, request)])
-        {
-            if is_named(one) && !is_named(other) {
-                let reason =
-                    format!("methods has {one}, which is only half of a round trip; add {other}");
-                return Err(OptionError::of("methods", reason));
+        for &reply in Method::PEER {
+            let Some(request) = reply.answers() else {
+                continue;
+            };
+            for (named, counterpart) in [(request, reply), (reply, request)] {
+                if is_named(named) && !is_named(counterpart) {
+                    let reason = format!(
+                        "methods has {named}, which is only half of a round trip; add {counterpart}"
+                    );
+                    return Err(OptionError::of("methods", reason));
+                }
             }
         }
         Ok(())
@@ -88,31 +95,16 @@ impl Selector {
     /// Checks that the selector can match something among these participants. The error names the choices.
     pub fn check(&self, participants: &[NodeId]) -> Result<(), OptionError> {
         if let LinkSelector::Listed(patterns) = &self.links {
-            for (place, link) in patterns.iter().enumerate() {
+            for (index, link) in patterns.iter().enumerate() {
                 for end in [link.from, link.to] {
                     end.check(participants)
-                        .map_err(|reason| OptionError::of(format!("links[{place}]"), reason))?;
+                        .map_err(|reason| OptionError::of(format!("links[{index}]"), reason))?;
                 }
             }
         }
-        for (place, method) in self.methods.iter().flatten().enumerate() {
-            if !method.starts_with('/') {
-                let refuse = |reason| OptionError::of(format!("methods[{place}]"), reason);
-                let method: Method = method.parse().map_err(|error| {
-                    refuse(format!("{error}, or a path like /package.Service/Method"))
-                })?;
-                let advice = match (&self.links, method.is_peer()) {
-                    (LinkSelector::Peers, false) => {
-                        "between nodes, writes are Store and reads are Fetch"
-                    }
-                    (LinkSelector::Clients, true) => "clients send Get, Put and Delete",
-                    _ => continue,
-                };
-                let links = &self.links;
-                return Err(refuse(format!(
-                    "no {method} travels on links = \"{links}\"; {advice}"
-                )));
-            }
+        for (index, method) in self.methods.iter().flatten().enumerate() {
+            self.check_method(method)
+                .map_err(|reason| OptionError::of(format!("methods[{index}]"), reason))?;
         }
         for (name, number) in [("every", self.every), ("first", self.first)] {
             if number == Some(0) {
@@ -120,8 +112,32 @@ impl Selector {
                 return Err(OptionError::of(name, reason));
             }
         }
-        self.probability
-            .map_or(Ok(()), |share| check_probability("probability", share))
+        if let Some(probability) = self.probability {
+            check_probability("probability", probability)?;
+        }
+        Ok(())
+    }
+
+    /// Checks that a method exists, and that it travels on the selected links.
+    fn check_method(&self, name: &str) -> Result<(), String> {
+        // A path names a method of another service, about which nothing is known.
+        if name.starts_with('/') {
+            return Ok(());
+        }
+        let method: Method = name
+            .parse()
+            .map_err(|error| format!("{error}, or a path like /package.Service/Method"))?;
+        let links = &self.links;
+        let advice = match links {
+            LinkSelector::Peers if !method.is_peer() => {
+                "between nodes, writes are Store and reads are Fetch"
+            }
+            LinkSelector::Clients if method.is_peer() => "clients send Get, Put and Delete",
+            _ => return Ok(()),
+        };
+        Err(format!(
+            "no {method} travels on links = \"{links}\"; {advice}"
+        ))
     }
 }
 
@@ -141,6 +157,7 @@ pub enum LinkSelector {
 }
 
 impl LinkSelector {
+    /// Returns `true` if the link from the caller `from` to the callee `to` is selected.
     #[doc(hidden)]
     pub fn contains(&self, from: NodeId, to: NodeId) -> bool {
         match self {
@@ -217,9 +234,9 @@ impl TryFrom<Value> for LinkSelector {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct LinkPattern {
-    /// The left end.
+    /// The pattern for the caller, on the left of the arrow.
     pub from: EndpointPattern,
-    /// The right end.
+    /// The pattern for the callee, on the right of the arrow.
     pub to: EndpointPattern,
 }
 
@@ -293,7 +310,7 @@ pub enum EndpointPattern {
     Anyone,
     /// Any participant with this role: `n*`, `g*`, `c*`.
     Role(Role),
-    /// This participant.
+    /// Exactly this participant, like `n3`.
     One(NodeId),
 }
 
@@ -308,7 +325,7 @@ impl EndpointPattern {
         }
     }
 
-    /// Checks that the participant exists. The error names the choices.
+    /// Checks that the participant exists, if the pattern names a single one. The error names the choices.
     pub fn check(self, participants: &[NodeId]) -> Result<(), String> {
         match self {
             Self::One(id) => check_participant(id, participants),
@@ -354,18 +371,22 @@ pub fn check_participant(id: NodeId, participants: &[NodeId]) -> Result<(), Stri
     if participants.contains(&id) {
         return Ok(());
     }
-    let [nodes, gateways, clients] = [Role::Node, Role::Gateway, Role::Client].map(|role| {
-        let some: Vec<_> = (participants.iter().filter(|one| one.role() == role)).collect();
-        match some[..] {
-            [] => String::new(),
-            [only] => format!(", {only}"),
-            [first, .., last] => format!(", {first} to {last}"),
+    // The choices are one range for each role, like `n1 to n3, c1`.
+    let mut ranges = Vec::new();
+    for role in [Role::Node, Role::Gateway, Role::Client] {
+        let with_role: Vec<_> = participants
+            .iter()
+            .filter(|participant| participant.role() == role)
+            .collect();
+        match with_role[..] {
+            [] => {}
+            [only] => ranges.push(only.to_string()),
+            [first, .., last] => ranges.push(format!("{first} to {last}")),
         }
-    });
-    let choices = [nodes, gateways, clients].concat();
+    }
     Err(format!(
         "there is no {id}; choose among: {}",
-        choices.trim_start_matches(", ")
+        ranges.join(", ")
     ))
 }
 
@@ -397,7 +418,7 @@ pub fn joined<T: fmt::Display>(names: &[T]) -> String {
     names.join(", ")
 }
 
-/// The longest name, in characters.
+/// The limit on the length of a name that [`check_name`] accepts, in characters.
 pub const LONGEST_NAME: usize = 100;
 
 #[cfg(test)]

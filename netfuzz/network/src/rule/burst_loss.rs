@@ -25,21 +25,32 @@ struct BurstLoss {
 }
 
 impl BurstLoss {
-    /// The probability that the link is still bad at the next message.
-    fn stays_bad(&self) -> f64 {
+    /// Returns the probability that a link which loses one message also loses the next.
+    fn probability_stays_bad(&self) -> f64 {
         1.0 - 1.0 / self.burst
     }
 
-    /// The probability that a good link is bad at the next message.
-    fn turns_bad(&self) -> f64 {
+    /// Returns the probability that a link which delivers one message loses the next.
+    fn probability_turns_bad(&self) -> f64 {
         self.share / (1.0 - self.share) / self.burst
     }
 
-    fn is_bad(&self, draw: &MessageRng, k: u64) -> bool {
-        let (turns, stays) = (self.turns_bad(), self.stays_bad());
-        let newest_first = (0..).map(|back| draw.unit_of(k.wrapping_sub(back)));
-        let mut decisive = newest_first.filter(|unit| *unit <= turns || *unit > stays);
-        decisive.next().is_some_and(|unit| unit <= turns)
+    /// Returns `true` if the link is in its bad state at message `k`, and so loses that message.
+    fn is_bad(&self, rng: &MessageRng, k: u64) -> bool {
+        let bad_threshold = self.probability_turns_bad();
+        let good_threshold = self.probability_stays_bad();
+        // A number between the thresholds leaves the state as it was, so go back to the newest message whose number decided it.
+        let mut message = k;
+        loop {
+            let random = rng.unit_of(message);
+            if random <= bad_threshold {
+                return true;
+            }
+            if random > good_threshold {
+                return false;
+            }
+            message = message.wrapping_sub(1);
+        }
     }
 }
 
@@ -52,11 +63,11 @@ impl Rule for BurstLoss {
     fn apply(
         &self,
         packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        let lost = !fate.copies.is_empty() && self.is_bad(draw, packet.k);
+        let lost = !fate.copies.is_empty() && self.is_bad(rng, packet.k);
         if lost {
             fate.copies.clear();
         }
@@ -64,22 +75,22 @@ impl Rule for BurstLoss {
     }
 }
 
-fn build(options: &Options, _setting: RuleContext<'_>) -> BuildResult {
+fn build(options: &Options, _context: RuleContext<'_>) -> BuildResult {
     let loss: BurstLoss = parse(options)?;
     let BurstLoss { share, burst } = loss;
     if !(share > 0.0 && share < 1.0) {
         let reason = format!("share is {share}, but must be above 0 and below 1");
         return Err(OptionError::of("share", reason));
     }
-    if !(1.0..=LONGEST).contains(&burst) {
-        let reason = format!("burst is {burst}, but must be from 1 to {LONGEST}");
+    if !(1.0..=MAX_BURST).contains(&burst) {
+        let reason = format!("burst is {burst}, but must be from 1 to {MAX_BURST}");
         return Err(OptionError::of("burst", reason));
     }
-    if loss.turns_bad() > loss.stays_bad() {
-        // Then losses would come in a row less often than by chance.
-        let least = 1.0 / (1.0 - share);
+    if loss.probability_turns_bad() > loss.probability_stays_bad() {
+        // The model would need losses to follow each other less often than independent losses do, which it cannot express.
+        let min_burst = 1.0 / (1.0 - share);
         let reason = format!(
-            "burst is {burst}, but must be at least {least:.2} for a share of {share}; \
+            "burst is {burst}, but must be at least {min_burst:.2} for a share of {share}; \
              choose a longer burst, or use `loss`"
         );
         return Err(OptionError::of("burst", reason));
@@ -87,8 +98,8 @@ fn build(options: &Options, _setting: RuleContext<'_>) -> BuildResult {
     Ok(Box::new(loss))
 }
 
-/// The state of a link is found by going back about this many messages.
-const LONGEST: f64 = 1000.0;
+/// The limit on the mean length of a burst. Finding the state of a link goes back about one burst length, for every message.
+const MAX_BURST: f64 = 1000.0;
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "burst-loss",
@@ -114,24 +125,25 @@ mod tests {
     /// If this fails, a link loses another share of its messages than the plan says, or in bursts of another length.
     #[test]
     fn share_and_bursts_are_those_of_the_plan() {
-        let (from, to) = (NodeId::node(1), NodeId::node(2));
+        let from = NodeId::node(1);
+        let to = NodeId::node(2);
         let lane = LaneSeed::new(3, "burst", from, to, "Store", Direction::Request);
         for (share, burst) in [(0.02, 5.0), (0.3, 2.0), (0.3, 50.0), (0.6, 10.0)] {
             let rule = BurstLoss { share, burst };
-            let number = 400_000;
-            let lost: Vec<bool> = (1..=number)
+            let messages = 400_000;
+            let lost: Vec<bool> = (1..=messages)
                 .map(|k| rule.is_bad(&MessageRng::new(lane, k), k))
                 .collect();
-            let all = lost.iter().filter(|lost| **lost).count() as f64;
+            let losses = lost.iter().filter(|lost| **lost).count() as f64;
             let bursts = lost.windows(2).filter(|pair| !pair[0] && pair[1]).count() as f64;
             // Five standard errors: the bursts are independent, and their lengths geometric.
             let error = 5.0 / bursts.sqrt();
             assert!(
-                (all / number as f64 / share - 1.0).abs() < 2.0 * error,
-                "{share}, {burst}: {all}"
+                (losses / messages as f64 / share - 1.0).abs() < 2.0 * error,
+                "{share}, {burst}: {losses}"
             );
             assert!(
-                (all / bursts / burst - 1.0).abs() < error,
+                (losses / bursts / burst - 1.0).abs() < error,
                 "{share}, {burst}: {bursts}"
             );
         }
@@ -149,11 +161,11 @@ mod tests {
             let options = [("share", share), ("burst", burst)];
             let options = options.map(|(name, value)| (name.to_owned(), value.into()));
             let spec = NetworkSpec::perfect(Vec::new());
-            let setting = RuleContext {
+            let context = RuleContext {
                 spec: &spec,
                 seed: 0,
             };
-            let built = build(&options.into_iter().collect(), setting);
+            let built = build(&options.into_iter().collect(), context);
             assert_eq!(built.is_ok(), expected, "{share}, {burst}");
         }
     }

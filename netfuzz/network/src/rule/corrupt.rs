@@ -1,30 +1,33 @@
 //! Flips one bit of a message, as a broken network card or switch does.
 
-use super::chance::{ProbabilityOption, probability};
+use super::probability::{ProbabilityOption, parse_probability};
 use super::{Build, LinkState, Rule};
 use crate::draw::MessageRng;
 use crate::fate::{Corruption, Fate};
 use crate::packet::Packet;
 use tidemark_core::registry::{Entry, resolve, schema};
 
-struct Corrupt(f64);
+/// The rule that flips one bit in each copy of a message, with this probability.
+struct Corrupt {
+    probability: f64,
+}
 
 impl Rule for Corrupt {
     fn about(&self) -> String {
-        format!("corrupted with probability {}", self.0)
+        format!("corrupted with probability {}", self.probability)
     }
 
     fn apply(
         &self,
         _packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         let mut touched = false;
         for copy in &mut fate.copies {
-            if draw.happens(self.0) {
-                let seed = draw.bits();
+            if rng.happens(self.probability) {
+                let seed = rng.bits();
                 copy.corruption = Some(Corruption { seed });
                 touched = true;
             }
@@ -42,6 +45,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: Build {
         shorthand: Some("probability"),
         not_for_tcp: Some("TCP drops data that does not match its checksum; use `loss` instead"),
-        rule: |options, _| Ok(Box::new(Corrupt(probability(options)?))),
+        rule: |options, _| {
+            Ok(Box::new(Corrupt {
+                probability: parse_probability(options)?,
+            }))
+        },
     },
 };

@@ -1,6 +1,6 @@
 //! Delivers messages twice, as networks do when a sender repeats what had arrived.
 
-use super::chance::{ProbabilityOption, probability};
+use super::probability::{ProbabilityOption, parse_probability};
 use super::{Build, LinkState, Rule};
 use crate::draw::MessageRng;
 use crate::fate::Fate;
@@ -9,14 +9,17 @@ use crate::selector::has_client;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, resolve, schema};
 
-struct Duplicate(f64);
+/// The rule that delivers a message between nodes twice, with this probability.
+struct Duplicate {
+    probability: f64,
+}
 
 impl Rule for Duplicate {
     fn about(&self) -> String {
-        format!("duplicated with probability {}", self.0)
+        format!("duplicated with probability {}", self.probability)
     }
 
-    /// Clients' calls run over TCP, which drops duplicates.
+    /// Only messages between nodes are duplicated. The calls of clients run over TCP, which drops duplicates.
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
         !has_client(sender, receiver)
     }
@@ -24,14 +27,19 @@ impl Rule for Duplicate {
     fn apply(
         &self,
         _packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        let twice = draw.happens(self.0);
-        let copy = fate.copies.first().filter(|_| twice).cloned();
-        fate.copies.extend(copy);
-        twice && !fate.copies.is_empty()
+        if !rng.happens(self.probability) {
+            return false;
+        }
+        // An earlier rule may have lost the message.
+        let Some(copy) = fate.copies.first().cloned() else {
+            return false;
+        };
+        fate.copies.push(copy);
+        true
     }
 }
 
@@ -44,6 +52,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: Build {
         shorthand: Some("probability"),
         not_for_tcp: Some("TCP drops duplicates"),
-        rule: |options, _| Ok(Box::new(Duplicate(probability(options)?))),
+        rule: |options, _| {
+            Ok(Box::new(Duplicate {
+                probability: parse_probability(options)?,
+            }))
+        },
     },
 };

@@ -7,30 +7,34 @@ use crate::fate::Fate;
 use crate::packet::Packet;
 use tidemark_core::registry::{Entry, Options, parse, resolve, schema};
 
-struct Latency(Distribution);
+/// The rule that delays each copy of a message by a time drawn from this distribution.
+struct Latency {
+    distribution: Distribution,
+}
 
 impl Rule for Latency {
     fn about(&self) -> String {
-        format!("delayed by {}", self.0)
+        format!("delayed by {}", self.distribution)
     }
 
     fn apply(
         &self,
         _packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         for copy in &mut fate.copies {
-            copy.delay = copy.delay.saturating_add(self.0.sample(draw));
+            copy.delay = copy.delay.saturating_add(self.distribution.sample(rng));
         }
         !fate.copies.is_empty()
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
-    let written: Distribution = parse(options)?;
-    Ok(Box::new(Latency(written.scaled(setting.spec.time_scale))))
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
+    let unscaled: Distribution = parse(options)?;
+    let distribution = unscaled.scaled(context.spec.time_scale);
+    Ok(Box::new(Latency { distribution }))
 }
 
 pub(super) const ENTRY: Entry<Build> = Entry {

@@ -3,29 +3,32 @@
 //! `loss = 1` swallows everything. No call fails and no connection is closed, so callers wait until their own deadline. What was lost never
 //! arrives, except on a TCP connection, which sends it again.
 
-use super::chance::{ProbabilityOption, probability};
+use super::probability::{ProbabilityOption, parse_probability};
 use super::{Build, LinkState, Rule};
 use crate::draw::MessageRng;
 use crate::fate::Fate;
 use crate::packet::Packet;
 use tidemark_core::registry::{Entry, resolve, schema};
 
-struct Loss(f64);
+/// The rule that loses each copy of a message with this probability.
+struct Loss {
+    probability: f64,
+}
 
 impl Rule for Loss {
     fn about(&self) -> String {
-        format!("lost with probability {}", self.0)
+        format!("lost with probability {}", self.probability)
     }
 
     fn apply(
         &self,
         _packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         let before = fate.copies.len();
-        fate.copies.retain(|_| !draw.happens(self.0));
+        fate.copies.retain(|_| !rng.happens(self.probability));
         fate.copies.len() < before
     }
 }
@@ -39,6 +42,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: Build {
         shorthand: Some("probability"),
         not_for_tcp: None,
-        rule: |options, _| Ok(Box::new(Loss(probability(options)?))),
+        rule: |options, _| {
+            Ok(Box::new(Loss {
+                probability: parse_probability(options)?,
+            }))
+        },
     },
 };

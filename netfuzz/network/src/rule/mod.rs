@@ -1,12 +1,12 @@
 //! The seam for rules: what can happen to a message. Each rule changes the message's [`Fate`], in the order of the plan.
 
 mod burst_loss;
-mod chance;
 mod corrupt;
 mod duplicate;
 mod latency;
 mod loss;
 pub(crate) mod partition;
+mod probability;
 mod refuse;
 mod regions;
 mod reorder;
@@ -28,7 +28,8 @@ pub use tcp::Tcp;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options};
 
-/// Something that can happen to a message. A rule depends only on its arguments: the same ones give the same fate.
+/// Something that the network can do to a message, such as delaying or losing it. A rule is deterministic: the same arguments give
+/// the same fate.
 pub trait Rule: Send + Sync {
     /// Describes the rule and its options in words.
     fn about(&self) -> String;
@@ -38,53 +39,55 @@ pub trait Rule: Send + Sync {
         true
     }
 
-    /// Why the rule never affects the responses to calls; `None` if it does. Between nodes, an answer is a message like any other.
+    /// Returns the reason why the rule never affects the response to a call; `None` if it can affect responses. A reply between nodes
+    /// does not count as a response, because it travels as a message of its own.
     fn spares_responses(&self) -> Option<&'static str> {
         None
     }
 
-    /// Returns `true` if fates depend on the sizes of this message and of earlier ones, which `line` then remembers.
+    /// Returns `true` if a message's fate depends on its size and on the sizes of earlier messages. The network then keeps a
+    /// [`LinkState`] for this rule between calls of [`apply`](Self::apply).
     fn counts_bytes(&self) -> bool {
         false
     }
 
-    /// The bytes per second to which the rule limits a line; `None` if it sets no limit.
+    /// Returns the bytes per second to which the rule limits each direction of a link; `None` if it sets no limit.
     #[doc(hidden)]
     fn rate(&self) -> Option<f64> {
         None
     }
 
-    /// Like [`apply`](Self::apply), for bytes of a TCP connection, whose sender can be made to wait.
+    /// Like [`apply`](Self::apply), but for bytes of a TCP connection. There, a rule can make the sender wait instead of losing data.
     #[doc(hidden)]
     fn apply_to_tcp(
         &self,
         packet: &Packet,
-        draw: &mut MessageRng,
-        line: &mut LinkState,
+        rng: &mut MessageRng,
+        link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        self.apply(packet, draw, line, fate)
+        self.apply(packet, rng, link_state, fate)
     }
 
-    /// Whether the rule closes the connections that it concerns, and lets no new ones open.
+    /// Returns `true` if the rule closes the TCP connections on the links that it affects, and lets no new ones open.
     #[doc(hidden)]
     fn closes(&self) -> bool {
         false
     }
 
-    /// Whether the rule lets no new connection open on the links that it concerns.
+    /// Returns `true` if the rule lets no new connection open on the links that it affects.
     #[doc(hidden)]
     fn refuses_all(&self) -> bool {
         self.closes()
     }
 
-    /// How the links that the rule concerns behave like TCP; `None` if it does not say that they do.
+    /// Returns the TCP settings of the links that this rule affects; `None` for every rule but `tcp`.
     #[doc(hidden)]
     fn tcp(&self) -> Option<&Tcp> {
         None
     }
 
-    /// Returns what one draw is for.
+    /// Returns whether the rule draws its random numbers for each message, or once for a request and its response.
     fn covers(&self) -> DrawScope {
         DrawScope::Messages
     }
@@ -93,18 +96,18 @@ pub trait Rule: Send + Sync {
     fn apply(
         &self,
         packet: &Packet,
-        draw: &mut MessageRng,
-        line: &mut LinkState,
+        rng: &mut MessageRng,
+        link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool;
 
-    /// Changes the fate of a message that was sent before `period`, in which the rule will be in force. Returns `true` if it
-    /// did. The delays of later rules are not known yet.
+    /// Changes the fate of a message that is sent before the rule is in force, but may still be in flight during `period`. Returns
+    /// `true` if the fate changed. `fate` has only the delays of the rules that come earlier in the plan.
     fn foresee(&self, _packet: &Packet, _period: ActivePeriod, _fate: &mut Fate) -> bool {
         false
     }
 
-    /// Returns the sides into which the rule splits the cluster; none if it does not.
+    /// Returns the sides into which the rule splits the cluster; empty if it does not split it.
     fn sides(&self) -> Vec<PartitionSide> {
         Vec::new()
     }
@@ -114,38 +117,40 @@ impl Selector {
     /// Returns `true` if the rule affects any of the selected links between these participants.
     #[must_use]
     pub fn concerns_any(&self, rule: &dyn Rule, participants: &[NodeId]) -> bool {
-        let concerns = |from: NodeId, to: NodeId| {
+        let affects_link = |from: NodeId, to: NodeId| {
             from != to
                 && self.links.contains(from, to)
+                // A link carries requests one way, and responses the other way.
                 && (rule.concerns(from, to) || rule.concerns(to, from))
         };
-        let to_any = |from: &NodeId| participants.iter().any(|to| concerns(*from, *to));
-        participants.iter().any(to_any)
+        participants
+            .iter()
+            .any(|from| participants.iter().any(|to| affects_link(*from, *to)))
     }
 }
 
-/// Nodes that reach the same others during a partition.
+/// One side of a network partition: a group of nodes that can all reach the same nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionSide {
-    /// These nodes.
+    /// The nodes on this side.
     pub nodes: Vec<NodeId>,
-    /// All nodes that they reach, themselves included.
+    /// All nodes that the nodes on this side can reach, themselves included.
     pub reached: Vec<NodeId>,
 }
 
-/// One direction between two participants, as a rule knows it. All methods share it.
+/// What a rule that limits bandwidth remembers about one direction between two participants. All methods share this state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkState {
-    /// When it will have sent all earlier messages.
+    /// The time at which the link will have finished sending all earlier messages.
     pub free_at: Duration,
 }
 
-/// What one draw is for.
+/// Which messages share one random draw of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DrawScope {
-    /// A single message.
+    /// Each message has its own draw.
     Messages,
-    /// A request and its response together.
+    /// A request and its response share a draw.
     RoundTrips,
 }
 
@@ -172,19 +177,19 @@ impl ActivePeriod {
     }
 }
 
-/// The network for which a rule is built.
+/// What the constructor of a rule knows about the network that the rule is for.
 #[derive(Clone, Copy, Debug)]
 pub struct RuleContext<'a> {
     /// What all rules have in common: the participants, where they are, and the time scale.
     pub spec: &'a NetworkSpec,
-    /// Determines what the rule chooses at random once for the whole run.
+    /// The seed for choices that the rule makes once for the whole run, such as the sides of a random partition.
     pub seed: u64,
 }
 
-/// How to build a rule.
+/// The constructor of one kind of rule, and how plans may use that kind.
 #[derive(Clone, Copy)]
 pub struct Build {
-    /// The option that a plain value sets, as in `loss = 0.05`.
+    /// The option that is set if a plan gives a plain value instead of a table, as in `loss = 0.05`; `None` if a table is required.
     pub shorthand: Option<&'static str>,
     /// Why the rule cannot affect the bytes of a TCP connection; `None` if it can.
     pub not_for_tcp: Option<&'static str>,
@@ -195,7 +200,7 @@ pub struct Build {
 /// A rule, or what is wrong with its options.
 pub type BuildResult = Result<Box<dyn Rule>, OptionError>;
 
-/// All rules.
+/// Every kind of rule that a plan can choose.
 pub const ENTRIES: &[Entry<Build>] = &[
     latency::ENTRY,
     round_trip::ENTRY,
@@ -224,7 +229,7 @@ mod tests {
 
     /// Returns options for every entry. An entry without any fails the tests.
     fn examples() -> Vec<(&'static Entry<Build>, Options)> {
-        let of = |name: &str| match name {
+        let examples_of = |name: &str| match name {
             "latency" => vec![
                 json!({ "exponential": "5ms" }),
                 json!({ "constant": "2ms" }),
@@ -253,21 +258,21 @@ mod tests {
             Value::Object(options) => options,
             other => panic!("{other} is no table"),
         };
-        let pair = |entry: &'static Entry<Build>| {
-            of(entry.name)
+        let with_examples = |entry: &'static Entry<Build>| {
+            examples_of(entry.name)
                 .into_iter()
                 .map(move |value| (entry, table(value)))
         };
-        ENTRIES.iter().flat_map(pair).collect()
+        ENTRIES.iter().flat_map(with_examples).collect()
     }
 
     fn rule(entry: &Entry<Build>, options: &Options) -> Box<dyn Rule> {
         let spec = NetworkSpec::perfect(vec![NodeId::node(1), NodeId::node(2)]);
-        let setting = RuleContext {
+        let context = RuleContext {
             spec: &spec,
             seed: 7,
         };
-        (entry.build.rule)(options, setting).unwrap_or_else(|error| panic!("{error}"))
+        (entry.build.rule)(options, context).unwrap_or_else(|error| panic!("{error}"))
     }
 
     #[test]
@@ -300,7 +305,8 @@ mod tests {
     proptest! {
         #[test]
         fn the_same_arguments_give_the_same_fate(seed: u64, k: u64, at in 0u64..1000) {
-            let (from, to) = (NodeId::node(1), NodeId::node(2));
+            let from = NodeId::node(1);
+            let to = NodeId::node(2);
             let direction = Direction::Request;
             let packet = Packet { from, to, direction, k, size: 10, at: Duration::from_millis(at) };
             let period = ActivePeriod { from: Duration::from_secs(1), until: Duration::from_secs(2) };
@@ -314,24 +320,26 @@ mod tests {
                     rule.foresee(&packet, period, &mut early);
                     Ok((fate, early))
                 };
-                let one = rule(entry, &options);
-                let first = ask(one.as_ref())?;
-                prop_assert_eq!(&first, &ask(one.as_ref())?);
+                let built = rule(entry, &options);
+                let first = ask(built.as_ref())?;
+                prop_assert_eq!(&first, &ask(built.as_ref())?);
                 prop_assert_eq!(first, ask(rule(entry, &options).as_ref())?);
             }
         }
 
         #[test]
         fn what_is_lost_already_is_touched_by_nobody(seed: u64) {
-            let (from, to) = (NodeId::node(1), NodeId::node(2));
+            let from = NodeId::node(1);
+            let to = NodeId::node(2);
             let direction = Direction::Request;
             let packet = Packet { from, to, direction, k: 1, size: 10, at: Duration::ZERO };
             for (entry, options) in examples() {
                 let lane = LaneSeed::new(seed, entry.name, from, to, "Store", direction);
                 let mut fate = Fate::delivered();
                 fate.copies.clear();
-                let (mut draw, mut line) = (MessageRng::new(lane, 1), LinkState::default());
-                let touched = rule(entry, &options).apply(&packet, &mut draw, &mut line, &mut fate);
+                let mut rng = MessageRng::new(lane, 1);
+                let mut link_state = LinkState::default();
+                let touched = rule(entry, &options).apply(&packet, &mut rng, &mut link_state, &mut fate);
                 prop_assert!(!touched && fate.copies.is_empty(), "{}", entry.name);
             }
         }

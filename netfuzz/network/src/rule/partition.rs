@@ -1,259 +1,53 @@
 //! Cuts links: isolates nodes or sites, splits them into groups, or silences one direction.
 
-use super::spec::NetworkSpec;
+mod options;
+
 use super::{ActivePeriod, Build, BuildResult, LinkState, PartitionSide, Rule, RuleContext};
 use crate::draw::MessageRng;
 use crate::fate::Fate;
 use crate::packet::Packet;
-use crate::selector::{check_participant, has_client, joined};
-use crate::site::{NodeOrSite, SiteLink, check_site};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use crate::selector::{has_client, joined};
+use crate::site::{NodeOrSite, SiteLink};
+use options::{InFlightPolicy, Partition, SplitShape, initial_members};
 use tidemark_core::event::FaultSpan;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::registry::{Entry, OptionError, Options, parse, resolve, schema};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Cuts links. Takes exactly one of `isolate`, `groups`, `split` and `one_way`.
-#[derive(Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct Partition {
-    /// Participants or sites to cut off from all others, and from each other: `"n3"`, `"eu-west-1"` or a list. Links within a site stay.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    isolate: Option<OneOrMore>,
-    /// Groups of participants or sites to cut off from each other. A participant in no group keeps all its links.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    groups: Option<Vec<Vec<NodeOrSite>>>,
-    /// How to split the nodes. Gateways and clients keep all their links. Spare nodes are split evenly between the first group and the
-    /// last.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    split: Option<SplitShape>,
-    /// Links to cut in one direction only: `["n1 -> n2", "n3 -> *", "us-east-1 -> eu-west-1"]`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    one_way: Option<Vec<SiteLink>>,
-    /// Whether to cut links with clients too. By default true if the partition names a site, so that clients reach only the nodes on
-    /// their site's side; otherwise false.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    clients: Option<bool>,
-    /// What happens to messages that are in flight when the cut begins, and would arrive before it ends.
-    #[serde(default)]
-    in_flight: InFlightPolicy,
-    /// What happens to TCP connections across the cut.
-    #[serde(default, skip_serializing_if = "ConnectionPolicy::stall")]
-    connections: ConnectionPolicy,
-}
-
-#[derive(Serialize, Deserialize, JsonSchema)]
-#[serde(
-    untagged,
-    expecting = "write one participant like \"n3\", one site, or a list of them"
-)]
-enum OneOrMore {
-    One(NodeOrSite),
-    More(Vec<NodeOrSite>),
-}
-
-/// Ways to split all nodes, as Jepsen names them.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-enum SplitShape {
-    /// Two halves, in node order; with an odd number of nodes, the second half is larger.
-    Halves,
-    /// Two halves, with the nodes chosen at random by the plan's seed.
-    RandomHalves,
-    /// Each node reaches a majority, but no two reach the same one. Needs 4 nodes or more.
-    MajoritiesRing,
-    /// Two halves, connected only through the middle node. Needs 3 nodes or more.
-    Bridge,
-}
-
-impl SplitShape {
-    /// The fewest nodes that it cuts.
-    fn least(self) -> usize {
-        match self {
-            Self::Halves | Self::RandomHalves => 2,
-            Self::Bridge => 3,
-            Self::MajoritiesRing => 4,
-        }
-    }
-
-    /// Returns `true` if it cuts the link between two of `nodes` nodes, by their places.
-    fn cuts(self, one: usize, other: usize, nodes: usize) -> bool {
-        let half = nodes / 2;
-        match self {
-            Self::Halves | Self::RandomHalves => (one < half) != (other < half),
-            Self::Bridge => one != half && other != half && (one < half) != (other < half),
-            Self::MajoritiesRing => {
-                let apart = one.abs_diff(other);
-                apart.min(nodes - apart) > half.div_ceil(2)
-            }
-        }
-    }
-}
-
-/// A partition, and the nodes that it can split.
+/// The rule that cuts links: the options of a partition, together with the participants of the run that they refer to.
 struct ResolvedPartition {
     partition: Partition,
-    /// In the order in which it splits them.
+    /// The nodes that hold keys from the start, in the order in which `split` divides them.
     nodes: Vec<NodeId>,
+    /// The nodes that hold no keys at the start.
     spares: Vec<NodeId>,
     participants: Vec<NodeId>,
     sites: Vec<String>,
+    /// True if links with clients are cut too.
     cuts_clients: bool,
 }
 
-#[derive(Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-enum InFlightPolicy {
-    #[default]
-    Delivered,
-    Lost,
-}
-
-#[derive(Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-enum ConnectionPolicy {
-    /// Packets are dropped. Neither end is notified, and TCP sends them again after the cut.
-    #[default]
-    Stall,
-    /// Both ends see a reset when the cut begins, and new connections are refused.
-    Close,
-}
-
-impl ConnectionPolicy {
-    fn stall(&self) -> bool {
-        *self == Self::Stall
-    }
-}
-
-impl Partition {
-    fn isolated(&self) -> &[NodeOrSite] {
-        match &self.isolate {
-            None => &[],
-            Some(OneOrMore::One(id)) => std::slice::from_ref(id),
-            Some(OneOrMore::More(ids)) => ids,
-        }
-    }
-
-    fn names_a_site(&self) -> bool {
-        (self.named().iter()).any(|(_, target)| matches!(target, NodeOrSite::Site(_)))
-    }
-
-    fn cuts_clients(&self) -> bool {
-        self.clients.unwrap_or_else(|| self.names_a_site())
-    }
-
-    /// Returns every participant and site that the options name, with the path of the option.
-    fn named(&self) -> Vec<(String, NodeOrSite)> {
-        let isolated = self.isolated().iter().cloned().enumerate();
-        let isolated = isolated.map(|(i, target)| match self.isolate {
-            Some(OneOrMore::More(_)) => (format!("isolate[{i}]"), target),
-            Some(OneOrMore::One(_)) | None => ("isolate".to_owned(), target),
-        });
-        let groups = self.groups.iter().flatten().enumerate();
-        let grouped = groups.flat_map(|(i, group)| {
-            let place = move |(j, target)| (format!("groups[{i}][{j}]"), target);
-            group.iter().cloned().enumerate().map(place)
-        });
-        let links = self.one_way.iter().flatten().enumerate();
-        let ends = links.flat_map(|(i, link)| {
-            link.targets()
-                .map(move |end| (format!("one_way[{i}]"), end))
-        });
-        isolated.chain(grouped).chain(ends).collect()
-    }
-
-    fn check(&self, spec: &NetworkSpec) -> Result<(), OptionError> {
-        let ways = [
-            self.isolate.is_some(),
-            self.groups.is_some(),
-            self.split.is_some(),
-            self.one_way.is_some(),
-        ];
-        if ways.into_iter().filter(|given| *given).count() != 1 {
-            return Err(OptionError::new(
-                "give exactly one of: isolate, groups, split, one_way",
-            ));
-        }
-        if self.one_way.is_some() && !self.connections.stall() {
-            let reason = "connections is \"close\", but a connection cannot be closed in one direction; leave it out, or use groups";
-            return Err(OptionError::of("connections", reason));
-        }
-        let named = self.named();
-        let cuts_clients = self.cuts_clients();
-        for (place, target) in &named {
-            let refuse = |reason| OptionError::of(place, reason);
-            let id = match target {
-                NodeOrSite::One(id) => id,
-                NodeOrSite::Site(site) => {
-                    check_site(site, spec).map_err(refuse)?;
-                    continue;
-                }
-            };
-            check_participant(*id, &spec.participants).map_err(refuse)?;
-            if id.role() == Role::Client && !cuts_clients {
-                let reason =
-                    format!("{id} is a client, but clients is false; write clients = true");
-                return Err(refuse(reason));
-            }
-        }
-        if let Some(split) = self.split {
-            let nodes = nodes(spec).count();
-            if nodes < split.least() {
-                let reason = format!(
-                    "there are {nodes} nodes, but this split needs {} or more",
-                    split.least()
-                );
-                return Err(OptionError::of("split", reason));
-            }
-            if self.cuts_clients() {
-                let reason = "clients is true, but split leaves clients all their links; leave it out, or use groups";
-                return Err(OptionError::of("clients", reason));
-            }
-        }
-        if let Some(groups) = self.groups.as_ref().filter(|groups| groups.len() < 2) {
-            let reason = format!("groups has {} group, but needs 2 or more", groups.len());
-            return Err(OptionError::of("groups", reason));
-        }
-        for (i, (place, target)) in named.iter().enumerate() {
-            let reason = named[..i]
-                .iter()
-                .find_map(|(_, other)| match (target, other) {
-                    _ if self.one_way.is_some() => None,
-                    (NodeOrSite::One(id), site @ NodeOrSite::Site(_))
-                    | (site @ NodeOrSite::Site(_), NodeOrSite::One(id)) => site
-                        .contains(*id, &spec.sites)
-                        .then(|| format!("{id} is listed twice: it is in {site}")),
-                    _ => (target == other && self.groups.is_some())
-                        .then(|| format!("{target} is listed twice")),
-                });
-            if let Some(reason) = reason {
-                return Err(OptionError::of(place, reason));
-            }
-        }
-        Ok(())
-    }
-}
-
 impl ResolvedPartition {
+    /// Returns `true` if the participant is one of `targets`, or is in one of their sites.
     fn is_among(&self, id: NodeId, targets: &[NodeOrSite]) -> bool {
         targets
             .iter()
             .any(|target| target.contains(id, &self.sites))
     }
 
+    /// Returns the index of the entry of `groups` that contains this participant.
     fn group_of(&self, id: NodeId) -> Option<usize> {
         let mut groups = self.partition.groups.iter().flatten();
         groups.position(|group| self.is_among(id, group))
     }
 
-    /// Which of the isolated participants and sites has this participant.
-    fn island_of(&self, id: NodeId) -> Option<usize> {
+    /// Returns the index of the entry of `isolate` that contains this participant; `None` if the participant is not isolated.
+    fn isolated_group_of(&self, id: NodeId) -> Option<usize> {
         let mut isolated = self.partition.isolated().iter();
         isolated.position(|target| target.contains(id, &self.sites))
     }
 
-    /// The participants that pass this test and whose links can be cut.
+    /// Returns the side that consists of the participants for which `is_inside` holds. Clients are left out unless their links are cut.
     fn side(&self, is_inside: impl Fn(NodeId) -> bool) -> PartitionSide {
         let is_cut =
             |id: &NodeId| is_inside(*id) && (self.cuts_clients || id.role() != Role::Client);
@@ -264,64 +58,125 @@ impl ResolvedPartition {
         }
     }
 
-    /// The place of a node among those that are split. A spare node shares the place of the first or the last.
-    fn place(&self, id: NodeId) -> Option<usize> {
-        let among = |nodes: &[NodeId]| nodes.iter().position(|node| *node == id);
-        let ends = [0, self.nodes.len().saturating_sub(1)];
-        among(&self.nodes).or_else(|| Some(ends[among(&self.spares)? % 2]))
-    }
-
-    fn is_split(&self, sender: NodeId, receiver: NodeId) -> bool {
-        let cuts = |split: SplitShape| {
-            let ends = self.place(sender).zip(self.place(receiver));
-            ends.is_some_and(|(one, other)| split.cuts(one, other, self.nodes.len()))
-        };
-        self.partition.split.is_some_and(cuts)
-    }
-}
-
-impl ResolvedPartition {
-    /// Which links are cut, in words.
-    fn cut(&self) -> String {
-        let partition = &self.partition;
-        let everyone = if self.cuts_clients {
-            "everybody"
+    /// Returns the position of a node in the list that `split` divides; `None` for a gateway or a client.
+    fn split_position(&self, id: NodeId) -> Option<usize> {
+        if let Some(position) = self.nodes.iter().position(|node| *node == id) {
+            return Some(position);
+        }
+        // Spare nodes take turns to share the position of the first and the last node. So they do not change the sizes of the
+        // sides, and do not connect them.
+        let spare_index = self.spares.iter().position(|spare| *spare == id)?;
+        let last = self.nodes.len().saturating_sub(1);
+        Some(if spare_index.is_multiple_of(2) {
+            0
         } else {
-            "all peers"
+            last
+        })
+    }
+
+    /// Returns `true` if the option `split` cuts the link between these participants.
+    fn is_split(&self, sender: NodeId, receiver: NodeId) -> bool {
+        let Some(split) = self.partition.split else {
+            return false;
         };
-        let sides: Vec<_> = match (&partition.groups, partition.split) {
-            (Some(groups), _) => groups.iter().map(|group| joined(group)).collect(),
-            (None, Some(_)) => self
+        match (self.split_position(sender), self.split_position(receiver)) {
+            (Some(first), Some(second)) => split.cuts(first, second, self.nodes.len()),
+            (None, _) | (_, None) => false,
+        }
+    }
+
+    /// Describes in words which links are cut, like `n1 | n2, n3`.
+    fn describe_cut(&self) -> String {
+        let partition = &self.partition;
+        if let Some(groups) = &partition.groups {
+            let groups: Vec<_> = groups.iter().map(|group| joined(group)).collect();
+            return groups.join(" | ");
+        }
+        if let Some(split) = partition.split {
+            let sides: Vec<_> = self
                 .sides()
                 .iter()
                 .map(|side| joined(&side.nodes))
-                .collect(),
-            (None, None) => Vec::new(),
-        };
-        match (partition.split, &sides[..], &partition.one_way) {
-            (Some(SplitShape::MajoritiesRing), ..) => {
-                "each node reaches a different majority".to_owned()
-            }
-            (Some(SplitShape::Bridge), [one, bridge, other], _) => {
-                format!("{one} | {other}, connected by {bridge}")
-            }
-            (_, [_, ..], _) => sides.join(" | "),
-            (_, [], Some(links)) => format!("no message {}", joined(links)),
-            (_, [], None) if partition.names_a_site() => {
-                let clients = match self.cuts_clients {
-                    true => "clients included",
-                    false => "except from clients",
-                };
-                format!("{} cut off, {clients}", joined(partition.isolated()))
-            }
-            (_, [], None) => format!("{} cut off from {everyone}", joined(partition.isolated())),
+                .collect();
+            return match (split, &sides[..]) {
+                (SplitShape::MajoritiesRing, _) => {
+                    "each node reaches a different majority".to_owned()
+                }
+                (SplitShape::Bridge, [left, bridge, right]) => {
+                    format!("{left} | {right}, connected by {bridge}")
+                }
+                _ => sides.join(" | "),
+            };
         }
+        if let Some(links) = &partition.one_way {
+            return format!("no message {}", joined(links));
+        }
+
+        let isolated = joined(partition.isolated());
+        if partition.names_any_site() {
+            let clients = if self.cuts_clients {
+                "clients included"
+            } else {
+                "except from clients"
+            };
+            format!("{isolated} cut off, {clients}")
+        } else {
+            let everyone = if self.cuts_clients {
+                "everybody"
+            } else {
+                "all peers"
+            };
+            format!("{isolated} cut off from {everyone}")
+        }
+    }
+
+    /// Returns one side for each entry of `isolate`, and one for all other participants. Empty sides are left out.
+    fn isolated_sides(&self) -> Vec<PartitionSide> {
+        let isolated_groups = (0..self.partition.isolated().len()).map(Some);
+        isolated_groups
+            .chain([None])
+            .map(|group| self.side(|id| self.isolated_group_of(id) == group))
+            .filter(|side| !side.nodes.is_empty())
+            .collect()
+    }
+
+    /// Returns the side for one entry of `groups`, with its participants in the order in which the group names them.
+    fn group_side(&self, group: &[NodeOrSite]) -> PartitionSide {
+        let mut side = self.side(|id| self.is_among(id, group));
+        let position_in_group = |id: &NodeId| {
+            group
+                .iter()
+                .position(|target| target.contains(*id, &self.sites))
+        };
+        side.nodes.sort_by_key(position_in_group);
+        side.reached.sort_by_key(position_in_group);
+        side
+    }
+
+    /// Returns the sides of a split. Nodes are on the same side if they can reach the same nodes.
+    fn split_sides(&self, split: SplitShape) -> Vec<PartitionSide> {
+        let mut sides: Vec<PartitionSide> = Vec::new();
+        let node_count = self.nodes.len();
+        for (position, node) in self.nodes.iter().enumerate() {
+            let reached: Vec<_> = (0..node_count)
+                .filter(|peer| !split.cuts(position, *peer, node_count))
+                .map(|peer| self.nodes[peer])
+                .collect();
+            match sides.iter_mut().find(|side| side.reached == reached) {
+                Some(side) => side.nodes.push(*node),
+                None => sides.push(PartitionSide {
+                    nodes: vec![*node],
+                    reached,
+                }),
+            }
+        }
+        sides
     }
 }
 
 impl Rule for ResolvedPartition {
     fn about(&self) -> String {
-        self.cut() + if self.closes() { FaultSpan::CLOSES } else { "" }
+        self.describe_cut() + if self.closes() { FaultSpan::CLOSES } else { "" }
     }
 
     fn closes(&self) -> bool {
@@ -333,31 +188,37 @@ impl Rule for ResolvedPartition {
         if has_client(sender, receiver) && !self.cuts_clients {
             return false;
         }
-        let apart = match (self.group_of(sender), self.group_of(receiver)) {
-            (Some(one), Some(other)) => one != other,
+        let in_different_groups = match (self.group_of(sender), self.group_of(receiver)) {
+            (Some(sender_group), Some(receiver_group)) => sender_group != receiver_group,
+            // A participant in no group keeps all its links.
             (None, _) | (_, None) => false,
         };
-        let silenced = |link: &SiteLink| link.matches(sender, receiver, &self.sites);
-        let islands = [sender, receiver].map(|id| self.island_of(id));
-        let is_alone = |id| partition.isolated().contains(&NodeOrSite::One(id));
-        islands[0] != islands[1]
-            || is_alone(sender)
-            || apart
-            || partition.one_way.iter().flatten().any(silenced)
+        // An isolated site keeps its internal links, but a participant that is isolated by name keeps none.
+        let is_isolated = self.isolated_group_of(sender) != self.isolated_group_of(receiver)
+            || partition.isolated().contains(&NodeOrSite::One(sender));
+        let matches_link = |link: &SiteLink| link.matches(sender, receiver, &self.sites);
+        is_isolated
+            || in_different_groups
+            || partition.one_way.iter().flatten().any(matches_link)
             || self.is_split(sender, receiver)
     }
 
     fn apply(
         &self,
         packet: &Packet,
-        _draw: &mut MessageRng,
-        _line: &mut LinkState,
+        _rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        let cut = !fate.copies.is_empty();
-        fate.reset |= cut && self.closes() && has_client(packet.from, packet.to);
+        if fate.copies.is_empty() {
+            return false;
+        }
+        // Only a client's call can be reset. A message between nodes is just lost.
+        if self.closes() && has_client(packet.from, packet.to) {
+            fate.reset = true;
+        }
         fate.copies.clear();
-        cut
+        true
     }
 
     fn foresee(&self, packet: &Packet, period: ActivePeriod, fate: &mut Fate) -> bool {
@@ -372,77 +233,51 @@ impl Rule for ResolvedPartition {
     }
 
     fn sides(&self) -> Vec<PartitionSide> {
-        if self.partition.isolate.is_some() && self.partition.names_a_site() {
-            let islands = (0..self.partition.isolated().len()).map(Some).chain([None]);
-            let sides = islands.map(|island| self.side(|id| self.island_of(id) == island));
-            return sides.filter(|side| !side.nodes.is_empty()).collect();
+        let partition = &self.partition;
+        if let Some(groups) = &partition.groups {
+            groups.iter().map(|group| self.group_side(group)).collect()
+        } else if let Some(split) = partition.split {
+            self.split_sides(split)
+        } else if partition.isolate.is_some() && partition.names_any_site() {
+            self.isolated_sides()
+        } else {
+            Vec::new()
         }
-        let side = |group: &Vec<NodeOrSite>| {
-            let mut side = self.side(|id| self.is_among(id, group));
-            let place = |id: &NodeId| group.iter().position(|one| one.contains(*id, &self.sites));
-            side.nodes.sort_by_key(place);
-            side.reached.sort_by_key(place);
-            side
-        };
-        let mut sides: Vec<PartitionSide> =
-            self.partition.groups.iter().flatten().map(side).collect();
-        let Some(split) = self.partition.split else {
-            return sides;
-        };
-        let count = self.nodes.len();
-        for (index, node) in self.nodes.iter().enumerate() {
-            let reaches = |other: &usize| !split.cuts(index, *other, count);
-            let reached = (0..count).filter(reaches).map(|other| self.nodes[other]);
-            let reached: Vec<_> = reached.collect();
-            match sides.iter_mut().find(|side| side.reached == reached) {
-                Some(side) => side.nodes.push(*node),
-                None => sides.push(PartitionSide {
-                    nodes: vec![*node],
-                    reached,
-                }),
-            }
-        }
-        sides
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
     let partition: Partition = parse(options)?;
-    partition.check(setting.spec)?;
-    let mut nodes: Vec<_> = nodes(setting.spec).collect();
+    partition.check(context.spec)?;
+    let mut nodes: Vec<_> = initial_members(context.spec).collect();
     if partition.split == Some(SplitShape::RandomHalves) {
-        nodes.sort_by_key(|node| xxh3_64_with_seed(&node.bits().to_le_bytes(), setting.seed));
+        // Sorting by a seeded hash shuffles the nodes.
+        nodes.sort_by_key(|node| xxh3_64_with_seed(&node.bits().to_le_bytes(), context.seed));
     }
-    let spares = setting.spec.spares.clone();
+    let spares = context.spec.spares.clone();
     Ok(Box::new(ResolvedPartition {
         cuts_clients: partition.cuts_clients(),
         partition,
         nodes,
         spares,
-        participants: setting.spec.participants.clone(),
-        sites: setting.spec.sites.clone(),
+        participants: context.spec.participants.clone(),
+        sites: context.spec.sites.clone(),
     }))
 }
 
-/// Fills in the defaults, of which that of `clients` depends on the other options.
-fn resolved(options: &Options) -> Result<Options, OptionError> {
+/// Fills in the defaults of the options. Serde cannot do that for `clients`, whose default depends on the other options.
+fn resolve_options(options: &Options) -> Result<Options, OptionError> {
     let mut options = options.clone();
     let clients = parse::<Partition>(&options)?.cuts_clients();
     options.insert("clients".to_owned(), clients.into());
     resolve::<Partition>(&options)
 }
 
-/// The nodes that hold keys from the start.
-fn nodes(spec: &NetworkSpec) -> impl Iterator<Item = NodeId> {
-    let is_counted = move |id: &NodeId| id.role() == Role::Node && !spec.spares.contains(id);
-    spec.participants.iter().copied().filter(is_counted)
-}
-
 pub(crate) const ENTRY: Entry<Build> = Entry {
     name: "partition",
     about: "cuts links: isolates nodes or sites, splits the cluster into groups, or silences one direction",
     promises: &[],
-    resolve: resolved,
+    resolve: resolve_options,
     schema: schema::<Partition>,
     build: Build {
         shorthand: None,
@@ -454,10 +289,11 @@ pub(crate) const ENTRY: Entry<Build> = Entry {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::spec::NetworkSpec;
     use std::collections::BTreeSet;
 
-    fn reached(split: SplitShape, one: usize, nodes: usize) -> BTreeSet<usize> {
-        let reaches = |other: &usize| !split.cuts(one, *other, nodes);
+    fn reached(split: SplitShape, position: usize, nodes: usize) -> BTreeSet<usize> {
+        let reaches = |peer: &usize| !split.cuts(position, *peer, nodes);
         (0..nodes).filter(reaches).collect()
     }
 
@@ -465,18 +301,20 @@ mod tests {
     #[test]
     fn splits_are_what_their_names_promise() {
         for nodes in 2..12 {
-            let all = |split: SplitShape| (0..nodes).map(move |node| reached(split, node, nodes));
+            let reached_by_each =
+                |split: SplitShape| (0..nodes).map(move |node| reached(split, node, nodes));
             for split in [SplitShape::Halves, SplitShape::RandomHalves] {
-                let sides: BTreeSet<_> = all(split).collect();
+                let sides: BTreeSet<_> = reached_by_each(split).collect();
                 let sizes: Vec<_> = sides.iter().map(BTreeSet::len).collect();
                 assert_eq!(sizes, [nodes / 2, nodes.div_ceil(2)]);
             }
-            if nodes >= SplitShape::Bridge.least() {
-                let bridges = all(SplitShape::Bridge).filter(|reached| reached.len() == nodes);
+            if nodes >= SplitShape::Bridge.min_nodes() {
+                let bridges =
+                    reached_by_each(SplitShape::Bridge).filter(|reached| reached.len() == nodes);
                 assert_eq!(bridges.count(), 1, "{nodes}");
             }
-            if nodes >= SplitShape::MajoritiesRing.least() {
-                let majorities: BTreeSet<_> = all(SplitShape::MajoritiesRing).collect();
+            if nodes >= SplitShape::MajoritiesRing.min_nodes() {
+                let majorities: BTreeSet<_> = reached_by_each(SplitShape::MajoritiesRing).collect();
                 assert_eq!(majorities.len(), nodes, "two nodes reach the same majority");
                 assert!(
                     majorities
@@ -501,17 +339,17 @@ mod tests {
                 ..NetworkSpec::perfect(participants)
             };
             let options = [("split".to_owned(), split.into())];
-            let setting = RuleContext {
+            let context = RuleContext {
                 spec: &spec,
                 seed: 1,
             };
-            let rule = build(&options.into_iter().collect(), setting);
+            let rule = build(&options.into_iter().collect(), context);
             let rule = rule.unwrap_or_else(|error| panic!("{error}"));
             let sides = rule.sides();
             let seen: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
             assert_eq!(seen, sizes, "{split}");
             for spare in &spec.spares {
-                let is_cut = |other: &NodeId| rule.concerns(*spare, *other);
+                let is_cut = |peer: &NodeId| rule.concerns(*spare, *peer);
                 let is_cut = spec.participants.iter().any(is_cut);
                 assert!(is_cut, "{split}: {spare} reaches every node");
             }

@@ -2,7 +2,7 @@
 //!
 //! A client's call fails at once, and its TCP connection is closed. A node does not notice: what it sends to another is lost.
 
-use super::chance::{ProbabilityOption, probability};
+use super::probability::{ProbabilityOption, parse_probability};
 use super::{Build, LinkState, Rule};
 use crate::draw::MessageRng;
 use crate::fate::{Fate, InjectedStatus};
@@ -10,11 +10,14 @@ use crate::packet::Packet;
 use crate::selector::has_client;
 use tidemark_core::registry::{Entry, resolve, schema};
 
-struct Refuse(f64);
+/// The rule that refuses a request with this probability, as if no process listened at the other end.
+struct Refuse {
+    probability: f64,
+}
 
 impl Rule for Refuse {
     fn about(&self) -> String {
-        format!("refused with probability {}", self.0)
+        format!("refused with probability {}", self.probability)
     }
 
     fn spares_responses(&self) -> Option<&'static str> {
@@ -22,19 +25,20 @@ impl Rule for Refuse {
     }
 
     fn refuses_all(&self) -> bool {
-        self.0 >= 1.0
+        self.probability >= 1.0
     }
 
     fn apply(
         &self,
         packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        let refused = draw.happens(self.0) && !fate.copies.is_empty();
+        let refused = rng.happens(self.probability) && !fate.copies.is_empty();
         if refused {
             fate.copies.clear();
+            // A client's call fails at once. A node does not notice, so its message is just lost.
             fate.answer = has_client(packet.from, packet.to).then(|| InjectedStatus {
                 code: UNAVAILABLE,
                 message: "the connection was refused".into(),
@@ -56,6 +60,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: Build {
         shorthand: Some("probability"),
         not_for_tcp: None,
-        rule: |options, _| Ok(Box::new(Refuse(probability(options)?))),
+        rule: |options, _| {
+            Ok(Box::new(Refuse {
+                probability: parse_probability(options)?,
+            }))
+        },
     },
 };

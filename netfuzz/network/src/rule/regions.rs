@@ -34,7 +34,7 @@ enum LatencyMatrix {
 }
 
 impl LatencyMatrix {
-    /// The table, with the regions in its first row and column, and round trips in milliseconds.
+    /// Returns the matrix as CSV text. The first row and column name the regions, and the cells are round trips in milliseconds.
     fn table(self) -> &'static str {
         match self {
             Self::Aws => include_str!("regions/aws-21.csv"),
@@ -42,12 +42,13 @@ impl LatencyMatrix {
         }
     }
 
+    /// Returns the names of the regions, in the order of the matrix.
     fn names(self) -> Vec<&'static str> {
-        let head = self.table().lines().next().unwrap_or_default();
-        head.split(',').skip(1).collect()
+        let header = self.table().lines().next().unwrap_or_default();
+        header.split(',').skip(1).collect()
     }
 
-    /// The round trips from each region to each other, in milliseconds; 0 within a region that was not measured.
+    /// Returns the round trip between each pair of regions in milliseconds. Within one region it is 0, unless it was measured.
     fn round_trips_ms(self) -> Vec<Vec<f64>> {
         let round_trips = |row: &str| {
             let cells = row.split(',').skip(1);
@@ -57,14 +58,18 @@ impl LatencyMatrix {
     }
 }
 
+/// The rule that delays each message by the distance between the regions of its sender and its receiver.
 struct RegionDelays {
+    /// The rule's description in words.
     about: String,
-    /// The delay from each site to each other.
+    /// The one-way delays, indexed by the sender's site and then by the receiver's.
     delays: Vec<Vec<Duration>>,
 }
 
 impl RegionDelays {
+    /// Returns the one-way delay between the sites of two participants.
     fn between(&self, sender: NodeId, receiver: NodeId) -> Duration {
+        // Participants are assigned to the sites round-robin, by their numbers.
         let site = |id: NodeId| (usize::from(id.number()) - 1) % self.delays.len();
         self.delays[site(sender)][site(receiver)]
     }
@@ -82,8 +87,8 @@ impl Rule for RegionDelays {
     fn apply(
         &self,
         packet: &Packet,
-        _draw: &mut MessageRng,
-        _line: &mut LinkState,
+        _rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         let delay = self.between(packet.sender(), packet.receiver());
@@ -94,13 +99,13 @@ impl Rule for RegionDelays {
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
     let Regions { matrix } = parse(options)?;
     let NetworkSpec {
         sites, time_scale, ..
-    } = setting.spec;
+    } = context.spec;
     let names = matrix.names();
-    let find = |site: &String| {
+    let region_index = |site: &String| {
         names.iter().position(|name| name == site).ok_or_else(|| {
             OptionError::new(format!(
                 "sites has {site:?}, which is not a region of this matrix; choose among: {}",
@@ -108,22 +113,29 @@ fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
             ))
         })
     };
-    let (found, about): (Vec<usize>, _) = if sites.is_empty() {
-        ((0..names.len()).collect(), "all regions".to_owned())
+    // For each site, the index of its region in the matrix.
+    let regions: Vec<usize> = if sites.is_empty() {
+        (0..names.len()).collect()
     } else {
-        let found = sites.iter().map(find).collect::<Result<_, _>>()?;
-        (found, sites.join(", "))
+        sites.iter().map(region_index).collect::<Result<_, _>>()?
     };
-    let round_trips = matrix.round_trips_ms();
+    let site_names = if sites.is_empty() {
+        "all regions".to_owned()
+    } else {
+        sites.join(", ")
+    };
+
+    let round_trips_ms = matrix.round_trips_ms();
     let delay = |from: usize, to: usize| {
-        let one_way = Duration::from_secs_f64(round_trips[from][to] / 2e3);
+        // Half of the round trip, in seconds.
+        let one_way = Duration::from_secs_f64(round_trips_ms[from][to] / 2e3);
         Span(one_way).scaled(*time_scale).0
     };
     Ok(Box::new(RegionDelays {
-        about: format!("distances between {about}"),
-        delays: found
+        about: format!("distances between {site_names}"),
+        delays: regions
             .iter()
-            .map(|from| found.iter().map(|to| delay(*from, *to)).collect())
+            .map(|from| regions.iter().map(|to| delay(*from, *to)).collect())
             .collect(),
     }))
 }
@@ -151,13 +163,15 @@ mod tests {
     #[test]
     fn every_pair_of_regions_has_a_round_trip() {
         for (matrix, number) in [(LatencyMatrix::Aws, 21), (LatencyMatrix::Ibm, 11)] {
-            let (names, round_trips) = (matrix.names(), matrix.round_trips_ms());
+            let names = matrix.names();
+            let round_trips = matrix.round_trips_ms();
             assert_eq!(names.len(), number);
             for (from, name) in names.iter().enumerate() {
                 let row = matrix.table().lines().nth(from + 1).unwrap();
                 assert!(row.starts_with(&format!("{name},")), "{row}");
                 for to in (0..number).filter(|to| *to != from) {
-                    let (there, back) = (round_trips[from][to], round_trips[to][from]);
+                    let there = round_trips[from][to];
+                    let back = round_trips[to][from];
                     assert!((1.0..500.0).contains(&there), "{name} to {}", names[to]);
                     assert!(
                         (there - back).abs() < 60.0,
@@ -169,7 +183,7 @@ mod tests {
         }
     }
 
-    /// By hand: from Dallas to Frankfurt and back takes 122 ms, and plans can stretch time.
+    /// From Dallas to Frankfurt and back takes 122 ms. With a time scale of 2, that is also the delay one way.
     #[test]
     fn participants_are_placed_in_turn() {
         let mut spec = NetworkSpec {

@@ -31,13 +31,13 @@ impl Rule for Reorder {
     fn apply(
         &self,
         _packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         let mut touched = false;
         for copy in &mut fate.copies {
-            if draw.happens(self.probability) {
+            if rng.happens(self.probability) {
                 copy.delay = copy.delay.saturating_add(self.by.0);
                 touched = true;
             }
@@ -46,13 +46,13 @@ impl Rule for Reorder {
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
     let Reorder { probability, by } = parse(options)?;
     check_probability("probability", probability)?;
     if by.0.is_zero() {
         return Err(OptionError::of("by", "by is 0s, but must be above 0"));
     }
-    let by = by.scaled(setting.spec.time_scale);
+    let by = by.scaled(context.spec.time_scale);
     Ok(Box::new(Reorder { probability, by }))
 }
 

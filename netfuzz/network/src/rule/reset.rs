@@ -1,6 +1,6 @@
 //! Resets calls, as a broken proxy or an overloaded server does.
 
-use super::chance::{ProbabilityOption, probability};
+use super::probability::{ProbabilityOption, parse_probability};
 use super::{Build, LinkState, Rule};
 use crate::draw::MessageRng;
 use crate::fate::Fate;
@@ -9,11 +9,14 @@ use crate::selector::has_client;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, resolve, schema};
 
-struct Reset(f64);
+/// The rule that resets a client's call with this probability.
+struct Reset {
+    probability: f64,
+}
 
 impl Rule for Reset {
     fn about(&self) -> String {
-        format!("calls reset with probability {}", self.0)
+        format!("calls reset with probability {}", self.probability)
     }
 
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
@@ -23,11 +26,11 @@ impl Rule for Reset {
     fn apply(
         &self,
         _packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        let reset = draw.happens(self.0) && !fate.copies.is_empty();
+        let reset = rng.happens(self.probability) && !fate.copies.is_empty();
         if reset {
             fate.copies.clear();
             fate.reset = true;
@@ -45,6 +48,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: Build {
         shorthand: Some("probability"),
         not_for_tcp: None,
-        rule: |options, _| Ok(Box::new(Reset(probability(options)?))),
+        rule: |options, _| {
+            Ok(Box::new(Reset {
+                probability: parse_probability(options)?,
+            }))
+        },
     },
 };

@@ -7,11 +7,14 @@ use crate::fate::Fate;
 use crate::packet::Packet;
 use tidemark_core::registry::{Entry, Options, parse, resolve, schema};
 
-struct RoundTrip(Distribution);
+/// The rule that draws a round-trip time from this distribution, and delays a request and its response by half of it each.
+struct RoundTrip {
+    distribution: Distribution,
+}
 
 impl Rule for RoundTrip {
     fn about(&self) -> String {
-        format!("round trips take {} longer", self.0)
+        format!("round trips take {} longer", self.distribution)
     }
 
     fn covers(&self) -> DrawScope {
@@ -21,11 +24,12 @@ impl Rule for RoundTrip {
     fn apply(
         &self,
         _packet: &Packet,
-        draw: &mut MessageRng,
-        _line: &mut LinkState,
+        rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        let half = self.0.sample(draw) / 2;
+        // A request and its response get the same random numbers, so their halves add up to one sample.
+        let half = self.distribution.sample(rng) / 2;
         for copy in &mut fate.copies {
             copy.delay = copy.delay.saturating_add(half);
         }
@@ -33,9 +37,10 @@ impl Rule for RoundTrip {
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
-    let written: Distribution = parse(options)?;
-    Ok(Box::new(RoundTrip(written.scaled(setting.spec.time_scale))))
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
+    let unscaled: Distribution = parse(options)?;
+    let distribution = unscaled.scaled(context.spec.time_scale);
+    Ok(Box::new(RoundTrip { distribution }))
 }
 
 pub(super) const ENTRY: Entry<Build> = Entry {

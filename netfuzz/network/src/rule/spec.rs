@@ -10,16 +10,16 @@ use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, find, schema};
 use tidemark_core::span::Span;
 
-/// Everything that a network is built from.
+/// The description of a run's network: its participants, its normal conditions, and its faults.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NetworkSpec {
     /// All nodes, gateways and clients. Rules can name only these.
     pub participants: Vec<NodeId>,
-    /// The nodes among them that hold no keys at the start.
+    /// The participants that are spare nodes: they run, but hold no keys at the start.
     #[serde(default)]
     pub spares: Vec<NodeId>,
-    /// The sites of the participants, in turn: n1, g1 and c1 are in the first, n2, g2 and c2 in the second.
+    /// The names of the sites. Participants are assigned to them round-robin: n1, g1 and c1 are in the first; n2, g2 and c2 in the second.
     #[serde(default)]
     pub sites: Vec<String>,
     /// The factor by which all delays and periods are multiplied; above 0, and 1 by default.
@@ -52,15 +52,15 @@ impl NetworkSpec {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "RuleTable", into = "RuleTable")]
 pub struct RuleSpec {
-    /// The rule's name in results, which no other rule has. `None` means its kind and a number.
+    /// The rule's unique name in results. If it is `None`, the rule is named by its kind and a number, like `loss-1`.
     pub name: Option<String>,
     /// The messages that the rule applies to.
     pub selector: Selector,
-    /// When the rule is in force, before time scaling; `None` outside faults.
+    /// When the rule is in force, before time scaling; `None` for a normal network condition, which is always in force.
     pub period: Option<ActivePeriod>,
-    /// The name of an entry of [`ENTRIES`].
+    /// The kind of rule, like `loss`: the name of an entry of [`ENTRIES`].
     pub kind: String,
-    /// The options of that entry.
+    /// The options for this kind of rule.
     pub options: Options,
 }
 
@@ -68,32 +68,10 @@ impl RuleSpec {
     /// Returns the JSON Schemas of a rule's table in this part of a plan, one for each kind of rule.
     #[must_use]
     pub fn schemas(part: PlanSection) -> Vec<Schema> {
-        let branch = |entry: &Entry<Build>| {
-            let mut table = schema::<RuleTable>();
-            let options = (entry.schema)();
-            let mut value = match entry.build.shorthand {
-                None => options.to_value(),
-                Some(option) => {
-                    let short = options.pointer(&format!("/properties/{option}")).cloned();
-                    json!({ "anyOf": [short, options] })
-                }
-            };
-            value["description"] = entry.about.into();
-            table.remove("title");
-            table.insert("description".to_owned(), entry.about.into());
-            table.insert("additionalProperties".to_owned(), false.into());
-            let mut required = vec![entry.name];
-            let keys = table.get_mut("properties").and_then(Value::as_object_mut);
-            let keys = keys.expect("a rule's table has keys");
-            keys.insert(entry.name.to_owned(), value);
-            match part {
-                PlanSection::Network => TIMES.iter().for_each(|key| drop(keys.shift_remove(*key))),
-                PlanSection::Fault => required.push(TIMES[0]),
-            }
-            table.insert("required".to_owned(), required.into());
-            table
-        };
-        ENTRIES.iter().map(branch).collect()
+        ENTRIES
+            .iter()
+            .map(|entry| rule_schema(entry, part))
+            .collect()
     }
 
     /// Returns why the rule cannot affect the bytes of a TCP connection; `None` if it can.
@@ -114,7 +92,40 @@ impl RuleSpec {
     }
 }
 
-/// The part of a plan in which a rule stands.
+/// Returns the JSON Schema of the table for one kind of rule: the keys that all rules have, and the key that is named after the kind.
+fn rule_schema(entry: &Entry<Build>, section: PlanSection) -> Schema {
+    let mut table = schema::<RuleTable>();
+    let options = (entry.schema)();
+    let mut kind_schema = match entry.build.shorthand {
+        None => options.to_value(),
+        // A plan may give the value of this one option in place of the whole table.
+        Some(option) => {
+            let shorthand = options.pointer(&format!("/properties/{option}")).cloned();
+            json!({ "anyOf": [shorthand, options] })
+        }
+    };
+    kind_schema["description"] = entry.about.into();
+    table.remove("title");
+    table.insert("description".to_owned(), entry.about.into());
+    table.insert("additionalProperties".to_owned(), false.into());
+
+    let mut required = vec![entry.name];
+    let keys = table.get_mut("properties").and_then(Value::as_object_mut);
+    let keys = keys.expect("a rule's table has keys");
+    keys.insert(entry.name.to_owned(), kind_schema);
+    match section {
+        PlanSection::Network => {
+            for key in PERIOD_KEYS {
+                keys.shift_remove(key);
+            }
+        }
+        PlanSection::Fault => required.push(START_KEY),
+    }
+    table.insert("required".to_owned(), required.into());
+    table
+}
+
+/// The section of a plan that contains a rule: `[[network]]` or `[[fault]]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlanSection {
     /// Baseline network conditions, in effect for the whole run.
@@ -144,6 +155,7 @@ pub struct SpecError {
     pub error: OptionError,
 }
 
+// A rule as a plan writes it. `rule` collects all unknown keys, and must end up with exactly one: the kind, with its options.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 struct RuleTable {
     /// The rule's name in results, which must be unique. By default, it is the rule's kind and a number.
@@ -166,6 +178,7 @@ struct RuleTable {
 }
 
 impl RuleTable {
+    /// Returns the period that `at` gives together with `for` or `until`; `None` if none of them is set.
     fn period(&self) -> Result<Option<ActivePeriod>, String> {
         let (from, until) = match (self.at, self.length, self.until) {
             (None, None, None) => return Ok(None),
@@ -209,10 +222,10 @@ impl TryFrom<RuleTable> for RuleSpec {
         let (kind, value) = rules
             .next()
             .ok_or_else(|| format!("no rule is given; choose one of: {}", kinds()))?;
-        let known = |name: &str| ENTRIES.iter().find(|entry| entry.name == name);
-        if let Some(unknown) = table.rule.keys().find(|name| known(name).is_none()) {
+        let entry_named = |name: &str| ENTRIES.iter().find(|entry| entry.name == name);
+        if let Some(unknown) = table.rule.keys().find(|name| entry_named(name).is_none()) {
             return Err(format!(
-                "unknown key {unknown:?}; choose among: {KEYS}, and one rule of: {}",
+                "unknown key {unknown:?}; choose among: {COMMON_KEYS}, and one rule of: {}",
                 kinds()
             ));
         }
@@ -222,6 +235,7 @@ impl TryFrom<RuleTable> for RuleSpec {
             ));
         }
         let entry = find("rule", ENTRIES, kind).map_err(|error| error.to_string())?;
+        // A plain value is shorthand for a table with one option, as in `loss = 0.05`.
         let options = match (value, entry.build.shorthand) {
             (Value::Object(options), _) => options.clone(),
             (value, Some(option)) => Options::from_iter([(option.to_owned(), value.clone())]),
@@ -251,13 +265,18 @@ impl From<RuleSpec> for RuleTable {
     }
 }
 
+/// Returns the default time scale, which changes nothing.
 fn unscaled() -> f64 {
     1.0
 }
 
-/// The keys that only faults have. The first is required.
-const TIMES: [&str; 3] = ["at", "for", "until"];
-const KEYS: &str = "name, at, for, until, links, methods, direction, probability, every, first";
+/// The key that says when a fault begins. Every fault must have it.
+const START_KEY: &str = "at";
+/// The keys that give the period of a fault. Other rules must not have them.
+const PERIOD_KEYS: [&str; 3] = [START_KEY, "for", "until"];
+/// The keys that a rule's table may have besides its kind, for error messages.
+const COMMON_KEYS: &str =
+    "name, at, for, until, links, methods, direction, probability, every, first";
 
 #[cfg(test)]
 mod tests {

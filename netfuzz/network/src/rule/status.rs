@@ -50,7 +50,8 @@ impl Rule for Status {
     }
 
     fn spares_responses(&self) -> Option<&'static str> {
-        let says_undone = match self.code {
+        // After the node has executed a request, a status that denies this would mislead the client.
+        let means_not_executed = match self.code {
             Code::InvalidArgument
             | Code::ResourceExhausted
             | Code::FailedPrecondition
@@ -68,14 +69,14 @@ impl Rule for Status {
             | Code::Unavailable
             | Code::Unauthenticated => false,
         };
-        says_undone.then_some("this status tells clients that the request was not executed")
+        means_not_executed.then_some("this status tells clients that the request was not executed")
     }
 
     fn apply(
         &self,
         _packet: &Packet,
-        _draw: &mut MessageRng,
-        _line: &mut LinkState,
+        _rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         if fate.copies.is_empty() {
@@ -90,7 +91,7 @@ impl Rule for Status {
     }
 }
 
-fn build(options: &Options, _setting: RuleContext<'_>) -> BuildResult {
+fn build(options: &Options, _context: RuleContext<'_>) -> BuildResult {
     Ok(Box::new(parse::<Status>(options)?))
 }
 

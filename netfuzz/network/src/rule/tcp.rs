@@ -1,4 +1,5 @@
-//! Says that links between nodes behave like TCP connections. It changes no fate: the simulator sends again what other rules lose.
+//! Makes the links between nodes behave like TCP connections. This rule changes no fate itself: it tells the simulator to retransmit
+//! the messages that other rules lose.
 //!
 //! Reference: RFC 6298 §5, for the time between retransmissions.
 
@@ -55,15 +56,15 @@ impl Rule for Tcp {
     fn apply(
         &self,
         _packet: &Packet,
-        _draw: &mut MessageRng,
-        _line: &mut LinkState,
+        _rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         _fate: &mut Fate,
     ) -> bool {
         false
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
     let mut tcp: Tcp = parse(options)?;
     if tcp.retransmit.0.is_zero() {
         return Err(OptionError::of(
@@ -78,7 +79,7 @@ fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
         ));
     }
     for span in tcp.redial.iter_mut().chain([&mut tcp.retransmit]) {
-        *span = span.scaled(setting.spec.time_scale);
+        *span = span.scaled(context.spec.time_scale);
     }
     Ok(Box::new(tcp))
 }

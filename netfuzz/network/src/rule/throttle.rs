@@ -17,16 +17,18 @@ struct Throttle {
     rate: f64,
     /// The queue's capacity in bytes. Too few: bursts are lost; too many: messages arrive late, like in an oversized router queue.
     /// It has no effect on a TCP link, where the sender waits instead.
-    #[serde(default = "queue")]
+    #[serde(default = "default_queue_bytes")]
     queue: u64,
 }
 
-fn queue() -> u64 {
+/// Returns the default capacity of the queue in bytes.
+fn default_queue_bytes() -> u64 {
     64 << 10
 }
 
 impl Throttle {
-    fn time(&self, bytes: u64) -> Duration {
+    /// Returns how long the link takes to send this many bytes.
+    fn time_to_send(&self, bytes: u64) -> Duration {
         Duration::from_nanos((1e9 * bytes as f64 / self.rate) as u64)
     }
 }
@@ -50,34 +52,37 @@ impl Rule for Throttle {
     fn apply(
         &self,
         packet: &Packet,
-        draw: &mut MessageRng,
-        line: &mut LinkState,
+        rng: &mut MessageRng,
+        link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
-        let is_full = line.free_at.saturating_sub(packet.at) > self.time(self.queue);
+        // The queue is measured in time: it is full if its messages take longer to send than `queue` bytes do.
+        let backlog = link_state.free_at.saturating_sub(packet.at);
+        let is_full = backlog > self.time_to_send(self.queue);
         if is_full && !fate.copies.is_empty() {
             fate.copies.clear();
             return true;
         }
-        self.apply_to_tcp(packet, draw, line, fate)
+        // A message that fits into the queue waits just as it would on a TCP connection.
+        self.apply_to_tcp(packet, rng, link_state, fate)
     }
 
     fn apply_to_tcp(
         &self,
         packet: &Packet,
-        _draw: &mut MessageRng,
-        line: &mut LinkState,
+        _rng: &mut MessageRng,
+        link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         if fate.copies.is_empty() {
             return false;
         }
-        let waiting = line.free_at.saturating_sub(packet.at);
-        let longest = Duration::from_nanos(u64::MAX);
-        let delay = waiting
-            .saturating_add(self.time(packet.size as u64))
-            .min(longest);
-        line.free_at = packet.at.saturating_add(delay);
+        let backlog = link_state.free_at.saturating_sub(packet.at);
+        let max_delay = Duration::from_nanos(u64::MAX);
+        let delay = backlog
+            .saturating_add(self.time_to_send(packet.size as u64))
+            .min(max_delay);
+        link_state.free_at = packet.at.saturating_add(delay);
         for copy in &mut fate.copies {
             copy.delay = copy.delay.saturating_add(delay);
         }
@@ -85,15 +90,16 @@ impl Rule for Throttle {
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
-    let written: Throttle = parse(options)?;
-    if !(written.rate > 0.0 && written.rate.is_finite()) {
-        let reason = format!("rate is {}, but must be above 0", written.rate);
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
+    let unscaled: Throttle = parse(options)?;
+    if !(unscaled.rate > 0.0 && unscaled.rate.is_finite()) {
+        let reason = format!("rate is {}, but must be above 0", unscaled.rate);
         return Err(OptionError::of("rate", reason));
     }
     Ok(Box::new(Throttle {
-        rate: written.rate / setting.spec.time_scale,
-        ..written
+        // If time is stretched, bytes take longer to send.
+        rate: unscaled.rate / context.spec.time_scale,
+        ..unscaled
     }))
 }
 
@@ -120,13 +126,15 @@ mod tests {
     /// If this fails, a slow link is faster or slower than the plan says, or its queue has another length.
     #[test]
     fn messages_wait_for_earlier_ones_until_the_queue_is_full() {
-        let (from, to, direction) = (NodeId::node(1), NodeId::node(2), Direction::Request);
+        let from = NodeId::node(1);
+        let to = NodeId::node(2);
+        let direction = Direction::Request;
         let lane = LaneSeed::new(1, "slow", from, to, "Store", direction);
         let rule = Throttle {
             rate: 1000.0,
             queue: 250,
         };
-        let mut line = LinkState::default();
+        let mut link_state = LinkState::default();
         // 100 bytes take 100 ms. After three messages at once, 300 bytes wait, which is more than 250.
         for (at, expected) in [
             (0, Some(100)),
@@ -146,7 +154,12 @@ mod tests {
                 at,
             };
             let mut fate = Fate::delivered();
-            rule.apply(&packet, &mut MessageRng::new(lane, 1), &mut line, &mut fate);
+            rule.apply(
+                &packet,
+                &mut MessageRng::new(lane, 1),
+                &mut link_state,
+                &mut fate,
+            );
             let delay = fate.copies.first().map(|copy| copy.delay);
             assert_eq!(delay, expected.map(Duration::from_millis), "{at:?}");
         }

@@ -34,13 +34,16 @@ enum Waveform {
 }
 
 impl Wave {
+    /// Returns the factor by which delays are multiplied at this time: from 1 to `peak`.
     fn factor(&self, at: Duration) -> f64 {
         let period = self.period.0.as_nanos().max(1);
-        let passed = (at.as_nanos() % period) as f64 / period as f64;
+        // Both the position within the period and the height of the wave go from 0 to 1.
+        let phase = (at.as_nanos() % period) as f64 / period as f64;
         let height = match self.shape {
-            Waveform::Step => f64::from(u8::from(passed >= 0.5)),
-            Waveform::Sine => (1.0 - libm::cos(TAU * passed)) / 2.0,
-            Waveform::Sawtooth => passed,
+            Waveform::Step if phase >= 0.5 => 1.0,
+            Waveform::Step => 0.0,
+            Waveform::Sine => (1.0 - libm::cos(TAU * phase)) / 2.0,
+            Waveform::Sawtooth => phase,
         };
         1.0 + (self.peak - 1.0) * height
     }
@@ -55,8 +58,8 @@ impl Rule for Wave {
     fn apply(
         &self,
         packet: &Packet,
-        _draw: &mut MessageRng,
-        _line: &mut LinkState,
+        _rng: &mut MessageRng,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         let factor = self.factor(packet.at);
@@ -70,21 +73,21 @@ impl Rule for Wave {
     }
 }
 
-fn build(options: &Options, setting: RuleContext<'_>) -> BuildResult {
-    let written: Wave = parse(options)?;
-    if written.period.0.is_zero() {
+fn build(options: &Options, context: RuleContext<'_>) -> BuildResult {
+    let unscaled: Wave = parse(options)?;
+    if unscaled.period.0.is_zero() {
         return Err(OptionError::of(
             "period",
             "period is 0s, but must be above 0",
         ));
     }
-    if !(written.peak > 0.0 && written.peak.is_finite()) {
-        let reason = format!("peak is {}, but must be above 0", written.peak);
+    if !(unscaled.peak > 0.0 && unscaled.peak.is_finite()) {
+        let reason = format!("peak is {}, but must be above 0", unscaled.peak);
         return Err(OptionError::of("peak", reason));
     }
     Ok(Box::new(Wave {
-        period: written.period.scaled(setting.spec.time_scale),
-        ..written
+        period: unscaled.period.scaled(context.spec.time_scale),
+        ..unscaled
     }))
 }
 
@@ -105,7 +108,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 mod tests {
     use super::*;
 
-    /// By hand: a wave of 8 s with a peak of 3, after 0, 2, 4, 6 and 8 s.
+    /// The expected factors were computed by hand, for a wave of 8 s with a peak of 3, after 0, 2, 4, 6 and 8 s.
     #[test]
     fn each_shape_goes_from_one_to_its_peak() {
         for (shape, expected) in [

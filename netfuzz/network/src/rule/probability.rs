@@ -12,8 +12,8 @@ pub(super) struct ProbabilityOption {
     probability: f64,
 }
 
-/// Returns the probability in these options.
-pub(super) fn probability(options: &Options) -> Result<f64, OptionError> {
+/// Parses the options of a rule that has only a probability, and checks that it is from 0 to 1.
+pub(super) fn parse_probability(options: &Options) -> Result<f64, OptionError> {
     let ProbabilityOption { probability } = parse(options)?;
     check_probability("probability", probability)?;
     Ok(probability)
