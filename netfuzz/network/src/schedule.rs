@@ -1,52 +1,76 @@
 //! The network of a run: its rules, when each is in force, and the fate of every message.
+//!
+//! A caller first asks [`Network::lane`] for the *lane* of a message: one direction of one method on one link. That finds the rules which
+//! can affect the lane, once. [`Network::fate`] then starts with a message that arrives at once, and lets each of these rules change
+//! that, in the order of the plan. Each rule has its own random numbers for each message, so one rule never disturbs those of another.
 
 mod connections;
+mod lane;
 mod names;
+mod reports;
 mod scheduled_rule;
 
-use crate::draw::{LaneSeed, MessageRng};
+use crate::draw::MessageRng;
 use crate::fate::{Fate, RuleSet};
 use crate::packet::{Packet, travel};
-use crate::rule::{ActivePeriod, DrawScope, LinkState, PartitionSide, Rule};
+use crate::rule::{ActivePeriod, DrawScope, LinkState, Rule};
+use crate::schedule::lane::{Lane, LaneRule, LinkDirection};
 use crate::schedule::scheduled_rule::ScheduledRule;
 use crate::selector::{LONGEST_NAME, Selector, check_name};
 use crate::spec::{NetworkSpec, PlanSection, SpecError};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Direction, FaultSpan, MessageRecord};
+use tidemark_core::event::Direction;
 use tidemark_core::id::NodeId;
-use tidemark_core::message::Method;
 use tidemark_core::registry::OptionError;
+use tidemark_core::time::nanoseconds;
 
 /// Decides the fate of every message of a run. A fate depends on the seed, the rules, the time and the message. Only rules that limit a
 /// link's rate depend on earlier messages too.
 pub struct Network {
     seed: u64,
+    /// The normal conditions and then the faults, in the order of the plan.
     rules: Vec<ScheduledRule>,
+    /// Every lane that was asked for so far, indexed by [`LaneId`].
     lanes: Vec<Lane>,
-    known: BTreeMap<(NodeId, NodeId, Direction), Vec<LaneId>>,
-    /// What rules that count bytes remember of earlier messages, by rule, sender and receiver.
-    lines: BTreeMap<(usize, NodeId, NodeId), LinkState>,
+    /// The lanes in each direction of each link, one for each method.
+    lanes_by_link: BTreeMap<LinkDirection, Vec<LaneId>>,
+    /// What the rules that limit bandwidth remember of earlier messages.
+    link_states: BTreeMap<LinkStateKey, LinkState>,
+    /// True if random draws depend on when a message is sent, instead of on its number.
     draws_by_time: bool,
 }
 
-/// Identifies a lane, one direction of one method on one link, within a network.
+/// Identifies a lane within a network. A lane is one direction of one method on one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LaneId(u32);
 
-/// What a link carries.
+/// What a link is asked to carry: a whole message, or bytes of a TCP connection.
 #[derive(Clone, Copy)]
 pub enum PayloadKind {
     /// A message. A request and its reply share the number `request`, which is 0 for a one-way message.
     Message { request: u64 },
-    /// Bytes of a TCP connection. Each retransmission has its own `k`, and so its own random draws, but `first` and `every` select by
-    /// the number of the message, which stays the same.
+    /// Bytes of a TCP connection. Each retransmission has its own sequence number `k`, and so its own random draws. `message` stays the
+    /// same across retransmissions, and is the number by which the options `first` and `every` select.
     Tcp { message: u64 },
 }
 
-type RuleFn =
-    fn(&(dyn Rule + 'static), &Packet, &mut MessageRng, &mut LinkState, &mut Fate) -> bool;
+/// The bandwidth limit on a lane at one moment.
+#[derive(Clone, Copy)]
+pub struct Pace {
+    /// The rate to which a rule limits the lane.
+    pub bytes_per_second: f64,
+    /// How much longer the link is busy with earlier messages.
+    pub backlog: Duration,
+}
+
+/// Identifies the [`LinkState`] that one rule keeps for one direction between two participants.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LinkStateKey {
+    rule_index: usize,
+    sender: NodeId,
+    receiver: NodeId,
+}
 
 impl Network {
     /// Creates a network with these rules: first those of `network`, then those of `fault`.
@@ -62,52 +86,42 @@ impl Network {
             });
         }
         let mut rules: Vec<ScheduledRule> = Vec::new();
-        let network = spec.network.iter().enumerate();
-        let fault = spec.fault.iter().enumerate();
-        let listed = (network.map(|(index, rule)| (rule, PlanSection::Network, index)))
-            .chain(fault.map(|(index, rule)| (rule, PlanSection::Fault, index)));
-        let mut numbers = BTreeMap::<&str, usize>::new();
-        for (rule, part, index) in listed {
-            let number = numbers.entry(&rule.kind).or_default();
-            *number += 1;
-            let name = rule
-                .name
-                .clone()
-                .unwrap_or_else(|| format!("{}-{number}", rule.kind));
-            let shown: String = name.chars().take(LONGEST_NAME).collect();
-            let refuse = |error| SpecError {
-                part: Some((part, index)),
-                rule: format!("{part} {shown:?}"),
-                error,
-            };
-            if rules.len() == RuleSet::LIMIT {
-                let reason = format!("one rule too many; the limit is {}", RuleSet::LIMIT);
-                return Err(refuse(OptionError::new(reason)));
+        // Rules without a name are numbered per kind, across both sections.
+        let mut counts_by_kind = BTreeMap::<&str, usize>::new();
+        for (part, section_rules) in [
+            (PlanSection::Network, &spec.network),
+            (PlanSection::Fault, &spec.fault),
+        ] {
+            for (index, rule) in section_rules.iter().enumerate() {
+                let number = counts_by_kind.entry(&rule.kind).or_default();
+                *number += 1;
+                let name = rule
+                    .name
+                    .clone()
+                    .unwrap_or_else(|| format!("{}-{number}", rule.kind));
+                let short_name: String = name.chars().take(LONGEST_NAME).collect();
+                let spec_error = |error| SpecError {
+                    part: Some((part, index)),
+                    rule: format!("{part} {short_name:?}"),
+                    error,
+                };
+                check_can_add(&name, &rules).map_err(spec_error)?;
+                let scheduled =
+                    ScheduledRule::new(name, part, rule, spec, seed).map_err(spec_error)?;
+                rules.push(scheduled);
             }
-            check_name(&name).map_err(refuse)?;
-            if name.contains('+') {
-                let reason = format!("name is {name:?}, but must not contain a +");
-                return Err(refuse(OptionError::of("name", reason)));
-            }
-            if rules.iter().any(|other| other.name == name) {
-                let reason = format!("name is {name:?}, but another rule has the same name");
-                return Err(refuse(OptionError::of("name", reason)));
-            }
-            let placed =
-                ScheduledRule::new(name.clone(), part, rule, spec, seed).map_err(refuse)?;
-            rules.push(placed);
         }
         Ok(Self {
             seed,
             rules,
             lanes: Vec::new(),
-            known: BTreeMap::new(),
-            lines: BTreeMap::new(),
+            lanes_by_link: BTreeMap::new(),
+            link_states: BTreeMap::new(),
             draws_by_time: false,
         })
     }
 
-    /// Lets random draws depend on when a message is sent, instead of its number.
+    /// Sets whether the random draws for a message depend on when it is sent, instead of on its sequence number.
     #[doc(hidden)]
     #[must_use]
     pub fn drawing_by_time(self, draws_by_time: bool) -> Self {
@@ -120,13 +134,14 @@ impl Network {
     /// Replaces all rules. Lanes keep their ids.
     pub fn replace(&mut self, spec: &NetworkSpec) -> Result<(), SpecError> {
         let old = std::mem::replace(self, Self::new(self.seed, spec)?);
+        // Adding the lanes in their old order gives each its old ID.
         for lane in old.lanes {
             self.lane(lane.from, lane.to, &lane.method, lane.direction);
         }
         Ok(())
     }
 
-    /// Creates a network with one rule, which is always in force.
+    /// Creates a network for tests, with one rule that is always in force.
     #[doc(hidden)]
     pub fn of(rule: Box<dyn Rule>) -> Self {
         Self {
@@ -141,66 +156,44 @@ impl Network {
                 rule,
             }],
             lanes: Vec::new(),
-            known: BTreeMap::new(),
-            lines: BTreeMap::new(),
+            lanes_by_link: BTreeMap::new(),
+            link_states: BTreeMap::new(),
             draws_by_time: false,
         }
     }
 
-    /// Returns the lane of one direction of `method` on a link. Tidemark's own methods have short names (`Store`), all others
-    /// are named by their full path.
+    /// Returns the ID of the lane for one direction of `method` on the link from the caller `from` to the callee `to`, and creates the
+    /// lane if it is new. Tidemark's own methods have short names (`Store`); all others are named by their full path.
     pub fn lane(&mut self, from: NodeId, to: NodeId, method: &str, direction: Direction) -> LaneId {
-        let siblings = self.known.entry((from, to, direction)).or_default();
-        let same = |lane: &&LaneId| self.lanes[lane.0 as usize].method == method;
-        if let Some(lane) = siblings.iter().find(same) {
-            return *lane;
-        }
-        let id = LaneId(u32::try_from(self.lanes.len()).expect("fewer lanes than 2³²"));
-        siblings.push(id);
-        let (sender, receiver) = travel(from, to, direction);
-        let concerned = |(index, rule): (usize, &ScheduledRule)| {
-            let concerned = rule.selector.concerns(from, to, method, direction)
-                && rule.rule.concerns(sender, receiver)
-                && (direction == Direction::Request || rule.rule.spares_responses().is_none());
-            let seed = || match rule.rule.covers() {
-                DrawScope::Messages => {
-                    LaneSeed::new(self.seed, &rule.name, from, to, method, direction)
-                }
-                DrawScope::RoundTrips => {
-                    let (from, to, method) = asked(from, to, method);
-                    LaneSeed::new(self.seed, &rule.name, from, to, method, Direction::Request)
-                }
-            };
-            concerned.then(|| (index, seed()))
-        };
-        let rules = self.rules.iter().enumerate();
-        let rules: Vec<_> = rules.filter_map(concerned).collect();
-        let mut places = rules.iter().map(|(index, _)| *index);
-        self.lanes.push(Lane {
+        let link = LinkDirection {
             from,
             to,
             direction,
-            method: method.parse().map_or_else(
-                |_| Cow::Owned(method.to_owned()),
-                |known: Method| Cow::Borrowed(known.name()),
-            ),
-            counts_bytes: places.any(|index| self.rules[index].rule.counts_bytes()),
-            rules,
-        });
+        };
+        let lanes_of_link = self.lanes_by_link.entry(link).or_default();
+        for id in lanes_of_link.iter() {
+            if self.lanes[id.index()].method == method {
+                return *id;
+            }
+        }
+        let id = LaneId(u32::try_from(self.lanes.len()).expect("fewer lanes than 2³²"));
+        lanes_of_link.push(id);
+        self.lanes
+            .push(Lane::new(link, method, &self.rules, self.seed));
         id
     }
 
     /// Returns `true` if the fate of a message on this lane depends on its size.
     #[must_use]
     pub fn counts_bytes(&self, lane: LaneId) -> bool {
-        self.lanes[lane.0 as usize].counts_bytes
+        self.lanes[lane.index()].counts_bytes
     }
 
     /// Returns `true` if the fate of a message on this lane depends on which request it makes or answers.
     #[must_use]
     pub fn has_round_trips(&self, lane: LaneId) -> bool {
-        let mut rules = self.lanes[lane.0 as usize].rules.iter();
-        rules.any(|(index, _)| self.rules[*index].rule.covers() == DrawScope::RoundTrips)
+        self.rules_of(lane)
+            .any(|scheduled| scheduled.rule.covers() == DrawScope::RoundTrips)
     }
 
     /// Returns the fate of message `k` on a lane, with `size` bytes of payload, sent at `at`. Only a lane that
@@ -210,7 +203,7 @@ impl Network {
         self.decide(at, lane, k, size, PayloadKind::Message { request })
     }
 
-    /// Like [`fate`](Self::fate), for anything that a link can carry.
+    /// Like [`fate`](Self::fate), but for either a message or bytes of a TCP connection.
     #[doc(hidden)]
     pub fn decide(
         &mut self,
@@ -218,13 +211,13 @@ impl Network {
         lane: LaneId,
         k: u64,
         size: usize,
-        carried: PayloadKind,
+        payload: PayloadKind,
     ) -> Fate {
-        let (selected, request, apply): (_, _, RuleFn) = match carried {
-            PayloadKind::Message { request } => (k, request, Rule::apply),
-            PayloadKind::Tcp { message } => (message, 0, Rule::apply_to_tcp),
+        let (message_number, request) = match payload {
+            PayloadKind::Message { request } => (k, request),
+            PayloadKind::Tcp { message } => (message, 0),
         };
-        let lane = &self.lanes[lane.0 as usize];
+        let lane = &self.lanes[lane.index()];
         let mut fate = Fate::delivered();
         let packet = Packet {
             from: lane.from,
@@ -234,164 +227,95 @@ impl Network {
             size,
             at,
         };
-        for (index, seed) in &lane.rules {
+        for &LaneRule { rule_index, seed } in &lane.rules {
             let ScheduledRule {
                 rule,
                 selector,
                 period,
                 ..
-            } = &self.rules[*index];
+            } = &self.rules[rule_index];
             if at >= period.until {
                 continue;
             }
-            let number = match rule.covers() {
+
+            let draw_number = match rule.covers() {
+                // A request between nodes and its reply have different `k`, but must get the same random numbers.
                 DrawScope::RoundTrips if request != 0 => request,
-                DrawScope::Messages if self.draws_by_time => tidemark_core::time::nanoseconds(at),
+                DrawScope::Messages if self.draws_by_time => nanoseconds(at),
                 DrawScope::RoundTrips | DrawScope::Messages => k,
             };
-            let mut draw = MessageRng::new(*seed, number);
-            if !selector.takes(selected, &mut draw) {
+            let mut rng = MessageRng::new(seed, draw_number);
+            if !selector.takes(message_number, &mut rng) {
                 continue;
             }
-            let touched = if at >= period.from && rule.counts_bytes() {
-                let line = (*index, packet.sender(), packet.receiver());
-                let line = self.lines.entry(line).or_default();
-                apply(&**rule, &packet, &mut draw, line, &mut fate)
-            } else if at >= period.from {
-                apply(
-                    &**rule,
-                    &packet,
-                    &mut draw,
-                    &mut LinkState::default(),
-                    &mut fate,
-                )
-            } else {
+
+            let changed_fate = if at < period.from {
+                // The rule is not in force yet, but may catch the message in flight.
                 rule.foresee(&packet, *period, &mut fate)
+            } else {
+                // Only rules that count bytes keep state between messages.
+                let mut unused_state = LinkState::default();
+                let link_state = if rule.counts_bytes() {
+                    let key = LinkStateKey {
+                        rule_index,
+                        sender: packet.sender(),
+                        receiver: packet.receiver(),
+                    };
+                    self.link_states.entry(key).or_default()
+                } else {
+                    &mut unused_state
+                };
+                match payload {
+                    PayloadKind::Message { .. } => {
+                        rule.apply(&packet, &mut rng, link_state, &mut fate)
+                    }
+                    PayloadKind::Tcp { .. } => {
+                        rule.apply_to_tcp(&packet, &mut rng, link_state, &mut fate)
+                    }
+                }
             };
-            if touched {
-                fate.touched_by.insert(*index);
+            if changed_fate {
+                fate.touched_by.insert(rule_index);
             }
         }
         fate
     }
 
-    /// Returns the lowest rate in bytes per second to which a rule limits this lane, and how long earlier messages still keep that line
-    /// busy. `None` if no rule limits it.
+    /// Returns the strictest bandwidth limit that a rule puts on this lane at a time; `None` if no rule limits it.
     #[doc(hidden)]
-    pub fn pace(&self, at: Duration, lane: LaneId) -> Option<(f64, Duration)> {
-        let lane = &self.lanes[lane.0 as usize];
+    pub fn pace(&self, at: Duration, lane: LaneId) -> Option<Pace> {
+        let lane = &self.lanes[lane.index()];
         let (sender, receiver) = travel(lane.from, lane.to, lane.direction);
-        let paces = lane.rules.iter().filter_map(|(index, _)| {
-            let ScheduledRule { rule, period, .. } = &self.rules[*index];
-            let rate = rule.rate().filter(|_| period.contains(at))?;
-            let line = self.lines.get(&(*index, sender, receiver));
-            Some((
-                rate,
-                line.map_or(Duration::ZERO, |line| line.free_at.saturating_sub(at)),
-            ))
-        });
-        paces.min_by(|one, other| one.0.total_cmp(&other.0))
+        let pace_of = |rule_index: usize| {
+            let ScheduledRule { rule, period, .. } = &self.rules[rule_index];
+            let bytes_per_second = rule.rate()?;
+            if !period.contains(at) {
+                return None;
+            }
+            let link_state = self.link_states.get(&LinkStateKey {
+                rule_index,
+                sender,
+                receiver,
+            });
+            let backlog =
+                link_state.map_or(Duration::ZERO, |state| state.free_at.saturating_sub(at));
+            Some(Pace {
+                bytes_per_second,
+                backlog,
+            })
+        };
+        lane.rule_indices()
+            .filter_map(pace_of)
+            .min_by(|left, right| left.bytes_per_second.total_cmp(&right.bytes_per_second))
     }
 
-    /// Returns `true` if a partition stops everything on this lane.
+    /// Returns `true` if a network partition blocks this lane at this time.
     #[must_use]
     pub fn is_cut(&self, at: Duration, lane: LaneId) -> bool {
         self.cut_by(at, lane).is_some()
     }
 
-    /// Returns the report about a message and its fate.
-    #[must_use]
-    pub fn passage(
-        &self,
-        at: Duration,
-        lane: LaneId,
-        k: u64,
-        size: usize,
-        fate: &Fate,
-        achieved: Option<Duration>,
-    ) -> MessageRecord {
-        let lane = &self.lanes[lane.0 as usize];
-        MessageRecord {
-            at,
-            from: lane.from,
-            to: lane.to,
-            method: lane.method.clone(),
-            direction: lane.direction,
-            k,
-            size: u32::try_from(size).unwrap_or(u32::MAX),
-            verdict: fate.verdict(),
-            intended: fate.delay(),
-            achieved,
-            rules: self.names(fate.touched_by),
-            faulty: self.is_faulty(fate.touched_by),
-        }
-    }
-
-    /// Returns the periods in which faults are in force, without those that would begin after the network heals.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn fault_spans(&self) -> Vec<FaultSpan> {
-        let faults = self
-            .rules
-            .iter()
-            .filter(|rule| rule.part == PlanSection::Fault);
-        faults
-            .filter(|rule| rule.period.from < rule.period.until)
-            .map(|rule| FaultSpan {
-                name: rule.name.to_string(),
-                kind: rule.kind.to_owned(),
-                from: rule.period.from,
-                until: rule.period.until,
-                about: rule.about(),
-                series: None,
-                targets: Default::default(),
-            })
-            .collect()
-    }
-
-    /// Returns `true` if the fault with this index in [`Self::fault_spans`] can affect messages between two participants, in either
-    /// direction.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn fault_affects(&self, index: usize, one: NodeId, other: NodeId) -> bool {
-        let mut faults = self
-            .rules
-            .iter()
-            .filter(|rule| rule.part == PlanSection::Fault && rule.period.from < rule.period.until);
-        faults
-            .nth(index)
-            .is_some_and(|fault| fault.selector.concerns_any(&*fault.rule, &[one, other]))
-    }
-
-    /// Returns each rule's kind, what it does to which messages, and for a fault its period.
-    #[doc(hidden)]
-    pub fn summaries(
-        &self,
-    ) -> impl Iterator<Item = (&str, String, Option<crate::rule::ActivePeriod>)> {
-        (self.rules.iter()).map(|rule| {
-            (
-                rule.kind,
-                rule.summary(),
-                (rule.part == PlanSection::Fault).then_some(rule.period),
-            )
-        })
-    }
-
-    /// Returns the sides into which faults split the cluster, with the names of the faults.
-    #[must_use]
-    pub fn sides(&self) -> Vec<(&str, PartitionSide)> {
-        let faults = self
-            .rules
-            .iter()
-            .filter(|rule| rule.part == PlanSection::Fault);
-        let sides = faults.flat_map(|rule| {
-            let sides = rule.rule.sides().into_iter();
-            sides.map(move |side| (&*rule.name, side))
-        });
-        sides.collect()
-    }
-
-    /// Ends all faults at `at`. The base network stays as it is.
+    /// Ends all faults at `at`. The normal network conditions stay in force.
     pub fn heal(&mut self, at: Duration) {
         for rule in &mut self.rules {
             if rule.part == PlanSection::Fault {
@@ -400,58 +324,44 @@ impl Network {
         }
     }
 
-    /// Returns the names of the rules in force at a time, in their order.
-    #[must_use]
-    pub fn in_force(&self, at: Duration) -> Vec<&str> {
-        let in_force = self.rules.iter().filter(|rule| rule.period.contains(at));
-        in_force.map(|rule| &*rule.name).collect()
-    }
-
-    /// Returns the names of these rules, joined by `+`.
-    #[must_use]
-    pub fn names(&self, rules: RuleSet) -> Cow<'static, str> {
-        let mut places = rules.places();
-        if let (Some(only), None) = (places.next(), places.next()) {
-            return self.rules[only].name.clone();
-        }
-        let mut names = String::new();
-        for index in rules.places() {
-            if !names.is_empty() {
-                names.push('+');
-            }
-            names.push_str(&self.rules[index].name);
-        }
-        names.into()
-    }
-
-    /// Returns `true` if one of these rules belongs to a fault.
-    #[must_use]
-    pub fn is_faulty(&self, rules: RuleSet) -> bool {
-        rules
-            .places()
-            .any(|index| self.rules[index].part == PlanSection::Fault)
+    /// Returns the rules that can affect a lane, in the order of the plan.
+    fn rules_of(&self, lane: LaneId) -> impl Iterator<Item = &ScheduledRule> {
+        self.lanes[lane.index()]
+            .rule_indices()
+            .map(|index| &self.rules[index])
     }
 }
 
-/// Returns the caller, the callee and the method of the request that a lane carries or answers.
-fn asked(from: NodeId, to: NodeId, method: &str) -> (NodeId, NodeId, &str) {
-    let answered = method.parse().ok().and_then(Method::answers);
-    answered.map_or((from, to, method), |request| (to, from, request.name()))
+impl LaneId {
+    /// Returns the lane's index in its network's list of lanes.
+    fn index(self) -> usize {
+        self.0 as usize
+    }
 }
 
-struct Lane {
-    from: NodeId,
-    to: NodeId,
-    direction: Direction,
-    method: Cow<'static, str>,
-    rules: Vec<(usize, LaneSeed)>,
-    /// Whether fates depend on the sizes of messages.
-    counts_bytes: bool,
+/// Checks that a rule with this name can follow the `earlier` rules: there is room for it, and its name is valid and unique.
+fn check_can_add(name: &str, earlier: &[ScheduledRule]) -> Result<(), OptionError> {
+    if earlier.len() == RuleSet::LIMIT {
+        let reason = format!("one rule too many; the limit is {}", RuleSet::LIMIT);
+        return Err(OptionError::new(reason));
+    }
+    check_name(name)?;
+    // The history joins the names of the rules that affected a message with `+`.
+    if name.contains('+') {
+        let reason = format!("name is {name:?}, but must not contain a +");
+        return Err(OptionError::of("name", reason));
+    }
+    if earlier.iter().any(|rule| rule.name == name) {
+        let reason = format!("name is {name:?}, but another rule has the same name");
+        return Err(OptionError::of("name", reason));
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::rule::PartitionSide;
     use proptest::prelude::*;
     use serde_json::{Value, json};
     use tidemark_core::event::DeliveryOutcome;
@@ -525,7 +435,8 @@ mod tests {
             assert!(network.has_round_trips(lane));
             network.fate(MS, lane, k, 100, request).delay()
         };
-        let (ask, answer) = (Direction::Request, Direction::Response);
+        let ask = Direction::Request;
+        let answer = Direction::Response;
         let mut seen = Vec::new();
         for request in 1..=10_000 {
             let there = delay(N1, N2, "Store", ask, request + 5, request);
@@ -908,7 +819,8 @@ mod tests {
                 let mut fates: Vec<_> = asked
                     .iter()
                     .map(|(at, from, to, k)| {
-                        let (from, to) = (NodeId::node(*from), NodeId::node(*to));
+                        let from = NodeId::node(*from);
+                        let to = NodeId::node(*to);
                         let fate = fate(&mut network, Duration::from_millis(*at), from, to, *k);
                         ((*at, from, to, *k), format!("{fate:?}"))
                     })

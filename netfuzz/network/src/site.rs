@@ -9,7 +9,7 @@ use std::fmt;
 use std::str::FromStr;
 use tidemark_core::id::{NodeId, Role};
 
-/// A participant, or all participants of a site. A name that could be both is a participant's.
+/// A participant, or all participants of a site. A name like `n1` always means the participant, even if a site has that name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub(crate) enum NodeOrSite {
@@ -18,9 +18,10 @@ pub(crate) enum NodeOrSite {
 }
 
 impl NodeOrSite {
+    /// Returns `true` if `id` is this participant, or is in this site. `sites` lists the sites of the cluster.
     pub(crate) fn contains(&self, id: NodeId, sites: &[String]) -> bool {
         match self {
-            Self::One(one) => *one == id,
+            Self::One(participant) => *participant == id,
             Self::Site(site) => site_of(id, sites) == Some(site),
         }
     }
@@ -66,14 +67,17 @@ impl JsonSchema for NodeOrSite {
 #[serde(try_from = "String", into = "String")]
 pub struct SiteLink([SiteEnd; 2]);
 
+/// One end of a [`SiteLink`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SiteEnd {
+    /// A pattern that names no site, like `n1` or `c*`.
     Plain(EndpointPattern),
+    /// All participants of the site with this name.
     Site(String),
 }
 
 impl SiteLink {
-    /// The sites that it names.
+    /// Returns the names of the sites at the ends of this link.
     pub fn sites(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|end| match end {
             SiteEnd::Plain(_) => None,
@@ -81,20 +85,22 @@ impl SiteLink {
         })
     }
 
-    /// The same links from callers to callees, without the names of sites. A client is never called.
+    /// Expands the sites at the ends into their participants, and returns a pattern for each pair of caller and callee. Clients are left
+    /// out as callees, because nothing calls a client.
     pub fn patterns(&self, spec: &NetworkSpec) -> impl Iterator<Item = LinkPattern> + use<> {
         let [callers, mut callees] = self.0.each_ref().map(|end| match end {
             SiteEnd::Plain(end) => vec![*end],
             SiteEnd::Site(site) => participants(site, spec).map(EndpointPattern::One).collect(),
         });
         callees.retain(|end| !matches!(end, EndpointPattern::One(id) if id.role() == Role::Client));
-        let all = callers.into_iter().flat_map(move |from| {
+        let pairs = callers.into_iter().flat_map(move |from| {
             let callees = callees.clone().into_iter();
             callees.map(move |to| LinkPattern { from, to })
         });
-        all.filter(|link| link.from != link.to)
+        pairs.filter(|link| link.from != link.to)
     }
 
+    /// Returns the participants and sites that the ends name. Wildcards are left out.
     pub(crate) fn targets(&self) -> impl Iterator<Item = NodeOrSite> {
         self.0.iter().filter_map(|end| match end {
             SiteEnd::Plain(EndpointPattern::Anyone | EndpointPattern::Role(_)) => None,
@@ -103,6 +109,7 @@ impl SiteLink {
         })
     }
 
+    /// Returns `true` if the link from `from` to `to` matches. `sites` lists the sites of the cluster.
     pub(crate) fn matches(&self, from: NodeId, to: NodeId, sites: &[String]) -> bool {
         self.0.iter().zip([from, to]).all(|(end, id)| match end {
             SiteEnd::Plain(end) => end.matches(id),
@@ -123,9 +130,12 @@ impl FromStr for SiteLink {
                 "{text:?} is not a link; write it like n1 -> n2, n3 -> *, c* -> n1"
             ));
         };
-        Ok(Self(ends.map(|end| {
-            (end.parse()).map_or_else(|_| SiteEnd::Site(end.to_owned()), SiteEnd::Plain)
-        })))
+        // An end that is not a participant or a wildcard is taken for the name of a site.
+        let parse_end = |end: &str| match end.parse() {
+            Ok(pattern) => SiteEnd::Plain(pattern),
+            Err(_) => SiteEnd::Site(end.to_owned()),
+        };
+        Ok(Self(ends.map(parse_end)))
     }
 }
 
@@ -169,13 +179,13 @@ impl JsonSchema for SiteLink {
     }
 }
 
-/// The participants of a site, in the order of `spec`.
+/// Returns the participants of a site, in the order of `spec`.
 pub fn participants<'a>(site: &'a str, spec: &'a NetworkSpec) -> impl Iterator<Item = NodeId> + 'a {
-    let all = spec.participants.iter().copied();
-    all.filter(move |id| site_of(*id, &spec.sites).is_some_and(|own| own == site))
+    let is_in_site = move |id: &NodeId| site_of(*id, &spec.sites).is_some_and(|name| name == site);
+    spec.participants.iter().copied().filter(is_in_site)
 }
 
-/// Checks that a name that is not a participant's is that of a site with participants. The error names the choices.
+/// Checks that `name`, which is not the name of a participant, names a site that has participants. The error names the choices.
 pub fn check_site(name: &str, spec: &NetworkSpec) -> Result<(), String> {
     if participants(name, spec).next().is_some() {
         return Ok(());
@@ -194,32 +204,59 @@ pub fn check_site(name: &str, spec: &NetworkSpec) -> Result<(), String> {
     })
 }
 
-/// Describes links. All links from or to a site together are described by its name.
-pub(crate) fn described(links: &[LinkPattern], spec: &NetworkSpec) -> String {
-    let mut left = links.to_vec();
-    let mut told = Vec::new();
-    let wide = |end: EndpointPattern| match end {
-        EndpointPattern::One(id) => {
-            site_of(id, &spec.sites).map(|site| SiteEnd::Site(site.clone()))
+/// Describes links in words. If they include all links from or to a site, these are described by the site's name.
+pub(crate) fn describe_links(links: &[LinkPattern], spec: &NetworkSpec) -> String {
+    let mut undescribed = links.to_vec();
+    let mut descriptions = Vec::new();
+    while let Some(first) = undescribed.first().copied() {
+        if let Some(site_link) = widest_site_link(first, links, spec) {
+            let covered: Vec<_> = site_link.patterns(spec).collect();
+            undescribed.retain(|link| !covered.contains(link));
+            descriptions.push(site_link.to_string());
+        } else {
+            undescribed.retain(|link| *link != first);
+            descriptions.push(first.to_string());
         }
-        EndpointPattern::Anyone | EndpointPattern::Role(_) => None,
-    };
-    while let Some(first) = left.first().copied() {
-        let ends = |end| wide(end).into_iter().chain([SiteEnd::Plain(end)]);
-        let mut wider = ends(first.from)
-            .flat_map(|from| ends(first.to).map(move |to| SiteLink([from.clone(), to])));
-        let whole = wider.find_map(|link| {
-            let is_whole = link.patterns(spec).all(|one| links.contains(&one));
-            let all: Vec<_> = link.patterns(spec).take_while(|_| is_whole).collect();
-            (all.len() > 1 && all.contains(&first)).then(|| (link.to_string(), all))
-        });
-        let (text, all) = whole.unwrap_or_else(|| (first.to_string(), vec![first]));
-        left.retain(|link| !all.contains(link));
-        told.push(text);
     }
-    told.join(", ")
+    descriptions.join(", ")
 }
 
+/// Widens one or both ends of `link` to their sites, so that it stands for several of `links`, and for no link outside them. Returns
+/// `None` if there is no such way.
+fn widest_site_link(
+    link: LinkPattern,
+    links: &[LinkPattern],
+    spec: &NetworkSpec,
+) -> Option<SiteLink> {
+    // The site comes before the end itself, so the widest candidate is tried first.
+    let candidates = |end: EndpointPattern| {
+        let site = match end {
+            EndpointPattern::One(id) => site_of(id, &spec.sites).cloned(),
+            EndpointPattern::Anyone | EndpointPattern::Role(_) => None,
+        };
+        site.map(SiteEnd::Site)
+            .into_iter()
+            .chain([SiteEnd::Plain(end)])
+    };
+    for from in candidates(link.from) {
+        for to in candidates(link.to) {
+            let site_link = SiteLink([from.clone(), to]);
+            if !site_link
+                .patterns(spec)
+                .all(|pattern| links.contains(&pattern))
+            {
+                continue;
+            }
+            let covered: Vec<_> = site_link.patterns(spec).collect();
+            if covered.len() > 1 && covered.contains(&link) {
+                return Some(site_link);
+            }
+        }
+    }
+    None
+}
+
+/// Returns the site of a participant; `None` if there are no sites. Participants are assigned round-robin, by their numbers.
 fn site_of(id: NodeId, sites: &[String]) -> Option<&String> {
     let index = usize::from(id.number()).checked_sub(1)?;
     sites.get(index.checked_rem(sites.len())?)

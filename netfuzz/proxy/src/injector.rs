@@ -193,7 +193,11 @@ impl FaultInjector {
     }
 
     /// The [pace](Network::pace) of a lane at a time on CLOCK_MONOTONIC.
-    pub(super) fn pace(&self, lane: &mut Lane, at: Duration) -> Option<(f64, Duration)> {
+    pub(super) fn pace(
+        &self,
+        lane: &mut Lane,
+        at: Duration,
+    ) -> Option<tidemark_network::schedule::Pace> {
         let mut state = self.state();
         let id = state.place(lane);
         state.network.pace(at.saturating_sub(state.epoch), id)

@@ -167,7 +167,10 @@ async fn take(
             return Ok(());
         }
         let arrival = timer::now();
-        let rate = link.judge.pace(&mut lane, arrival).map(|(rate, _)| rate);
+        let rate = link
+            .judge
+            .pace(&mut lane, arrival)
+            .map(|pace| pace.bytes_per_second);
         let length = unsent
             .len()
             .min(rate.map_or(AT_ONCE, |rate| step(rate).max(SEGMENT)));
@@ -231,8 +234,10 @@ async fn take(
         if hold.send(held).is_err() {
             return Ok(());
         }
-        if let Some((_, busy)) = rate.and_then(|_| link.judge.pace(&mut lane, arrival)) {
-            link.judge.delay(arrival, busy.saturating_sub(AHEAD)).await;
+        if let Some(pace) = rate.and_then(|_| link.judge.pace(&mut lane, arrival)) {
+            link.judge
+                .delay(arrival, pace.backlog.saturating_sub(AHEAD))
+                .await;
         }
     }
 }
@@ -285,7 +290,10 @@ async fn release(
             }
         }
         // Under a throttle, the bytes trickle out, and the last one is due at the end of the delay.
-        let rate = link.judge.pace(&mut lane, sent).map(|(rate, _)| rate);
+        let rate = link
+            .judge
+            .pace(&mut lane, sent)
+            .map(|pace| pace.bytes_per_second);
         let mut left = bytes.len();
         for part in bytes.chunks(rate.map_or(AT_ONCE, step)) {
             left -= part.len();

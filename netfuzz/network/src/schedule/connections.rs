@@ -1,4 +1,4 @@
-//! What the rules mean for TCP connections: which links have them, when cuts close them, and the fate of what is sent again.
+//! What the rules mean for TCP connections: which links have them, when partitions close them, and the fate of retransmissions.
 
 use super::{LaneId, Network, PayloadKind};
 use crate::fate::Fate;
@@ -9,36 +9,37 @@ use tidemark_core::event::MessageRecord;
 
 #[doc(hidden)]
 impl Network {
-    /// How a lane behaves like TCP; `None` if no rule says that it does.
+    /// Returns the TCP settings of a lane; `None` if no `tcp` rule applies to it.
     #[must_use]
     pub fn tcp(&self, lane: LaneId) -> Option<&Tcp> {
-        self.rules_of(lane).find_map(|placed| placed.rule.tcp())
+        self.rules_of(lane)
+            .find_map(|scheduled| scheduled.rule.tcp())
     }
 
-    /// The first time from `at` on at which a cut closes the connections of a lane.
+    /// Returns the first time, at or after `at`, at which a partition keeps the connections of a lane closed; `None` if there is none.
     #[must_use]
     pub fn closed_from(&self, at: Duration, lane: LaneId) -> Option<Duration> {
-        let closing = self.rules_of(lane).filter(|placed| placed.rule.closes());
-        let times = closing.map(|placed| (placed.period.from.max(at), placed.period.until));
-        times
-            .filter(|(from, until)| from < until)
-            .map(|(from, _)| from)
+        self.rules_of(lane)
+            .filter(|scheduled| scheduled.rule.closes())
+            .filter_map(|scheduled| {
+                let from = scheduled.period.from.max(at);
+                (from < scheduled.period.until).then_some(from)
+            })
             .min()
     }
 
-    /// Returns `true` if a cut keeps the connections of a lane closed.
+    /// Returns `true` if a partition keeps the connections of a lane closed at this time.
     #[must_use]
     pub fn is_closed(&self, at: Duration, lane: LaneId) -> bool {
         self.closed_from(at, lane) == Some(at)
     }
 
-    /// The report of the reset with which a cut closes the connection of a lane; `None` if no such cut is in force.
+    /// Returns the history's record of a partition closing the connection of a lane; `None` if no such partition is in force at `at`.
     #[must_use]
     pub fn reset(&self, at: Duration, lane: LaneId) -> Option<MessageRecord> {
-        let rules = self.lanes[lane.0 as usize].rules.iter();
-        let cut = rules.map(|(index, _)| *index).find(|index| {
-            let placed = &self.rules[*index];
-            placed.rule.closes() && placed.period.contains(at)
+        let cut = self.lanes[lane.index()].rule_indices().find(|index| {
+            let scheduled = &self.rules[*index];
+            scheduled.rule.closes() && scheduled.period.contains(at)
         })?;
         let mut fate = Fate::delivered();
         fate.reset = true;
@@ -49,33 +50,36 @@ impl Network {
         })
     }
 
-    /// When the cuts begin that close connections.
+    /// Returns the start times of the partitions that close connections.
     pub fn closings(&self) -> impl Iterator<Item = Duration> {
-        let closing = self.rules.iter().filter(|placed| placed.rule.closes());
-        closing.map(|placed| placed.period.from)
+        let closing = self
+            .rules
+            .iter()
+            .filter(|scheduled| scheduled.rule.closes());
+        closing.map(|scheduled| scheduled.period.from)
     }
 
-    /// The periods in which a lane refuses every new connection.
+    /// Returns the periods in which a lane refuses every new connection.
     #[doc(hidden)]
     pub fn refusals(&self, lane: LaneId) -> impl Iterator<Item = crate::rule::ActivePeriod> {
-        let refuses =
-            |placed: &&ScheduledRule| placed.rule.refuses_all() && placed.selector.takes_all();
+        let refuses = |scheduled: &&ScheduledRule| {
+            scheduled.rule.refuses_all() && scheduled.selector.takes_all()
+        };
         self.rules_of(lane)
             .filter(refuses)
-            .map(|placed| placed.period)
+            .map(|scheduled| scheduled.period)
     }
 
-    /// The index of the first partition that stops everything on a lane, for a [`RuleSet`](crate::fate::RuleSet).
+    /// Returns the index of the first partition that blocks a lane at this time, as used in a [`RuleSet`](crate::fate::RuleSet).
     #[must_use]
     pub fn cut_by(&self, at: Duration, lane: LaneId) -> Option<usize> {
-        let rules = self.lanes[lane.0 as usize].rules.iter();
-        rules.map(|(index, _)| *index).find(|index| {
+        self.lanes[lane.index()].rule_indices().find(|index| {
             let rule = &self.rules[*index];
             rule.kind == partition::ENTRY.name && rule.period.contains(at)
         })
     }
 
-    /// The fate of message `k` when TCP sends it again. `attempt` counts from 1, and chooses the random draws.
+    /// Returns the fate of message `k` when TCP retransmits it. `attempt` counts from 1, and each attempt has its own random draws.
     pub fn fate_again(
         &mut self,
         at: Duration,
@@ -83,12 +87,10 @@ impl Network {
         (k, attempt): (u64, u32),
         size: usize,
     ) -> Fate {
-        let number = k.wrapping_add(u64::from(attempt) << 40);
-        self.decide(at, lane, number, size, PayloadKind::Tcp { message: k })
-    }
-
-    fn rules_of(&self, lane: LaneId) -> impl Iterator<Item = &ScheduledRule> {
-        let rules = self.lanes[lane.0 as usize].rules.iter();
-        rules.map(|(index, _)| &self.rules[*index])
+        let draw_number = k.wrapping_add(u64::from(attempt) << ATTEMPT_SHIFT);
+        self.decide(at, lane, draw_number, size, PayloadKind::Tcp { message: k })
     }
 }
+
+/// A retransmission puts its attempt above this bit of the sequence number, so that it shares no random draws with another message.
+const ATTEMPT_SHIFT: u32 = 40;

@@ -1,20 +1,22 @@
-//! The names of rules, shared by all reports about messages.
+//! Interns the names of rules, which the record of every message repeats.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
-/// Keeps a name for as long as the process runs, so that reports about messages need no copies of it. Only the first
-/// [`MOST_INTERNED`] names are kept, since a proxy may be given any number of them.
+/// Interns a rule's name for as long as the process runs, so that the records of messages can borrow it instead of copying it.
+/// Only the first [`MAX_INTERNED`] names are interned, because a proxy may be given any number of them. Later names are returned as they are.
 pub(super) fn interned(name: String) -> Cow<'static, str> {
     static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    if !names.contains(name.as_str()) && names.len() < MOST_INTERNED {
+    if !names.contains(name.as_str()) && names.len() < MAX_INTERNED {
         names.insert(name.clone().leak());
     }
-    names
-        .get(name.as_str())
-        .map_or(name.into(), |kept| (*kept).into())
+    match names.get(name.as_str()) {
+        Some(interned_name) => Cow::Borrowed(*interned_name),
+        None => Cow::Owned(name),
+    }
 }
 
-const MOST_INTERNED: usize = 1 << 10;
+/// The limit on the number of interned names, whose memory is never freed.
+const MAX_INTERNED: usize = 1 << 10;

@@ -3,7 +3,7 @@
 use crate::rule::{ActivePeriod, DrawScope, ENTRIES, Rule, RuleContext};
 use crate::schedule::names::interned;
 use crate::selector::{LinkSelector, Selector};
-use crate::site::described;
+use crate::site::describe_links;
 use crate::spec::{NetworkSpec, PlanSection, RuleSpec};
 use std::borrow::Cow;
 use tidemark_core::event::Direction;
@@ -11,88 +11,60 @@ use tidemark_core::registry::{OptionError, find};
 use tidemark_core::span::Span;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+/// A rule as a network holds it: what it does, to which messages, and when.
 pub(crate) struct ScheduledRule {
     pub(super) name: Cow<'static, str>,
+    /// Whether the rule is a normal network condition or a fault.
     pub(super) part: PlanSection,
+    /// The kind of rule, like `loss`.
     pub(super) kind: &'static str,
     pub(super) selector: Selector,
-    /// The selector's links in words.
+    /// The links that the selector chooses, described in words.
     pub(super) links: String,
+    /// When the rule is in force, after time scaling.
     pub(super) period: ActivePeriod,
     pub(super) rule: Box<dyn Rule>,
 }
 
 impl ScheduledRule {
+    /// Builds a rule from its description, and checks that it fits the network. `seed` is the seed of the run.
     pub(super) fn new(
         name: String,
         part: PlanSection,
         spec: &RuleSpec,
-        all: &NetworkSpec,
+        network: &NetworkSpec,
         seed: u64,
     ) -> Result<Self, OptionError> {
-        let scale = |time| Span(time).scaled(all.time_scale).0;
-        let period = match (part, spec.period) {
-            (PlanSection::Network, None) => ActivePeriod::ALWAYS,
-            (PlanSection::Fault, Some(period)) => ActivePeriod {
-                from: scale(period.from),
-                until: scale(period.until),
-            },
-            (PlanSection::Network, Some(_)) => {
-                let reason = "the base network is always in force; what comes and goes is a fault";
-                return Err(OptionError::of("at", reason));
-            }
-            (PlanSection::Fault, None) => {
-                return Err(OptionError::new("at is missing; say when the fault begins"));
-            }
-        };
-        spec.selector.check(&all.participants)?;
+        let period = active_period(part, spec, network.time_scale)?;
+        spec.selector.check(&network.participants)?;
         if spec.selector.first.is_some() && !period.from.is_zero() {
             let reason = "first counts from the start of the run, but the fault begins later; use every or probability";
             return Err(OptionError::of("first", reason));
         }
         let entry = find("rule", ENTRIES, &spec.kind)
             .map_err(|error| OptionError::new(error.to_string()))?;
-        let setting = RuleContext {
-            spec: all,
+        let context = RuleContext {
+            spec: network,
             seed: xxh3_64_with_seed(name.as_bytes(), seed),
         };
-        let within = |error: OptionError| OptionError {
+        let prefix_with_kind = |error: OptionError| OptionError {
             option: Some(match error.option {
                 Some(option) => format!("{}.{option}", spec.kind),
                 None => spec.kind.clone(),
             }),
             reason: error.reason,
         };
-        let rule = (entry.build.rule)(&spec.options, setting).map_err(within)?;
-        if let (Some(Direction::Response), Some(why)) =
-            (spec.selector.direction, rule.spares_responses())
-        {
-            let reason = format!(
-                "direction is \"response\", but {} affects only requests, because {why}; leave it out",
-                spec.kind
-            );
-            return Err(OptionError::of("direction", reason));
-        }
-        if part == PlanSection::Fault && rule.tcp().is_some() {
-            let reason = "tcp says how links behave in the whole run, and is no fault; move it to [[network]]";
-            return Err(OptionError::of(&spec.kind, reason));
-        }
-        if rule.covers() == DrawScope::RoundTrips {
-            spec.selector.check_replies()?;
-        }
-        if part == PlanSection::Fault
-            && !spec.selector.concerns_any(rule.as_ref(), &all.participants)
-        {
-            let reason = format!("{} matches no link, so nothing would happen", spec.kind);
-            return Err(OptionError::of(&spec.kind, reason));
-        }
+        let rule = (entry.build.rule)(&spec.options, context).map_err(prefix_with_kind)?;
+        check_can_take_effect(rule.as_ref(), part, spec, network)?;
         Ok(Self {
             name: interned(name),
             part,
             kind: entry.name,
             selector: spec.selector.clone(),
             links: match &spec.selector.links {
-                LinkSelector::Listed(links) if part == PlanSection::Fault => described(links, all),
+                LinkSelector::Listed(links) if part == PlanSection::Fault => {
+                    describe_links(links, network)
+                }
                 links => links.to_string(),
             },
             period,
@@ -100,7 +72,7 @@ impl ScheduledRule {
         })
     }
 
-    /// Like `about`, with everything that narrows the rule.
+    /// Describes what the rule does, on which links, and with all further options that narrow its selection of messages.
     pub(super) fn summary(&self) -> String {
         let Selector {
             links,
@@ -110,14 +82,14 @@ impl ScheduledRule {
             every,
             first,
         } = &self.selector;
-        let scope = [
+        let restrictions = [
             methods.as_ref().map(|methods| methods.join(", ")),
-            direction.map(|it| format!("{it:?}s").to_lowercase()),
-            probability.map(|share| format!("with probability {share}")),
+            direction.map(|direction| format!("{direction:?}s").to_lowercase()),
+            probability.map(|probability| format!("with probability {probability}")),
             every.map(|n| format!("1 in {n}")),
             first.map(|n| format!("the first {n}")),
         ];
-        let place = match links {
+        let on_links = match links {
             LinkSelector::All => String::new(),
             LinkSelector::Peers => " between nodes".to_owned(),
             LinkSelector::Clients => " on client links".to_owned(),
@@ -128,13 +100,14 @@ impl ScheduledRule {
         } else {
             ""
         };
-        let effect = format!("{subject}{}{place}", self.rule.about());
-        match &scope.into_iter().flatten().collect::<Vec<_>>()[..] {
+        let effect = format!("{subject}{}{on_links}", self.rule.about());
+        match &restrictions.into_iter().flatten().collect::<Vec<_>>()[..] {
             [] => effect,
-            scope => format!("{effect} ({})", scope.join(", ")),
+            restrictions => format!("{effect} ({})", restrictions.join(", ")),
         }
     }
 
+    /// Describes what the rule does, and on which links unless it applies to all.
     pub(super) fn about(&self) -> String {
         match &self.selector.links {
             LinkSelector::All => self.rule.about(),
@@ -143,4 +116,58 @@ impl ScheduledRule {
             }
         }
     }
+}
+
+/// Returns the period in which a rule is in force, after time scaling. Fails unless exactly the faults have a period.
+fn active_period(
+    part: PlanSection,
+    spec: &RuleSpec,
+    time_scale: f64,
+) -> Result<ActivePeriod, OptionError> {
+    let scale = |time| Span(time).scaled(time_scale).0;
+    match (part, spec.period) {
+        (PlanSection::Network, None) => Ok(ActivePeriod::ALWAYS),
+        (PlanSection::Fault, Some(period)) => Ok(ActivePeriod {
+            from: scale(period.from),
+            until: scale(period.until),
+        }),
+        (PlanSection::Network, Some(_)) => {
+            let reason = "the base network is always in force; what comes and goes is a fault";
+            Err(OptionError::of("at", reason))
+        }
+        (PlanSection::Fault, None) => {
+            Err(OptionError::new("at is missing; say when the fault begins"))
+        }
+    }
+}
+
+/// Checks that a rule fits its selector and its section of the plan, so that it does not silently do nothing, or only half of its work.
+fn check_can_take_effect(
+    rule: &dyn Rule,
+    part: PlanSection,
+    spec: &RuleSpec,
+    network: &NetworkSpec,
+) -> Result<(), OptionError> {
+    if let Some(why) = rule.spares_responses()
+        && spec.selector.direction == Some(Direction::Response)
+    {
+        let reason = format!(
+            "direction is \"response\", but {} affects only requests, because {why}; leave it out",
+            spec.kind
+        );
+        return Err(OptionError::of("direction", reason));
+    }
+    if part == PlanSection::Fault && rule.tcp().is_some() {
+        let reason =
+            "tcp says how links behave in the whole run, and is no fault; move it to [[network]]";
+        return Err(OptionError::of(&spec.kind, reason));
+    }
+    if rule.covers() == DrawScope::RoundTrips {
+        spec.selector.check_replies()?;
+    }
+    if part == PlanSection::Fault && !spec.selector.concerns_any(rule, &network.participants) {
+        let reason = format!("{} matches no link, so nothing would happen", spec.kind);
+        return Err(OptionError::of(&spec.kind, reason));
+    }
+    Ok(())
 }

@@ -1,0 +1,135 @@
+//! What a network tells the history and the reports: the records of messages, and the names and periods of its rules.
+
+use super::{LaneId, Network};
+use crate::fate::{Fate, RuleSet};
+use crate::rule::{ActivePeriod, PartitionSide};
+use crate::schedule::scheduled_rule::ScheduledRule;
+use crate::spec::PlanSection;
+use std::borrow::Cow;
+use std::time::Duration;
+use tidemark_core::event::{FaultSpan, FaultTargets, MessageRecord};
+use tidemark_core::id::NodeId;
+
+impl Network {
+    /// Returns the history's record of message `k` on a lane, which was sent at `at` and had this fate. `achieved` is its actual delay,
+    /// if it has been delivered.
+    #[must_use]
+    pub fn passage(
+        &self,
+        at: Duration,
+        lane: LaneId,
+        k: u64,
+        size: usize,
+        fate: &Fate,
+        achieved: Option<Duration>,
+    ) -> MessageRecord {
+        let lane = &self.lanes[lane.index()];
+        MessageRecord {
+            at,
+            from: lane.from,
+            to: lane.to,
+            method: lane.method.clone(),
+            direction: lane.direction,
+            k,
+            size: u32::try_from(size).unwrap_or(u32::MAX),
+            verdict: fate.verdict(),
+            intended: fate.delay(),
+            achieved,
+            rules: self.names(fate.touched_by),
+            faulty: self.is_faulty(fate.touched_by),
+        }
+    }
+
+    /// Returns the period of each fault. Faults that would begin after the network has healed are left out.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn fault_spans(&self) -> Vec<FaultSpan> {
+        self.effective_faults()
+            .map(|fault| FaultSpan {
+                name: fault.name.to_string(),
+                kind: fault.kind.to_owned(),
+                from: fault.period.from,
+                until: fault.period.until,
+                about: fault.about(),
+                series: None,
+                targets: FaultTargets::default(),
+            })
+            .collect()
+    }
+
+    /// Returns `true` if the fault with this index in [`Self::fault_spans`] can affect messages between two participants, in either
+    /// direction.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn fault_affects(&self, index: usize, first: NodeId, second: NodeId) -> bool {
+        self.effective_faults()
+            .nth(index)
+            .is_some_and(|fault| fault.selector.concerns_any(&*fault.rule, &[first, second]))
+    }
+
+    /// Returns three things for each rule: its kind, a description of what it does to which messages, and its period if it is a fault.
+    #[doc(hidden)]
+    pub fn summaries(&self) -> impl Iterator<Item = (&str, String, Option<ActivePeriod>)> {
+        self.rules.iter().map(|rule| {
+            let fault_period = (rule.part == PlanSection::Fault).then_some(rule.period);
+            (rule.kind, rule.summary(), fault_period)
+        })
+    }
+
+    /// Returns the sides into which faults split the cluster, each with the name of its fault.
+    #[must_use]
+    pub fn sides(&self) -> Vec<(&str, PartitionSide)> {
+        let mut named_sides = Vec::new();
+        for fault in self.faults() {
+            for side in fault.rule.sides() {
+                named_sides.push((&*fault.name, side));
+            }
+        }
+        named_sides
+    }
+
+    /// Returns the names of the rules in force at a time, in the order of the plan.
+    #[must_use]
+    pub fn in_force(&self, at: Duration) -> Vec<&str> {
+        let in_force = self.rules.iter().filter(|rule| rule.period.contains(at));
+        in_force.map(|rule| &*rule.name).collect()
+    }
+
+    /// Returns the names of these rules, joined by `+`.
+    #[must_use]
+    pub fn names(&self, rules: RuleSet) -> Cow<'static, str> {
+        // The name of a single rule is interned, and needs no allocation.
+        let mut indices = rules.places();
+        if let (Some(only), None) = (indices.next(), indices.next()) {
+            return self.rules[only].name.clone();
+        }
+        let mut names = String::new();
+        for index in rules.places() {
+            if !names.is_empty() {
+                names.push('+');
+            }
+            names.push_str(&self.rules[index].name);
+        }
+        names.into()
+    }
+
+    /// Returns `true` if one of these rules is a fault, and not a normal network condition.
+    #[must_use]
+    pub fn is_faulty(&self, rules: RuleSet) -> bool {
+        rules
+            .places()
+            .any(|index| self.rules[index].part == PlanSection::Fault)
+    }
+
+    fn faults(&self) -> impl Iterator<Item = &ScheduledRule> {
+        self.rules
+            .iter()
+            .filter(|rule| rule.part == PlanSection::Fault)
+    }
+
+    /// Returns the faults that are in force at some time. Healing the network empties the period of a fault that has not begun.
+    fn effective_faults(&self) -> impl Iterator<Item = &ScheduledRule> {
+        self.faults()
+            .filter(|fault| fault.period.from < fault.period.until)
+    }
+}
