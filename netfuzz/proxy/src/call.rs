@@ -1,11 +1,13 @@
-//! One call: applies the fate of its request, then that of its response.
+//! One call through the proxy: applies the fate of its request, then that of its response.
+//!
+//! A request or response with a single message is handled here. One with several messages is handed to a [`Pump`].
 
 use super::body::OutgoingBody;
 use super::link::{Link, MessageCounter};
 use super::message::{BodyStart, Message, MessageReader, StreamError, corrupted};
 use super::stream::{Interruption, MessageNumbering, Pump};
 use super::tap::TappedCall;
-use super::traffic::{CallKind, classify};
+use super::traffic::{CallKind, classify, is_grpc, sequence_number};
 use super::upstream::{Failure, Upstream};
 use crate::timer;
 use bytes::Bytes;
@@ -26,64 +28,90 @@ use tidemark_network::fate::{Fate, InjectedStatus};
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Code, Status};
 
+/// The receiver's response, or why there is none.
 type UpstreamResult = Result<Response<RecvStream>, Failure>;
+/// The response for the caller, or the error that ends its call instead.
 type ProxyResult = Result<Response<OutgoingBody>, StreamError>;
 
-/// A connection to a link.
+/// One caller's connection to the listener of a link.
 pub(super) struct ClientConnection {
     pub(super) link: Arc<Link>,
-    /// Its limits cover both messages of a call.
+    /// The connection's memory limits, which cover both the requests and the responses of its calls.
     pub(super) connection: Arc<Connection>,
-    /// Its connection to the receiver.
+    /// The proxy's own connection to the receiver, for this caller alone.
     pub(super) upstream: Upstream,
 }
 
-/// A request. Its head is in a box, because every future that it passes through would otherwise hold a copy.
-pub(super) struct IncomingRequest(Box<Parts>, RecvStream);
+/// A request that has arrived at the proxy.
+pub(super) struct IncomingRequest {
+    /// The head is boxed, because every future that it passes through would otherwise hold a copy.
+    parts: Box<Parts>,
+    body: RecvStream,
+}
 
 impl From<Request<RecvStream>> for IncomingRequest {
     fn from(request: Request<RecvStream>) -> Self {
         let (parts, body) = request.into_parts();
-        Self(Box::new(parts), body)
+        Self {
+            parts: Box::new(parts),
+            body,
+        }
     }
 }
 
+/// Handles one call from start to end: forwards the request, and sends the caller the response or the error that replaces it.
 pub(super) async fn answer(
     caller: Arc<ClientConnection>,
-    asked: IncomingRequest,
-    mut answer: SendResponse<Bytes>,
+    request: IncomingRequest,
+    mut responder: SendResponse<Bytes>,
 ) {
     let mut call = caller.connection.begin();
     let mut tapped = None;
-    let answered = match &call {
+    let result = match &call {
         Err(full) => Some(Err(StreamError::Refused(FrameError::Full(*full)))),
         Ok(_) => {
-            let mut passed = pin!(pass(&caller, asked, &mut tapped));
+            let mut forwarding = pin!(forward(&caller, request, &mut tapped));
             tokio::select! {
                 biased;
-                answered = &mut passed => Some(answered),
+                result = &mut forwarding => Some(result),
                 // The caller gave up, or is gone.
-                _ = poll_fn(|context| answer.poll_reset(context)) => None,
+                _ = poll_fn(|context| responder.poll_reset(context)) => None,
             }
         }
     };
-    let Some(answered) = answered else {
-        return tapped.map_or((), TappedCall::on_cancel);
+    let Some(result) = result else {
+        if let Some(tapped) = tapped {
+            tapped.on_cancel();
+        }
+        return;
     };
-    let share = call.as_mut().ok().map(|call| call.answer(0));
-    let (parts, mut body) = match answered {
+
+    // From here on, the call does not count as cancelled. Its memory stays reserved until the response has been sent.
+    let permit = call.as_mut().ok().map(|call| call.answer(0));
+    let (parts, mut body) = match result {
         Ok(response) => response.into_parts(),
         Err(StreamError::Refused(refused)) => exhausted(&refused).into_http().into_parts(),
         Err(StreamError::Reset(reason)) => {
-            answer.send_reset(reason);
-            return tapped.map_or((), |tapped| tapped.on_reset(reason));
+            responder.send_reset(reason);
+            if let Some(tapped) = tapped {
+                tapped.on_reset(reason);
+            }
+            return;
         }
     };
-    if let (OutgoingBody::Whole(Some(frame), _), Some(Ok(share))) = (&mut body, share) {
-        *frame = share.keep(std::mem::take(frame));
+    if let (
+        OutgoingBody::Whole {
+            frame: Some(frame), ..
+        },
+        Some(Ok(permit)),
+    ) = (&mut body, permit)
+    {
+        *frame = permit.keep(std::mem::take(frame));
     }
+
+    // Sending consumes the headers, in which the tap may have to look up the status.
     let tapped = tapped.map(|tapped| (tapped, parts.headers.clone()));
-    let sent = answer.send_response(Response::from_parts(parts, ()), body.is_empty());
+    let sent = responder.send_response(Response::from_parts(parts, ()), body.is_empty());
     match tapped {
         Some((tapped, headers)) if sent.is_ok() => tapped.on_response(&headers, &body),
         Some((tapped, _)) => tapped.on_cancel(),
@@ -96,86 +124,113 @@ pub(super) async fn answer(
     }
 }
 
-async fn pass(
+/// Forwards a request according to its fate, and returns the response for the caller. Sets `tapped` if the call is recorded.
+async fn forward(
     caller: &Arc<ClientConnection>,
-    IncomingRequest(mut parts, body): IncomingRequest,
+    IncomingRequest { mut parts, body }: IncomingRequest,
     tapped: &mut Option<TappedCall>,
 ) -> ProxyResult {
-    let (link, sender) = (&*caller.link, &caller.connection);
-    let classified = classify(parts.uri.path()).filter(|_| is_grpc(&parts.headers));
-    let Some((shape, method)) = classified.map(|(shape, name)| (shape, link.method(name))) else {
-        return match (caller.upstream)
-            .send(parts, OutgoingBody::untouched(body, sender))
-            .await
-        {
-            Ok(response) => Ok(response.map(|body| OutgoingBody::untouched(body, sender))),
-            Err(failure) => refused(failure, link.to),
+    let link = &*caller.link;
+    let classified = if is_grpc(&parts.headers) {
+        classify(parts.uri.path())
+    } else {
+        None
+    };
+    let Some((kind, method_name)) = classified else {
+        // No rule applies to health checks, to Tidemark's control traffic, or to anything that is not gRPC.
+        let body = OutgoingBody::untouched(body, &caller.connection);
+        return match caller.upstream.send(parts, body).await {
+            Ok(response) => {
+                Ok(response.map(|body| OutgoingBody::untouched(body, &caller.connection)))
+            }
+            Err(failure) => failure_response(failure, link.to),
         };
     };
     let mut call = Call {
-        shape,
-        given: number(&parts.headers),
-        method,
+        kind,
+        first_number: sequence_number(&parts.headers),
+        method: link.method(method_name),
         link,
         caller,
     };
+    // Find out whether the request is a single message or a stream.
     let mut reader = call.reader(body);
-    let opening = match shape {
-        CallKind::Unary => reader.open(None).await?,
+    let start = match kind {
+        CallKind::Unary => reader.read_start(None).await?,
         CallKind::Peer => BodyStart::Begun(Vec::new()),
-        CallKind::Unknown => reader.open(Some(call.patience(Direction::Request))).await?,
+        CallKind::Unknown => {
+            let max_wait = call.stream_detection_wait(Direction::Request);
+            reader.read_start(Some(max_wait)).await?
+        }
     };
-    let message = match opening {
-        BodyStart::Whole(message, _) => message,
-        BodyStart::Begun(seen) => return Box::pin(call.many(parts, reader, seen)).await,
+    let message = match start {
+        BodyStart::Whole { message, .. } => message,
+        BodyStart::Begun(messages) => {
+            return Box::pin(call.forward_stream(parts, reader, messages)).await;
+        }
     };
     drop(reader);
     let Some(mut message) = message else {
-        // gRPC ends such a request with an empty piece of data, not with its headers.
-        let body = OutgoingBody::Whole(Some(Bytes::new()), None);
-        return call.respond(caller.upstream.send(parts, body).await).await;
+        // A request without a message must end with an empty DATA frame. Strict servers refuse one that ends with its headers.
+        let body = OutgoingBody::Whole {
+            frame: Some(Bytes::new()),
+            trailers: None,
+        };
+        return call
+            .forward_response(caller.upstream.send(parts, body).await)
+            .await;
     };
-    *tapped = call.tap(&mut parts.headers, &mut message);
+    *tapped = call.start_recording(&mut parts.headers, &mut message);
     let arrival = message.arrival;
     let exchange = pin!(async {
-        match call.single(parts, message).await {
-            Ok(response) => call.respond(response).await,
-            Err(answered) => answered,
+        match call.forward_single(parts, message).await {
+            Ok(response) => call.forward_response(response).await,
+            Err(injected) => injected,
         }
     });
-    let Some(patience) = tapped.as_ref().and_then(|tapped| tapped.patience) else {
+    let Some(time_limit) = tapped.as_ref().and_then(|tapped| tapped.time_limit) else {
         return exchange.await;
     };
-    // A client may or may not take a reply after its deadline. If it gets none, its outcome is certain.
-    let deadline = arrival.saturating_add(patience);
-    let left = deadline.saturating_sub(timer::now());
-    match Box::pin(tokio::time::timeout(left, exchange)).await {
-        Ok(answered) if timer::now() < deadline => answered,
+    // A client may or may not accept a reply that arrives after its deadline. The proxy withholds such a reply, so that it knows
+    // which outcome to record.
+    let deadline = arrival.saturating_add(time_limit);
+    let remaining = deadline.saturating_sub(timer::now());
+    match Box::pin(tokio::time::timeout(remaining, exchange)).await {
+        Ok(result) if timer::now() < deadline => result,
         Ok(_) | Err(_) => {
             Ok(unanswered(Code::DeadlineExceeded, "no answer came in time").into_http())
         }
     }
 }
 
+/// A gRPC call to which the rules apply.
 struct Call<'a> {
     link: &'a Link,
     caller: &'a Arc<ClientConnection>,
-    shape: CallKind,
-    /// The number that the caller gave its first message.
-    given: Option<u64>,
+    kind: CallKind,
+    /// The sequence number that the caller gave its first message; `None` if the proxy has to count the messages itself.
+    first_number: Option<u64>,
     method: Arc<MessageCounter>,
 }
 
 impl Call<'_> {
-    /// Begins to record a call. The clients of a run number their calls, and record them themselves.
-    fn tap(&mut self, headers: &mut HeaderMap, message: &mut Message) -> Option<TappedCall> {
-        let is_manual = self.given.is_none() && self.shape == CallKind::Unary;
-        let tap = self
-            .link
-            .tap()
-            .filter(|_| is_manual && !message.frame.is_packed())?;
+    /// Starts to record a call from outside the run, if the link has a tap. Returns `None` if the call is not recorded.
+    fn start_recording(
+        &mut self,
+        headers: &mut HeaderMap,
+        message: &mut Message,
+    ) -> Option<TappedCall> {
+        let tap = self.link.tap()?;
+        // The run's own clients number their calls, and record them themselves.
+        let is_manual = self.first_number.is_none() && self.kind == CallKind::Unary;
+        // The tap cannot read a compressed message.
+        if !is_manual || message.frame.is_packed() {
+            return None;
+        }
         // The response gets the same number, by which the observer finds its operation.
-        let k = *self.given.insert(self.method.next(Direction::Request));
+        let k = *self
+            .first_number
+            .insert(self.method.next(Direction::Request));
         let ends = (self.link.from, self.link.to);
         let tap = Arc::clone(tap).on_call(ends, &self.method.name, k, message.frame.payload())?;
         // The history must have the start of the call before the fate of its request.
@@ -183,45 +238,58 @@ impl Call<'_> {
         Some(TappedCall::new(tap, message.arrival, headers))
     }
 
-    /// Sends a request of one message. Fails with what the caller gets instead, if a rule ends the call.
-    async fn single(
+    /// Forwards a request of one message according to its fate, and returns the receiver's response. If a rule loses the request or ends
+    /// the call, the error holds what the caller gets instead.
+    async fn forward_single(
         &self,
         parts: Box<Parts>,
         message: Message,
     ) -> Result<UpstreamResult, ProxyResult> {
-        let k = self.numbers(Direction::Request).next();
-        let judge = &self.link.judge;
-        let (fate, call_id) = judge.judge(&mut self.method.lane(Direction::Request), k, &message);
-        if !passes(&fate) {
-            drop(call_id);
-            return Err(Box::pin(self.intercept(&fate)).await);
+        let k = self.numbering(Direction::Request).next();
+        let injector = &self.link.injector;
+        let (fate, reporter) =
+            injector.decide_message(&mut self.method.lane(Direction::Request), k, &message);
+        if !is_delivered(&fate) {
+            // Dropping the reporter records the fate now, and not only when the call ends.
+            drop(reporter);
+            return Err(Box::pin(self.fail_call(&fate)).await);
         }
         let frame = message.frame.keep();
+        // The common case, one copy without a delay, needs no task of its own.
         if let [copy] = &fate.copies[..]
             && copy.delay.is_zero()
         {
-            call_id.delivered(timer::now());
-            let body = OutgoingBody::Whole(Some(corrupted(frame, copy.corruption)), None);
+            reporter.delivered(timer::now());
+            let body = OutgoingBody::Whole {
+                frame: Some(corrupted(frame, copy.corruption)),
+                trailers: None,
+            };
             return Ok(self.caller.upstream.send(parts, body).await);
         }
-        let mut call_id = Some(call_id);
-        let (sender, mut answers) = mpsc::channel(1);
+        // Each copy is a call of its own to the receiver. The caller gets the first response.
+        let mut reporter = Some(reporter);
+        let (sender, mut responses) = mpsc::channel(1);
         for copy in fate.copies {
-            let body = OutgoingBody::Whole(Some(corrupted(frame.clone(), copy.corruption)), None);
-            let (parts, caller) = (parts.clone(), self.caller.clone());
-            let (sender, call_id) = (sender.clone(), call_id.take());
-            // In its own task, so that a message in flight arrives even if the caller gives up.
+            let body = OutgoingBody::Whole {
+                frame: Some(corrupted(frame.clone(), copy.corruption)),
+                trailers: None,
+            };
+            let parts = parts.clone();
+            let caller = self.caller.clone();
+            let sender = sender.clone();
+            let reporter = reporter.take();
+            // The copy travels in its own task, so that it arrives even if the caller gives up.
             tokio::spawn(async move {
-                let judge = &caller.link.judge;
-                judge.delay(message.arrival, copy.delay).await;
+                let injector = &caller.link.injector;
+                injector.delay(message.arrival, copy.delay).await;
                 let abandoned = sender.is_closed();
-                if let Some(call_id) = call_id {
-                    call_id.delivered(timer::now());
+                if let Some(reporter) = reporter {
+                    reporter.delivered(timer::now());
                 }
                 let response = caller.upstream.send(parts, body);
                 if abandoned {
                     // Nobody waits for the response, but the receiver gets time to act on the request.
-                    drop(tokio::time::timeout(judge.limits.hang, response).await);
+                    drop(tokio::time::timeout(injector.limits.hang, response).await);
                     return;
                 }
                 tokio::select! {
@@ -231,62 +299,70 @@ impl Call<'_> {
             });
         }
         drop(sender);
-        Ok(answers.recv().await.unwrap_or_else(|| Err(Failure::gone())))
+        Ok(responses
+            .recv()
+            .await
+            .unwrap_or_else(|| Err(Failure::gone())))
     }
 
-    async fn many(
+    /// Forwards a request that is a stream, and returns the response for the caller. `messages` were read from it already.
+    async fn forward_stream(
         &self,
         parts: Box<Parts>,
         reader: MessageReader,
-        seen: Vec<Message>,
+        messages: Vec<Message>,
     ) -> ProxyResult {
-        let numbers = self.numbers(Direction::Request);
+        let numbering = self.numbering(Direction::Request);
         let lane = self.link.lane(&self.method, Direction::Request);
         let (interrupt, interrupted) = oneshot::channel();
-        let (pump, outbox) = Pump::new(self.link, self.shape, lane, numbers, Some(interrupt));
-        tokio::spawn(pump.run(reader, seen));
-        let sent = outbox.clone();
-        let body = OutgoingBody::released(outbox);
-        let (mut sender, answer) = oneshot::channel();
+        let (pump, outbox) = Pump::new(self.link, self.kind, lane, numbering, Some(interrupt));
+        tokio::spawn(pump.run(reader, messages));
+        let request_outbox = outbox.clone();
+        let body = OutgoingBody::streamed(outbox);
+        let (mut sender, upstream_response) = oneshot::channel();
         let caller = self.caller.clone();
-        // In its own task, so that a message in flight arrives even if the caller gives up.
+        // The request is sent in its own task, so that messages in flight arrive even if the caller gives up.
         tokio::spawn(async move {
             tokio::select! {
                 response = caller.upstream.send(parts, body) => drop(sender.send(response)),
-                // After the last message, the receiver learns that the caller gave up.
-                () = async { sender.closed().await; sent.closed().await } => {}
+                // If the caller gives up, wait for the last message to leave. Ending this task then resets the call.
+                () = async { sender.closed().await; request_outbox.closed().await } => {}
             }
         });
         tokio::select! {
             biased;
             Ok(interruption) = interrupted => match interruption {
                 Interruption::Reset => Err(Reason::CANCEL.into()),
-                Interruption::Answer(answer) => Ok(intercepted(&answer)),
+                Interruption::Answer(answer) => Ok(status_response(&answer)),
             },
-            response = answer => {
-                self.respond(response.unwrap_or_else(|_| Err(Failure::gone()))).await
+            response = upstream_response => {
+                self.forward_response(response.unwrap_or_else(|_| Err(Failure::gone()))).await
             }
         }
     }
 
-    async fn respond(&self, response: UpstreamResult) -> ProxyResult {
+    /// Applies the fate of the receiver's response, and returns what the caller gets.
+    async fn forward_response(&self, response: UpstreamResult) -> ProxyResult {
         let (parts, body) = match response {
             Ok(response) => response.into_parts(),
-            Err(failure) => return refused(failure, self.link.to),
+            Err(failure) => return failure_response(failure, self.link.to),
         };
         if parts.status != StatusCode::OK {
-            // It comes from an HTTP server that does not speak gRPC.
+            // This is an error page of an HTTP server, and has no gRPC messages.
             return Ok(Response::from_parts(
                 parts,
                 OutgoingBody::untouched(body, &self.caller.connection),
             ));
         }
-        let judge = &self.link.judge;
+        // Find out whether the response is a single message or a stream.
         let mut reader = self.reader(body);
-        let opening = match self.shape {
-            CallKind::Unary => reader.open(None).await,
-            CallKind::Unknown => reader.open(Some(self.patience(Direction::Response))).await,
-            // The final status of a stream does not count as a message.
+        let start = match self.kind {
+            CallKind::Unary => reader.read_start(None).await,
+            CallKind::Unknown => {
+                let max_wait = self.stream_detection_wait(Direction::Response);
+                reader.read_start(Some(max_wait)).await
+            }
+            // A stream between nodes is answered only by a final status, which does not count as a message.
             CallKind::Peer => {
                 return Ok(Response::from_parts(
                     parts,
@@ -294,70 +370,78 @@ impl Call<'_> {
                 ));
             }
         };
-        let mut numbers = self.numbers(Direction::Response);
-        let (message, trailers) = match opening {
-            // RESOURCE_EXHAUSTED would mean that the request was not carried out.
-            Err(StreamError::Refused(refused)) if !self.method.reads() => {
+        let mut numbering = self.numbering(Direction::Response);
+        let (message, trailers) = match start {
+            // RESOURCE_EXHAUSTED would tell the caller that its write was not carried out, but it may have been.
+            Err(StreamError::Refused(refused)) if !self.method.is_read() => {
                 let message = format!("netfuzz: the response was not passed on: {refused}");
                 return Ok(status(Code::Unavailable, message).into_http());
             }
-            Err(broken) => return Err(broken),
-            Ok(BodyStart::Whole(message, trailers)) => (message, trailers),
-            Ok(BodyStart::Begun(seen)) => {
+            Err(error) => return Err(error),
+            Ok(BodyStart::Whole { message, trailers }) => (message, trailers),
+            Ok(BodyStart::Begun(messages)) => {
                 let lane = self.link.lane(&self.method, Direction::Response);
-                let (pump, outbox) = Pump::new(self.link, self.shape, lane, numbers, None);
-                tokio::spawn(pump.run(reader, seen));
-                let body = OutgoingBody::released(outbox);
+                let (pump, outbox) = Pump::new(self.link, self.kind, lane, numbering, None);
+                tokio::spawn(pump.run(reader, messages));
+                let body = OutgoingBody::streamed(outbox);
                 return Ok(Response::from_parts(parts, body));
             }
         };
         // A bare status, without a message, is delayed and lost like any other response.
-        let message = message.unwrap_or_else(Message::none);
-        let k = numbers.next();
-        let (fate, call_id) = judge.judge(&mut self.method.lane(Direction::Response), k, &message);
-        if !passes(&fate) {
-            drop(call_id);
-            return Box::pin(self.intercept(&fate)).await;
+        let message = message.unwrap_or_else(Message::empty);
+        let k = numbering.next();
+        let injector = &self.link.injector;
+        let (fate, reporter) =
+            injector.decide_message(&mut self.method.lane(Direction::Response), k, &message);
+        if !is_delivered(&fate) {
+            // Dropping the reporter records the fate now, and not only when the call ends.
+            drop(reporter);
+            return Box::pin(self.fail_call(&fate)).await;
         }
         // A call has only one response, so further copies are dropped.
         let copy = &fate.copies[0];
-        judge.delay(message.arrival, copy.delay).await;
-        call_id.delivered(timer::now());
-        let frame = Some(corrupted(message.frame.keep(), copy.corruption));
-        let body = OutgoingBody::Whole(frame.filter(|frame| !frame.is_empty()), trailers);
+        injector.delay(message.arrival, copy.delay).await;
+        reporter.delivered(timer::now());
+        let frame = corrupted(message.frame.keep(), copy.corruption);
+        let frame = if frame.is_empty() { None } else { Some(frame) };
+        let body = OutgoingBody::Whole { frame, trailers };
         Ok(Response::from_parts(parts, body))
     }
 
-    /// How long to wait for the next message before treating a call of unknown shape as a stream.
-    fn patience(&self, direction: Direction) -> Duration {
-        match self.method.has_streamed(direction) {
-            true => Duration::ZERO,
-            false => PATIENCE,
+    /// Returns how long to wait for the next message or the end of a body, before a call of an unknown method counts as a stream.
+    fn stream_detection_wait(&self, direction: Direction) -> Duration {
+        // If the method is known to stream, waiting would only delay the first message.
+        if self.method.has_streamed(direction) {
+            Duration::ZERO
+        } else {
+            STREAM_DETECTION_WAIT
         }
     }
 
+    /// Creates a reader for the messages of a request or response, within the memory limits of the caller's connection.
     fn reader(&self, body: RecvStream) -> MessageReader {
         MessageReader::new(
             body,
             &self.caller.connection,
-            self.link.judge.limits.message_bytes,
+            self.link.injector.limits.message_bytes,
         )
     }
 
-    /// A response has the number of its call. Without one, messages are counted per direction.
-    fn numbers(&self, direction: Direction) -> MessageNumbering {
-        match self.given {
+    /// Returns the source of sequence numbers for one direction of this call. If the caller gave a number, both directions start from it.
+    /// Otherwise the proxy counts the messages of the method in each direction.
+    fn numbering(&self, direction: Direction) -> MessageNumbering {
+        match self.first_number {
             Some(first) => MessageNumbering::Given(first),
             None => MessageNumbering::Counted(self.method.clone(), direction),
         }
     }
 
-    /// Returns what the caller gets in place of a message that does not pass.
-    async fn intercept(&self, fate: &Fate) -> ProxyResult {
+    /// Ends a call whose message is not delivered: with the injected status, or with a reset. If the message was lost, the call hangs first.
+    async fn fail_call(&self, fate: &Fate) -> ProxyResult {
         match (fate.verdict(), &fate.answer) {
-            (DeliveryOutcome::Answered, Some(answer)) => return Ok(intercepted(answer)),
-            // Usually, the caller gives up first.
-            (DeliveryOutcome::Lost, _) => tokio::time::sleep(self.link.judge.limits.hang).await,
+            (DeliveryOutcome::Answered, Some(answer)) => return Ok(status_response(answer)),
+            // A lost message gives no sign, so the call hangs. Usually, the caller gives up before the reset.
+            (DeliveryOutcome::Lost, _) => tokio::time::sleep(self.link.injector.limits.hang).await,
             (
                 DeliveryOutcome::Answered
                 | DeliveryOutcome::Reset
@@ -370,26 +454,16 @@ impl Call<'_> {
     }
 }
 
-/// Whether a copy of the message passes.
-fn passes(fate: &Fate) -> bool {
+/// Returns `true` if at least one copy of the message reaches its receiver.
+fn is_delivered(fate: &Fate) -> bool {
     match fate.verdict() {
         DeliveryOutcome::Delivered | DeliveryOutcome::Duplicated => true,
         DeliveryOutcome::Answered | DeliveryOutcome::Reset | DeliveryOutcome::Lost => false,
     }
 }
 
-fn number(headers: &HeaderMap) -> Option<u64> {
-    headers.get("tidemark-k")?.to_str().ok()?.parse().ok()
-}
-
-/// Returns `true` for `application/grpc` and its variants, such as `application/grpc+proto`, but not for gRPC-Web.
-fn is_grpc(headers: &HeaderMap) -> bool {
-    let kind = headers.get(http::header::CONTENT_TYPE);
-    let rest = kind.and_then(|kind| kind.as_bytes().strip_prefix(b"application/grpc"));
-    rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))
-}
-
-fn refused(failure: Failure, to: NodeId) -> ProxyResult {
+/// Returns what the caller gets if the receiver `to` cannot be reached, or has reset the call.
+fn failure_response(failure: Failure, to: NodeId) -> ProxyResult {
     match failure {
         Failure::Unreachable(why) => Ok(unreached(format!(
             "{to} cannot be reached behind the fault proxy: {why}"
@@ -399,14 +473,16 @@ fn refused(failure: Failure, to: NodeId) -> ProxyResult {
     }
 }
 
-fn intercepted(answer: &InjectedStatus) -> Response<OutgoingBody> {
+/// Returns a response that consists only of the status that a rule injected.
+fn status_response(answer: &InjectedStatus) -> Response<OutgoingBody> {
     let code = i32::try_from(answer.code).map_or(Code::Unknown, Code::from_i32);
     status(code, answer.message.clone()).into_http()
 }
 
+/// Returns the status for a call or message that exceeds a limit of the proxy.
 pub(super) fn exhausted(refused: &FrameError) -> Status {
     Status::resource_exhausted(format!("netfuzz: {refused}"))
 }
 
-/// How long to wait if no call of the method has been a stream so far.
-const PATIENCE: Duration = Duration::from_millis(20);
+/// How long the proxy waits for a body to end before it treats the body as a stream, if no call of the method has streamed so far.
+const STREAM_DETECTION_WAIT: Duration = Duration::from_millis(20);

@@ -36,7 +36,7 @@ pub async fn serve(
     serve_within(Limits::default(), control, journal, shutdown).await
 }
 
-/// Like [`serve`], with these limits.
+/// Like [`serve`], but with these limits instead of the default ones.
 pub async fn serve_within(
     limits: Limits,
     control: TcpListener,
@@ -46,7 +46,7 @@ pub async fn serve_within(
     serve_tapped(limits, control, journal, None, shutdown).await
 }
 
-/// Like [`serve_within`], and shows the calls of clients to `tap`.
+/// Like [`serve_within`], but also shows the calls of clients to `tap`, which records them.
 pub async fn serve_tapped(
     limits: Limits,
     control: TcpListener,
@@ -54,11 +54,11 @@ pub async fn serve_tapped(
     tap: Option<Arc<dyn ClientTap>>,
     shutdown: impl Future<Output = ()> + Send,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let mut judge = FaultInjector::new(journal, limits)?;
-    judge.tap = tap;
-    let judge = Arc::new(judge);
+    let mut injector = FaultInjector::new(journal, limits)?;
+    injector.tap = tap;
+    let injector = Arc::new(injector);
     let proxy = Proxy {
-        judge: Arc::clone(&judge),
+        injector: Arc::clone(&injector),
         links: Mutex::default(),
     };
     let reflection = || {
@@ -73,27 +73,47 @@ pub async fn serve_tapped(
         .serve(control, Box::pin(shutdown));
     tokio::select! {
         served = serving => Ok(served?),
-        () = judge.look_after_connections() => Ok(()),
+        () = injector.look_after_connections() => Ok(()),
     }
 }
 
-/// All links. Dropping it closes them.
+/// The implementation of the control service. It owns all links, and dropping it closes them.
 struct Proxy {
-    judge: Arc<FaultInjector>,
+    injector: Arc<FaultInjector>,
     links: Mutex<Links>,
 }
 
+/// The listeners of the proxy, and the tasks that serve them.
 #[derive(Default)]
 struct Links {
-    open: BTreeMap<LinkKey, (Arc<Link>, SocketAddr)>,
-    /// The listeners that all callers of a receiver share.
-    shared: BTreeMap<NodeId, (Arc<SharedListener>, SocketAddr)>,
+    /// The links that have a listener of their own.
+    open: BTreeMap<LinkKey, OpenLink>,
+    /// The listeners that all callers of a receiver share, by that receiver.
+    shared: BTreeMap<NodeId, OpenSharedListener>,
+    /// The process IDs by which a shared listener recognizes callers.
     callers: SenderPids,
     tasks: JoinSet<()>,
 }
 
-/// A link's ends and its service.
-type LinkKey = ((NodeId, NodeId), String);
+/// Identifies a link. Two participants have one link for each service of the callee.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct LinkKey {
+    from: NodeId,
+    to: NodeId,
+    service: String,
+}
+
+/// A link, and the address on which it listens.
+struct OpenLink {
+    link: Arc<Link>,
+    address: SocketAddr,
+}
+
+/// A shared listener, and the address on which it listens.
+struct OpenSharedListener {
+    listener: Arc<SharedListener>,
+    address: SocketAddr,
+}
 
 #[tonic::async_trait]
 impl Netfuzz for Proxy {
@@ -102,38 +122,16 @@ impl Netfuzz for Proxy {
         let mut listeners = Vec::new();
         let request = request.into_inner();
         for caller in request.callers {
-            let name = end(&caller.name)?;
+            let name = parse_participant(&caller.name)?;
             let mut callers = links.callers.lock().unwrap_or_else(PoisonError::into_inner);
             callers.insert(name, caller.pid);
         }
-        for asked in request.links {
-            if asked.from == ANY {
-                listeners.push(self.share(&mut links, &asked).await?.to_string());
-                continue;
-            }
-            let ends = (end(&asked.from)?, end(&asked.to)?);
-            let place = (ends, asked.service.clone());
-            if !links.open.contains_key(&place) {
-                let limit = self.judge.limits.links;
-                if links.open.len() >= limit {
-                    return Err(Status::resource_exhausted(format!(
-                        "{limit} links are open, which is the limit"
-                    )));
-                }
-                let listener = listener(&asked).await?;
-                let address = listener.local_addr()?;
-                let upstream = asked.upstream.clone();
-                let link = Link::new(ends, upstream, asked.tcp, self.judge.clone());
-                let link = Arc::new(link.leading_to(&asked.service));
-                links.tasks.spawn(link.clone().serve(listener));
-                links.open.insert(place.clone(), (link, address));
-            }
-            let (link, address) = &links.open[&place];
-            link.redirect(&asked.upstream);
-            if let Some(tap) = link.tap().filter(|_| !link.tcp) {
-                tap.on_link(ends);
-            }
-            link.datagram.store(asked.datagram, Ordering::Relaxed);
+        for requested in request.links {
+            let address = if requested.from == ANY_CALLER {
+                self.open_shared(&mut links, &requested).await?
+            } else {
+                self.open_link(&mut links, &requested).await?
+            };
             listeners.push(address.to_string());
         }
         Ok(Response::new(OpenReply { listeners }))
@@ -141,73 +139,137 @@ impl Netfuzz for Proxy {
 
     async fn load(&self, request: Request<LoadRequest>) -> Result<Response<LoadReply>, Status> {
         let request = request.into_inner();
-        let refuse = |error: &dyn Display| status(Code::InvalidArgument, error.to_string());
+        let to_status = |error: &dyn Display| status(Code::InvalidArgument, error.to_string());
         let spec: NetworkSpec =
-            serde_json::from_str(&request.rules_json).map_err(|error| refuse(&error))?;
-        let network = Network::new(request.seed, &spec).map_err(|error| refuse(&error))?;
-        self.judge
+            serde_json::from_str(&request.rules_json).map_err(|error| to_status(&error))?;
+        let network = Network::new(request.seed, &spec).map_err(|error| to_status(&error))?;
+        self.injector
             .load(network, Duration::from_nanos(request.epoch_ns));
-        if let Some(tap) = &self.judge.tap {
+        if let Some(tap) = &self.injector.tap {
             tap.on_epoch(request.epoch_ns);
         }
         Ok(Response::new(LoadReply {}))
     }
 
     async fn heal(&self, _: Request<HealRequest>) -> Result<Response<HealReply>, Status> {
-        self.judge.heal();
+        self.injector.heal();
         Ok(Response::new(HealReply {}))
     }
 
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusReply>, Status> {
         Ok(Response::new(StatusReply {
-            messages: self.judge.messages.load(Ordering::Relaxed),
-            lost: self.judge.lost.load(Ordering::Relaxed),
-            held: self.judge.held.load(Ordering::Relaxed),
-            in_force: self.judge.in_force(),
-            unrecognized: self.judge.unrecognized.load(Ordering::Relaxed),
+            messages: self.injector.messages.load(Ordering::Relaxed),
+            lost: self.injector.lost.load(Ordering::Relaxed),
+            held: self.injector.held.load(Ordering::Relaxed),
+            in_force: self.injector.in_force(),
+            unrecognized: self.injector.unrecognized.load(Ordering::Relaxed),
         }))
     }
 }
 
 impl Proxy {
-    /// Opens a listener for every caller of a receiver, or redirects the one that is open. Returns its address.
-    async fn share(&self, links: &mut Links, asked: &wire::Link) -> Result<SocketAddr, Status> {
-        let to = end(&asked.to)?;
-        if !asked.tcp {
+    /// Opens a link with a listener of its own, or redirects it if it is open already. Returns the address on which it listens.
+    async fn open_link(
+        &self,
+        links: &mut Links,
+        requested: &wire::Link,
+    ) -> Result<SocketAddr, Status> {
+        let from = parse_participant(&requested.from)?;
+        let to = parse_participant(&requested.to)?;
+        let key = LinkKey {
+            from,
+            to,
+            service: requested.service.clone(),
+        };
+        if !links.open.contains_key(&key) {
+            let limit = self.injector.limits.links;
+            if links.open.len() >= limit {
+                return Err(Status::resource_exhausted(format!(
+                    "{limit} links are open, which is the limit"
+                )));
+            }
+            let listener = bind(requested).await?;
+            let address = listener.local_addr()?;
+            let link = Link::new(
+                from,
+                to,
+                requested.upstream.clone(),
+                requested.tcp,
+                self.injector.clone(),
+            );
+            let link = Arc::new(link.with_service(&requested.service));
+            links.tasks.spawn(link.clone().serve(listener));
+            links.open.insert(key.clone(), OpenLink { link, address });
+        }
+
+        let OpenLink { link, address } = &links.open[&key];
+        link.redirect(&requested.upstream);
+        // On a TCP link, the tap is told of each connection instead.
+        if let Some(tap) = link.tap()
+            && !link.tcp
+        {
+            tap.on_link((from, to));
+        }
+        link.datagram.store(requested.datagram, Ordering::Relaxed);
+        Ok(*address)
+    }
+
+    /// Opens one listener that all callers of a receiver share, or redirects it if it is open already. Returns its address.
+    async fn open_shared(
+        &self,
+        links: &mut Links,
+        requested: &wire::Link,
+    ) -> Result<SocketAddr, Status> {
+        let to = parse_participant(&requested.to)?;
+        if !requested.tcp {
             let message = format!(
-                "the link {ANY} -> {to} has a wildcard sender, which works only with TCP; for gRPC, open one link for each sender"
+                "the link {ANY_CALLER} -> {to} has a wildcard sender, which works only with TCP; for gRPC, open one link for each sender"
             );
             return Err(status(Code::InvalidArgument, message));
         }
-        if let Some((shared, address)) = links.shared.get(&to) {
-            shared.redirect(&asked.upstream);
+        if let Some(OpenSharedListener { listener, address }) = links.shared.get(&to) {
+            listener.redirect(&requested.upstream);
             return Ok(*address);
         }
-        let listener = listener(asked).await?;
+        let listener = bind(requested).await?;
         let address = listener.local_addr()?;
-        let (target, callers) = (asked.upstream.clone(), links.callers.clone());
-        let shared = Arc::new(SharedListener::new(to, target, callers, self.judge.clone()));
+        let target = requested.upstream.clone();
+        let callers = links.callers.clone();
+        let shared = Arc::new(SharedListener::new(
+            to,
+            target,
+            callers,
+            self.injector.clone(),
+        ));
         links.tasks.spawn(shared.clone().serve(listener));
-        links.shared.insert(to, (shared, address));
+        links.shared.insert(
+            to,
+            OpenSharedListener {
+                listener: shared,
+                address,
+            },
+        );
         Ok(address)
     }
 }
 
-async fn listener(link: &wire::Link) -> Result<TcpListener, Status> {
+/// Binds the port that a link asks for, on loopback.
+async fn bind(link: &wire::Link) -> Result<TcpListener, Status> {
     let wire::Link { from, to, port, .. } = link;
-    let refuse = |error: &dyn Display| {
+    let to_status = |error: &dyn Display| {
         let message = format!("the link {from} -> {to} cannot listen on 127.0.0.1:{port}: {error}");
         status(Code::AlreadyExists, message)
     };
-    let port = u16::try_from(*port).map_err(|error| refuse(&error))?;
+    let port = u16::try_from(*port).map_err(|error| to_status(&error))?;
     let bound = TcpListener::bind(("127.0.0.1", port)).await;
-    bound.map_err(|error| refuse(&error))
+    bound.map_err(|error| to_status(&error))
 }
 
-fn end(name: &str) -> Result<NodeId, Status> {
+/// Parses a participant's name from a request. Fails with `INVALID_ARGUMENT`.
+fn parse_participant(name: &str) -> Result<NodeId, Status> {
     name.parse()
         .map_err(|error: NameError| status(Code::InvalidArgument, error.to_string()))
 }
 
-/// Stands for every caller, as the sender of a link.
-const ANY: &str = "*";
+/// The `from` of a link that all callers of a receiver share.
+const ANY_CALLER: &str = "*";

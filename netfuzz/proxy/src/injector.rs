@@ -13,38 +13,44 @@ use tidemark_core::id::NodeId;
 use tidemark_core::socket::raise_file_limit;
 use tidemark_core::tap::ClientTap;
 use tidemark_network::fate::Fate;
-use tidemark_network::schedule::{LaneId, Network, PayloadKind};
+use tidemark_network::schedule::{LaneId, Network, Pace, PayloadKind};
 use tidemark_network::spec::NetworkSpec;
 use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, oneshot};
 
-/// The state that all links share.
+/// The state that all links share: the network that decides the fates of messages, the timer that delays them, and the counts.
 pub(super) struct FaultInjector {
     state: Mutex<InjectorState>,
-    agenda: DelayQueue<TimerEvent>,
+    /// Holds delayed messages and waiting tasks until they are due.
+    delay_queue: DelayQueue<TimerEvent>,
     journal: FateJournal,
-    /// What records the calls of clients, if anything does.
+    /// Records the calls of clients; `None` if they are not recorded.
     pub(super) tap: Option<Arc<dyn ClientTap>>,
     pub(super) limits: Limits,
     pub(super) connections: Arc<Connections>,
+    /// The number of messages whose fate was decided.
     pub(super) messages: AtomicU64,
+    /// The number of messages that a rule lost.
     pub(super) lost: AtomicU64,
+    /// The number of messages that the proxy holds now: their fate is decided, but they are not yet forwarded or dropped.
     pub(super) held: AtomicU64,
-    /// Connections from processes that are none of the callers.
+    /// The number of connections to shared listeners from processes that are not known as callers.
     pub(super) unrecognized: AtomicU64,
+    /// Notified whenever a network is loaded.
     loaded: Notify,
 }
 
+/// The network that is loaded now.
 struct InjectorState {
     network: Network,
-    /// Distinguishes the lanes of this network from those of earlier ones.
+    /// Counts the networks that were loaded. A [`LaneId`] is valid only within one generation.
     generation: u64,
     /// The run's epoch on CLOCK_MONOTONIC.
     epoch: Duration,
 }
 
 impl FaultInjector {
-    /// Creates a judge that lets everything pass until a network is loaded. Panics outside a tokio runtime.
+    /// Creates an injector that lets every message pass until a network is loaded. Panics outside a tokio runtime.
     pub(super) fn new(journal: FateJournal, limits: Limits) -> std::io::Result<Self> {
         raise_file_limit();
         let network = Network::new(0, &NetworkSpec::perfect(Vec::new()));
@@ -54,7 +60,7 @@ impl FaultInjector {
                 generation: 0,
                 epoch: timer::now(),
             }),
-            agenda: DelayQueue::start(release)?,
+            delay_queue: DelayQueue::start(on_due)?,
             journal,
             tap: None,
             limits,
@@ -75,6 +81,7 @@ impl FaultInjector {
         }
     }
 
+    /// Replaces the network. `epoch` is the start of the run on CLOCK_MONOTONIC.
     pub(super) fn load(&self, network: Network, epoch: Duration) {
         let mut state = self.state();
         let generation = state.generation + 1;
@@ -86,105 +93,112 @@ impl FaultInjector {
         self.loaded.notify_waiters();
     }
 
+    /// Ends all faults now.
     pub(super) fn heal(&self) {
         let mut state = self.state();
-        let at = timer::now().saturating_sub(state.epoch);
+        let at = state.elapsed();
         state.network.heal(at);
     }
 
+    /// Returns the names of the rules that are in force now.
     pub(super) fn in_force(&self) -> Vec<String> {
         let state = self.state();
-        let names = state
-            .network
-            .in_force(timer::now().saturating_sub(state.epoch));
+        let names = state.network.in_force(state.elapsed());
         names.into_iter().map(str::to_owned).collect()
     }
 
-    /// Decides the fate of message `k` of a lane. The ticket reports it.
-    pub(super) fn judge(
+    /// Decides the fate of gRPC message number `k` of a lane. The returned reporter records that fate when it is dropped.
+    pub(super) fn decide_message(
         self: &Arc<Self>,
         lane: &mut Lane,
         k: u64,
         message: &Message,
     ) -> (Fate, FateReporter) {
-        let carried = |method: Option<&str>| PayloadKind::Message {
+        let payload = |method: Option<&str>| PayloadKind::Message {
             request: method.map_or(0, |method| message.request(method)),
         };
-        self.decide(lane, k, message.frame.size(), message.arrival, carried)
+        self.decide(lane, k, message.frame.size(), message.arrival, payload)
     }
 
-    /// Does the same for `size` bytes. `carried` says what they are, and is given the lane's method if a rule needs the number of their
-    /// request.
+    /// Decides the fate of `size` bytes that arrived at `arrival` on CLOCK_MONOTONIC, as number `k` of a lane. The returned reporter
+    /// records that fate when it is dropped.
+    ///
+    /// `payload` says what the bytes are. It gets the lane's method only if a rule needs the number of the request, because finding that
+    /// number means decoding the message.
     pub(super) fn decide(
         self: &Arc<Self>,
         lane: &mut Lane,
         k: u64,
         size: usize,
         arrival: Duration,
-        carried: impl FnOnce(Option<&str>) -> PayloadKind,
+        payload: impl FnOnce(Option<&str>) -> PayloadKind,
     ) -> (Fate, FateReporter) {
         let mut state = self.state();
-        let id = state.place(lane);
+        let id = state.lane_id(lane);
         let InjectorState { network, epoch, .. } = &mut *state;
         let at = arrival.saturating_sub(*epoch);
-        let carried = carried(network.has_round_trips(id).then_some(&lane.method));
-        let fate = network.decide(at, id, k, size, carried);
-        let kept = self.journal.keep == DetailLevel::All
-            || self.journal.keep >= DetailLevel::Faults && network.is_faulty(fate.touched_by);
-        let message_record = kept.then(|| Box::new(network.passage(at, id, k, size, &fate, None)));
+        let payload = payload(network.has_round_trips(id).then_some(&lane.method));
+        let fate = network.decide(at, id, k, size, payload);
+        let is_recorded = self.journal.keep == DetailLevel::All
+            || (self.journal.keep >= DetailLevel::Faults && network.is_faulty(fate.touched_by));
+        let message_record =
+            is_recorded.then(|| Box::new(network.passage(at, id, k, size, &fate, None)));
         drop(state);
         self.messages.fetch_add(1, Ordering::Relaxed);
         self.held.fetch_add(1, Ordering::Relaxed);
         if fate.verdict() == DeliveryOutcome::Lost {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
-        let call_id = FateReporter {
-            judge: self.clone(),
+        let reporter = FateReporter {
+            injector: self.clone(),
             arrival,
             message_record,
         };
-        (fate, call_id)
+        (fate, reporter)
     }
 
-    /// Whether a partition stops everything on a lane at a time on CLOCK_MONOTONIC.
+    /// Returns `true` if a network partition blocks a lane at a time on CLOCK_MONOTONIC.
     pub(super) fn is_cut(&self, lane: &mut Lane, at: Duration) -> bool {
         let mut state = self.state();
-        let id = state.place(lane);
+        let id = state.lane_id(lane);
         let at = at.saturating_sub(state.epoch);
         state.network.is_cut(at, id)
     }
 
-    /// Returns once a cut closes the connections of a lane.
+    /// Waits until a network partition closes the connections of a lane.
     pub(super) async fn closed(&self, mut lane: Lane) {
         loop {
+            // Register first, so that a network that is loaded just after the check is not missed.
             let loaded = self.loaded.notified();
-            let left = {
+            let remaining = {
                 let mut state = self.state();
-                let (id, at) = (
-                    state.place(&mut lane),
-                    timer::now().saturating_sub(state.epoch),
-                );
+                let id = state.lane_id(&mut lane);
+                let at = state.elapsed();
                 state.network.closed_from(at, id).map(|from| from - at)
             };
-            match left {
+            match remaining {
                 None => loaded.await,
                 Some(Duration::ZERO) => return,
-                Some(left) => _ = tokio::time::timeout(left, loaded).await,
+                Some(remaining) => {
+                    // Whether the time passes or another network is loaded, the check is repeated.
+                    let _ = tokio::time::timeout(remaining, loaded).await;
+                }
             }
         }
     }
 
-    /// Whether a lane refuses every new connection now, and how long that stays so at least, unless another network is loaded.
-    pub(super) fn refusal(&self, lane: &mut Lane) -> (bool, Duration) {
+    /// Returns whether a lane refuses every new connection now, and for how long that will not change.
+    pub(super) fn refusal(&self, lane: &mut Lane) -> ConnectionRefusal {
         let mut state = self.state();
-        let (id, at) = (state.place(lane), timer::now().saturating_sub(state.epoch));
+        let id = state.lane_id(lane);
+        let at = state.elapsed();
         let periods = || state.network.refusals(id);
         let bounds = periods().flat_map(|period| [period.from, period.until]);
-        let next = bounds.filter(|bound| *bound > at).min();
-        (
-            periods().any(|period| period.contains(at)),
-            next.map_or(Duration::MAX, |next| next - at),
-        )
+        let next_change = bounds.filter(|bound| *bound > at).min();
+        ConnectionRefusal {
+            is_refusing: periods().any(|period| period.contains(at)),
+            valid_for: next_change.map_or(Duration::MAX, |next_change| next_change - at),
+        }
     }
 
     /// Completes when another network is loaded.
@@ -192,14 +206,10 @@ impl FaultInjector {
         self.loaded.notified()
     }
 
-    /// The [pace](Network::pace) of a lane at a time on CLOCK_MONOTONIC.
-    pub(super) fn pace(
-        &self,
-        lane: &mut Lane,
-        at: Duration,
-    ) -> Option<tidemark_network::schedule::Pace> {
+    /// Returns the bandwidth limit of a lane at a time on CLOCK_MONOTONIC; `None` if no rule limits it.
+    pub(super) fn pace(&self, lane: &mut Lane, at: Duration) -> Option<Pace> {
         let mut state = self.state();
-        let id = state.place(lane);
+        let id = state.lane_id(lane);
         state.network.pace(at.saturating_sub(state.epoch), id)
     }
 
@@ -209,16 +219,16 @@ impl FaultInjector {
             return;
         }
         let (sender, due) = oneshot::channel();
-        self.agenda
+        self.delay_queue
             .schedule(since.saturating_add(delay), TimerEvent::Wake(sender));
-        // The agenda always answers, because it outlives this future.
+        // This cannot fail: the queue holds the sender, and outlives this future.
         let _ = due.await;
     }
 
-    /// Releases an announced message at `deadline`, a time on CLOCK_MONOTONIC.
-    pub(super) fn hold(&self, deadline: Duration, outbox: Arc<Outbox>, held: DelayedMessage) {
-        self.agenda
-            .schedule(deadline, TimerEvent::Release(outbox, held));
+    /// Holds a message that was announced to `outbox`, and releases it there at `deadline`, a time on CLOCK_MONOTONIC.
+    pub(super) fn hold(&self, deadline: Duration, outbox: Arc<Outbox>, message: DelayedMessage) {
+        self.delay_queue
+            .schedule(deadline, TimerEvent::Release(outbox, message));
     }
 
     fn state(&self) -> MutexGuard<'_, InjectorState> {
@@ -227,27 +237,49 @@ impl FaultInjector {
 }
 
 impl InjectorState {
-    /// Finds a lane in the network that is loaded now.
-    fn place(&mut self, lane: &mut Lane) -> LaneId {
-        let id = match lane.known {
-            Some((known, id)) if known == self.generation => id,
-            _ => {
-                let method = &lane.method;
-                (self.network).lane(lane.from, lane.to, method, lane.direction)
-            }
-        };
-        lane.known = Some((self.generation, id));
+    /// Returns the time since the run's epoch.
+    fn elapsed(&self) -> Duration {
+        timer::now().saturating_sub(self.epoch)
+    }
+
+    /// Returns the ID of a lane in the network that is loaded now, and caches it in the lane.
+    fn lane_id(&mut self, lane: &mut Lane) -> LaneId {
+        if let Some(cached) = &lane.cached_id
+            && cached.generation == self.generation
+        {
+            return cached.id;
+        }
+        let id = self
+            .network
+            .lane(lane.from, lane.to, &lane.method, lane.direction);
+        lane.cached_id = Some(CachedLaneId {
+            generation: self.generation,
+            id,
+        });
         id
     }
 }
 
-/// A lane that stays valid when another network is loaded.
+/// Whether the rules refuse every new connection on a lane.
+pub(super) struct ConnectionRefusal {
+    pub(super) is_refusing: bool,
+    /// How long `is_refusing` stays as it is at least, unless another network is loaded.
+    pub(super) valid_for: Duration,
+}
+
+/// One direction of one method on one link. Unlike a [`LaneId`], it stays valid when another network is loaded.
 pub(super) struct Lane {
     from: NodeId,
     to: NodeId,
     method: Arc<str>,
     direction: Direction,
-    known: Option<(u64, LaneId)>,
+    cached_id: Option<CachedLaneId>,
+}
+
+/// The ID that a lane has in one generation of the network.
+struct CachedLaneId {
+    generation: u64,
+    id: LaneId,
 }
 
 impl Lane {
@@ -257,15 +289,17 @@ impl Lane {
             to,
             method,
             direction,
-            known: None,
+            cached_id: None,
         }
     }
 }
 
-/// Reports a message's fate when it is dropped.
+/// Reports a message's fate to the journal when it is dropped, so that every message is reported exactly once, delivered or not.
 pub(super) struct FateReporter {
-    judge: Arc<FaultInjector>,
+    injector: Arc<FaultInjector>,
+    /// When the message arrived at the proxy, on CLOCK_MONOTONIC.
     arrival: Duration,
+    /// `None` if the journal does not keep this message, or if it has been reported already.
     message_record: Option<Box<MessageRecord>>,
 }
 
@@ -273,11 +307,11 @@ impl FateReporter {
     /// Reports the fate now, although the message may be held back for longer.
     pub(super) fn report(&mut self) {
         if let Some(message_record) = self.message_record.take() {
-            (self.judge.journal.note)(Event::Fate(message_record));
+            (self.injector.journal.note)(Event::Fate(message_record));
         }
     }
 
-    /// Notes that the message was forwarded at this time on CLOCK_MONOTONIC.
+    /// Reports that the message was forwarded at this time on CLOCK_MONOTONIC, with the delay that it actually had.
     pub(super) fn delivered(mut self, at: Duration) {
         if let Some(message_record) = &mut self.message_record {
             message_record.achieved = Some(at.saturating_sub(self.arrival));
@@ -287,22 +321,26 @@ impl FateReporter {
 
 impl Drop for FateReporter {
     fn drop(&mut self) {
-        self.judge.held.fetch_sub(1, Ordering::Relaxed);
+        self.injector.held.fetch_sub(1, Ordering::Relaxed);
         self.report();
     }
 }
 
+/// What the delay queue does at a deadline.
 enum TimerEvent {
+    /// Wake a task that waits in [`FaultInjector::delay`].
     Wake(oneshot::Sender<()>),
+    /// Release a delayed message into its outbox.
     Release(Arc<Outbox>, DelayedMessage),
 }
 
-fn release(due: TimerEvent) {
-    match due {
+/// Carries out a timer event whose deadline has come.
+fn on_due(event: TimerEvent) {
+    match event {
         // The task that waited may be gone.
         TimerEvent::Wake(sender) => drop(sender.send(())),
-        TimerEvent::Release(outbox, held) => {
-            if let Some(reader) = outbox.release(held) {
+        TimerEvent::Release(outbox, message) => {
+            if let Some(reader) = outbox.release(message) {
                 reader.wake();
             }
         }

@@ -34,24 +34,25 @@ use tidemark_core::event::{DetailLevel, Event};
 pub struct FateJournal {
     /// Which messages to report: all, those that a fault touched, or none.
     pub keep: DetailLevel,
-    /// Called with each fate.
+    /// Called with one `Event::Fate` for each message that is reported.
     pub note: Arc<dyn Fn(Event) + Send + Sync>,
 }
 
 /// Limits on what the proxy holds for its clients.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// How long a call with a lost request or response stays open before it is reset. Too short hides timeouts.
+    /// How long a call with a lost request or response stays open before the proxy resets it. If this is too short, callers see a reset
+    /// instead of their own timeout.
     pub hang: Duration,
-    /// Bytes that the streams of one link may hold back; beyond that, the link is not read.
+    /// The bytes of delayed messages that one link may hold. Beyond that, the proxy stops reading from the link.
     pub held_bytes: usize,
     /// The longest message in bytes. A call with a longer one fails.
     pub message_bytes: usize,
-    /// Memory for the connections of all links, besides `held_bytes`.
+    /// The memory limits for the connections of all links. Messages that count towards `held_bytes` do not count here.
     pub connections: ConnectionLimits,
     /// The largest number of open links.
     pub links: usize,
-    /// The largest number of open TCP connections on a link that carries bytes. A further one is closed at once.
+    /// The largest number of open connections on one TCP link. A further one is closed at once.
     pub tcp_connections: usize,
     /// The number of methods that are counted separately per link. All others share one count.
     pub methods: usize,

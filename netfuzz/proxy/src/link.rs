@@ -23,59 +23,67 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
+/// A connection that a listener accepted, with the address of its other end.
 pub(super) type AcceptResult = io::Result<(TcpStream, SocketAddr)>;
 
+/// The path through the proxy from the caller `from` to the callee `to`. Responses return on the same link.
 pub(super) struct Link {
     pub(super) from: NodeId,
     pub(super) to: NodeId,
-    pub(super) judge: Arc<FaultInjector>,
-    /// The receiver, as `host:port`.
+    pub(super) injector: Arc<FaultInjector>,
+    /// The address of the receiver, as `host:port`.
     target: Mutex<Arc<str>>,
-    /// Whether streamed messages may overtake each other.
+    /// True if the messages of a stream may overtake each other.
     pub(super) datagram: AtomicBool,
-    /// Whether it carries the bytes of any TCP connection, rather than gRPC messages.
+    /// True if the link carries the bytes of any TCP connection, rather than gRPC messages.
     pub(super) tcp: bool,
     /// The method name that rules and the journal use for the link's raw TCP bytes.
     pub(super) service: String,
-    /// Bytes that streams may still hold back.
+    /// One permit for each byte of delayed messages that the link may still hold.
     pub(super) room: Arc<Semaphore>,
+    /// The message counts of each method, by its name.
     methods: Mutex<BTreeMap<String, Arc<MessageCounter>>>,
 }
 
 impl Link {
+    /// Creates a link that forwards to the address `target`. It carries raw TCP bytes if `tcp` is set, and gRPC messages otherwise.
     pub(super) fn new(
-        (from, to): (NodeId, NodeId),
+        from: NodeId,
+        to: NodeId,
         target: String,
         tcp: bool,
-        judge: Arc<FaultInjector>,
+        injector: Arc<FaultInjector>,
     ) -> Self {
         Self {
             from,
             to,
             target: Mutex::new(target.into()),
             tcp,
-            service: TCP.to_owned(),
+            service: DEFAULT_TCP_SERVICE.to_owned(),
             datagram: AtomicBool::new(false),
-            room: Arc::new(Semaphore::new(judge.limits.held_bytes)),
+            room: Arc::new(Semaphore::new(injector.limits.held_bytes)),
             methods: Mutex::default(),
-            judge,
+            injector,
         }
     }
 
     /// Sets the name of the service that the link leads to, unless the name is empty.
-    pub(super) fn leading_to(mut self, service: &str) -> Self {
+    pub(super) fn with_service(mut self, service: &str) -> Self {
         if !service.is_empty() {
             service.clone_into(&mut self.service);
         }
         self
     }
 
-    /// What records the calls on this link, if anything does.
+    /// Returns the tap that records the calls on this link; `None` if the proxy has no tap, or the caller is not a client.
     pub(super) fn tap(&self) -> Option<&Arc<dyn ClientTap>> {
-        let is_of_client = self.from.role() == Role::Client;
-        self.judge.tap.as_ref().filter(|_| is_of_client)
+        if self.from.role() != Role::Client {
+            return None;
+        }
+        self.injector.tap.as_ref()
     }
 
+    /// Returns the address of the receiver, as `host:port`.
     pub(super) fn target(&self) -> Arc<str> {
         let target = self.target.lock();
         target.unwrap_or_else(PoisonError::into_inner).clone()
@@ -83,42 +91,44 @@ impl Link {
 
     /// Sends new calls and connections to `target`. Open ones stay where they are.
     pub(super) fn redirect(&self, target: &str) {
-        let mut old = self.target.lock().unwrap_or_else(PoisonError::into_inner);
-        *old = target.into();
+        let mut current = self.target.lock().unwrap_or_else(PoisonError::into_inner);
+        *current = target.into();
     }
 
-    /// Returns the message counts of a method. Methods beyond the limit share theirs.
+    /// Returns the message counts of a method, and creates them if the method is new. All methods beyond `limits.methods` share one count.
     pub(super) fn method(&self, name: &str) -> Arc<MessageCounter> {
         let mut methods = self.methods.lock().unwrap_or_else(PoisonError::into_inner);
-        let full = methods.len() >= self.judge.limits.methods;
-        let name = if full && !methods.contains_key(name) {
-            OTHER
+        let is_full = methods.len() >= self.injector.limits.methods;
+        let name = if is_full && !methods.contains_key(name) {
+            OTHER_METHODS
         } else {
             name
         };
-        if let Some(counted) = methods.get(name) {
-            return counted.clone();
+        if let Some(counter) = methods.get(name) {
+            return counter.clone();
         }
-        let shared: Arc<str> = name.into();
-        let lane = |direction| Lane::new(self.from, self.to, shared.clone(), direction);
-        let counted = Arc::new(MessageCounter {
+        let shared_name: Arc<str> = name.into();
+        let lane = |direction| Lane::new(self.from, self.to, shared_name.clone(), direction);
+        let counter = Arc::new(MessageCounter {
             lanes: [Direction::Request, Direction::Response]
                 .map(lane)
                 .map(Mutex::new),
-            name: shared,
+            name: shared_name,
             requests: AtomicU64::new(0),
             responses: AtomicU64::new(0),
             messages: Default::default(),
             streams: Default::default(),
         });
-        methods.insert(name.to_owned(), counted.clone());
-        counted
+        methods.insert(name.to_owned(), counter.clone());
+        counter
     }
 
+    /// Creates the lane for one direction of a method on this link.
     pub(super) fn lane(&self, method: &MessageCounter, direction: Direction) -> Lane {
         Lane::new(self.from, self.to, method.name.clone(), direction)
     }
 
+    /// Serves the connections that arrive at `listener`. Never ends.
     pub(super) async fn serve(self: Arc<Self>, listener: TcpListener) {
         self.serve_from(move |context| listener.poll_accept(context))
             .await;
@@ -133,13 +143,13 @@ impl Link {
         loop {
             tokio::select! {
                 accepted = poll_fn(&mut accept) => match accepted {
-                    Ok(_) if self.tcp && connections.len() >= self.judge.limits.tcp_connections => {
+                    Ok(_) if self.tcp && connections.len() >= self.injector.limits.tcp_connections => {
                         tracing::warn!("link {} -> {} has too many connections", self.from, self.to);
                     }
-                    Ok((stream, _)) => drop(connections.spawn(self.clone().converse(stream))),
+                    Ok((stream, _)) => drop(connections.spawn(self.clone().serve_connection(stream))),
                     Err(error) => {
                         tracing::warn!(%error, "link {} -> {} accepts no connections", self.from, self.to);
-                        tokio::time::sleep(RETRY).await;
+                        tokio::time::sleep(ACCEPT_RETRY).await;
                     }
                 },
                 Some(_) = connections.join_next() => {}
@@ -147,15 +157,16 @@ impl Link {
         }
     }
 
-    async fn converse(self: Arc<Self>, stream: TcpStream) {
+    /// Forwards the traffic of one accepted connection until it ends.
+    async fn serve_connection(self: Arc<Self>, stream: TcpStream) {
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!(%error, "a connection could not disable Nagle's algorithm");
         }
         let ended = if self.tcp {
             tcp::forward(self, stream).await.map_err(Box::from)
         } else {
-            let answered = self.answer(stream).await;
-            answered.map_err(Box::<dyn std::error::Error + Send + Sync>::from)
+            let served = self.serve_calls(stream).await;
+            served.map_err(Box::<dyn std::error::Error + Send + Sync>::from)
         };
         if let Err(error) = ended {
             tracing::debug!(%error, "a connection broke");
@@ -163,10 +174,10 @@ impl Link {
     }
 
     /// Handles the calls of a connection, each in a task that ends with the connection at the latest.
-    async fn answer(self: Arc<Self>, stream: TcpStream) -> Result<(), h2::Error> {
-        let limits = self.judge.limits.connections;
+    async fn serve_calls(self: Arc<Self>, stream: TcpStream) -> Result<(), h2::Error> {
+        let limits = self.injector.limits.connections;
         let caller = Arc::new(ClientConnection {
-            connection: self.judge.connections.open(),
+            connection: self.injector.connections.open(),
             upstream: Upstream::new(self.clone()),
             link: self.clone(),
         });
@@ -176,40 +187,46 @@ impl Link {
             .initial_connection_window_size(CONNECTION_WINDOW)
             .max_header_list_size(HEADER_BYTES)
             .max_concurrent_streams(limits.calls())
-            // What arrives for a refused call must be recognized, or it counts as an error of the client.
+            // Frames that still arrive for a refused call must be recognized, or they count as protocol errors of the client.
             .max_concurrent_reset_streams(limits.calls() as usize)
             .max_pending_accept_reset_streams(limits.cancelled as usize)
             .max_local_error_reset_streams(Some(limits.cancelled as usize))
             .handshake(Socket::new(stream, Arc::clone(&caller.connection)))
             .await?;
         while let Some(accepted) = connection.accept().await {
-            let (request, answer) = accepted?;
-            tokio::spawn(call::answer(caller.clone(), request.into(), answer));
+            let (request, responder) = accepted?;
+            tokio::spawn(call::answer(caller.clone(), request.into(), responder));
         }
         Ok(())
     }
 }
 
-/// Counts the messages of a method that arrive without a number.
+/// The state of one method on one link. Above all, it numbers the messages whose sender gave them no sequence number.
+///
+/// The arrays are indexed by [`Direction`].
 pub(super) struct MessageCounter {
     pub(super) name: Arc<str>,
     /// The lanes that unary calls share, so that each need not look them up.
     lanes: [Mutex<Lane>; 2],
+    /// The last sequence number given to a request.
     requests: AtomicU64,
+    /// The last sequence number given to a response.
     responses: AtomicU64,
-    /// On a TCP link: the messages in each direction, without retransmissions.
+    /// On a TCP link: the number of messages in each direction, not counting retransmissions.
     messages: [AtomicU64; 2],
-    /// Whether a call has had several requests, and whether one has had several responses.
+    /// For each direction, true once any call has had several messages in it.
     streams: [AtomicBool; 2],
 }
 
 impl MessageCounter {
+    /// Locks and returns the lane that unary calls share in this direction.
     pub(super) fn lane(&self, direction: Direction) -> MutexGuard<'_, Lane> {
         let lane = self.lanes[direction as usize].lock();
         lane.unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn reads(&self) -> bool {
+    /// Returns `true` if the method only reads from the store.
+    pub(super) fn is_read(&self) -> bool {
         [Method::Get, Method::Scan]
             .map(Method::name)
             .contains(&&*self.name)
@@ -225,7 +242,7 @@ impl MessageCounter {
         self.streams[direction as usize].store(true, Ordering::Relaxed);
     }
 
-    /// The next number in this direction, from 1.
+    /// Returns the next sequence number in this direction, from 1.
     pub(super) fn next(&self, direction: Direction) -> u64 {
         let count = match direction {
             Direction::Request => &self.requests,
@@ -234,12 +251,16 @@ impl MessageCounter {
         count.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Like [`next`](Self::next), but for a count that leaves out the retransmissions of a TCP link.
+    /// Returns the next message number in this direction of a TCP link, from 1. Unlike [`next`](Self::next), it is not called for
+    /// retransmissions.
     pub(super) fn next_message(&self, direction: Direction) -> u64 {
         self.messages[direction as usize].fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 
-const RETRY: Duration = Duration::from_millis(50);
-const TCP: &str = "tcp";
-const OTHER: &str = "/other";
+/// How long a link waits after it has failed to accept a connection.
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+/// The method name for the bytes of a TCP link whose service has no name.
+const DEFAULT_TCP_SERVICE: &str = "tcp";
+/// The name under which all methods beyond the limit are counted.
+const OTHER_METHODS: &str = "/other";

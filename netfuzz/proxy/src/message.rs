@@ -1,6 +1,6 @@
 //! Splits a body into gRPC messages at their length prefixes.
 
-use super::body::{OutgoingBody, StreamEnd, end, release};
+use super::body::{OutgoingBody, StreamEnd, release_window, stream_end};
 use crate::timer;
 use bytes::{Bytes, BytesMut};
 use h2::{Reason, RecvStream};
@@ -12,6 +12,7 @@ use tidemark_core::frames::{Frame, FrameDecoder, FrameError, PREFIX};
 use tidemark_core::message as peer;
 use tidemark_network::fate::Corruption;
 
+/// A complete gRPC message that has arrived at the proxy.
 pub(super) struct Message {
     pub(super) frame: Frame,
     /// When its last byte arrived, on CLOCK_MONOTONIC.
@@ -19,15 +20,15 @@ pub(super) struct Message {
 }
 
 impl Message {
-    /// Stands for the message that a bare status lacks.
-    pub(super) fn none() -> Self {
+    /// Creates an empty message. It stands in for a response that has only a status, so that the response can get a fate.
+    pub(super) fn empty() -> Self {
         Self {
             frame: Frame::default(),
             arrival: timer::now(),
         }
     }
 
-    /// Returns the number of the request that the message makes or answers; 0 if it has none.
+    /// Returns the number that a request between nodes and its reply share; 0 for any other message.
     pub(super) fn request(&self, method: &str) -> u64 {
         let read = |method| peer::Message::read(method, self.frame.payload()).ok();
         let message = method.parse().ok().and_then(read);
@@ -35,9 +36,11 @@ impl Message {
     }
 }
 
+/// Why the proxy cannot read or forward a body.
 pub(super) enum StreamError {
     /// The stream was reset, or has to be.
     Reset(Reason),
+    /// A message exceeds a limit of the proxy.
     Refused(FrameError),
 }
 
@@ -47,7 +50,7 @@ impl From<Reason> for StreamError {
     }
 }
 
-/// Corrupts the payload of a frame, but not its prefix.
+/// Returns the frame with a bit of its payload flipped, or unchanged if `corruption` is `None`. The length prefix is never damaged.
 pub(super) fn corrupted(frame: Bytes, corruption: Option<Corruption>) -> Bytes {
     let Some(corruption) = corruption else {
         return frame;
@@ -59,48 +62,61 @@ pub(super) fn corrupted(frame: Bytes, corruption: Option<Corruption>) -> Bytes {
     frame.freeze()
 }
 
+/// The next thing in a body.
 pub(super) enum StreamItem {
     Message(Message),
+    /// The end of the body, with its trailers if it has any.
     End(Option<HeaderMap>),
 }
 
+/// What the start of a body shows: whether it is a single message or a stream.
 pub(super) enum BodyStart {
-    /// At most one message, and the trailers.
-    Whole(Option<Message>, Option<HeaderMap>),
-    /// These messages; more may follow.
+    /// The body has ended, after at most one message.
+    Whole {
+        message: Option<Message>,
+        trailers: Option<HeaderMap>,
+    },
+    /// The body is a stream. These messages were read from it, and more may follow.
     Begun(Vec<Message>),
 }
 
+/// Reads the gRPC messages of a request or response body.
 pub(super) struct MessageReader {
     body: RecvStream,
     frames: FrameDecoder,
+    /// When the latest data of the body arrived, on CLOCK_MONOTONIC.
     arrival: Duration,
 }
 
 impl MessageReader {
-    pub(super) fn new(body: RecvStream, connection: &Arc<Connection>, most: usize) -> Self {
+    pub(super) fn new(
+        body: RecvStream,
+        connection: &Arc<Connection>,
+        max_message_bytes: usize,
+    ) -> Self {
         Self {
             body,
-            frames: FrameDecoder::new(Arc::clone(connection), most),
+            frames: FrameDecoder::new(Arc::clone(connection), max_message_bytes),
             arrival: Duration::ZERO,
         }
     }
 
-    /// Returns the body; nothing may have been read from it yet.
+    /// Gives up reading, and returns a body that forwards everything without faults. Nothing may have been read yet.
     pub(super) fn untouched(self, caller: &Arc<Connection>) -> OutgoingBody {
         OutgoingBody::untouched(self.body, caller)
     }
 
-    /// Finds out whether the body has one message or many. Waits at most `patience` for each; `None` waits to the end.
-    pub(super) async fn open(
+    /// Reads just enough to find out whether the body is a single message or a stream. If neither a message nor the end arrives within
+    /// `max_wait`, the body counts as a stream. With `None`, there is no time limit.
+    pub(super) async fn read_start(
         &mut self,
-        patience: Option<Duration>,
+        max_wait: Option<Duration>,
     ) -> Result<BodyStart, StreamError> {
         let mut first = None;
         loop {
-            let next = match patience {
+            let next = match max_wait {
                 None => self.next().await,
-                Some(patience) => match Box::pin(tokio::time::timeout(patience, self.next())).await
+                Some(max_wait) => match Box::pin(tokio::time::timeout(max_wait, self.next())).await
                 {
                     Ok(next) => next,
                     Err(_) => return Ok(BodyStart::Begun(first.into_iter().collect())),
@@ -111,12 +127,14 @@ impl MessageReader {
                 (StreamItem::Message(second), Some(first)) => {
                     return Ok(BodyStart::Begun(vec![first, second]));
                 }
-                (StreamItem::End(trailers), seen) => return Ok(BodyStart::Whole(seen, trailers)),
+                (StreamItem::End(trailers), message) => {
+                    return Ok(BodyStart::Whole { message, trailers });
+                }
             }
         }
     }
 
-    /// Returns the next message, or the end. Dropping the future loses nothing.
+    /// Returns the next message, or the end of the body. This is cancel safe.
     pub(super) async fn next(&mut self) -> Result<StreamItem, StreamError> {
         loop {
             if let Some(frame) = self.frames.cut().map_err(StreamError::Refused)? {
@@ -125,18 +143,19 @@ impl MessageReader {
             }
             let end = match self.body.data().await {
                 Some(Ok(data)) => {
-                    release(self.body.flow_control(), data.len());
+                    release_window(self.body.flow_control(), data.len());
                     self.arrival = timer::now();
                     self.frames.arrive(data);
                     continue;
                 }
-                Some(Err(error)) => end(&error),
+                Some(Err(error)) => stream_end(&error),
                 None => match self.body.trailers().await {
                     Ok(trailers) => StreamEnd::Finished(trailers),
-                    Err(error) => end(&error),
+                    Err(error) => stream_end(&error),
                 },
             };
             return match end {
+                // The body ended in the middle of a message.
                 StreamEnd::Finished(_) if self.frames.is_within_message() => {
                     Err(Reason::INTERNAL_ERROR.into())
                 }

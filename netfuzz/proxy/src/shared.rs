@@ -1,4 +1,4 @@
-//! A listener that all senders of a receiver share. Some stores tell every member the same address of a server.
+//! A listener that all senders of a receiver share. It is needed for stores that give every member the same address for a server.
 //!
 //! The proxy finds out which process connected, so that rules hold for each link as usual. It needs Linux's `/proc`, and the
 //! right to see the senders' open files.
@@ -20,18 +20,21 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// The process id of every sender.
+/// The process ID of every sender.
 pub(super) type SenderPids = Arc<Mutex<BTreeMap<NodeId, u32>>>;
 
+/// A TCP listener for all senders to the receiver `to`. It assigns each connection to the link of the process that opened it.
 pub(super) struct SharedListener {
     to: NodeId,
-    judge: Arc<FaultInjector>,
+    injector: Arc<FaultInjector>,
     callers: SenderPids,
     state: Mutex<ListenerState>,
 }
 
 struct ListenerState {
+    /// The address of the receiver, as `host:port`.
     target: String,
+    /// The link of each sender that has connected so far.
     links: BTreeMap<NodeId, Arc<Link>>,
 }
 
@@ -40,12 +43,12 @@ impl SharedListener {
         to: NodeId,
         target: String,
         callers: SenderPids,
-        judge: Arc<FaultInjector>,
+        injector: Arc<FaultInjector>,
     ) -> Self {
         let links = BTreeMap::new();
         Self {
             to,
-            judge,
+            injector,
             callers,
             state: Mutex::new(ListenerState { target, links }),
         }
@@ -60,18 +63,19 @@ impl SharedListener {
         }
     }
 
+    /// Serves the connections that arrive at `listener`. Never ends.
     pub(super) async fn serve(self: Arc<Self>, listener: TcpListener) {
         let mut connections = JoinSet::new();
         loop {
             tokio::select! {
                 accepted = listener.accept() => match accepted {
-                    Ok(_) if connections.len() >= self.judge.limits.tcp_connections => {
+                    Ok(_) if connections.len() >= self.injector.limits.tcp_connections => {
                         tracing::warn!("{} has too many connections", self.to);
                     }
                     Ok((stream, from)) => drop(connections.spawn(self.clone().forward(stream, from))),
                     Err(error) => {
                         tracing::warn!(%error, "the links to {} accept no connections", self.to);
-                        tokio::time::sleep(RETRY).await;
+                        tokio::time::sleep(ACCEPT_RETRY).await;
                     }
                 },
                 Some(_) = connections.join_next() => {}
@@ -79,32 +83,41 @@ impl SharedListener {
         }
     }
 
+    /// Forwards a connection that came from the address `from`, through the link of its sender.
     async fn forward(self: Arc<Self>, mut stream: TcpStream, from: SocketAddr) {
-        let ends = stream.local_addr().map(|own| (from, own));
-        let ended = match ends.ok().and_then(|ends| self.link(ends)) {
+        let link = stream
+            .local_addr()
+            .ok()
+            .and_then(|listen| self.link_of_caller(from, listen));
+        let ended = match link {
             Some(link) => tcp::forward(link, stream).await,
-            // No rule can name a process that is no part of the run, such as a person's shell.
-            None => {
-                async {
-                    // A caller that has crashed is not recognized either, but it sends nothing.
-                    if stream.peek(&mut [0]).await? > 0 {
-                        self.warn(from);
-                    }
-                    let target = self.state().target.clone();
-                    let mut far = TcpStream::connect(target).await?;
-                    copy_bidirectional(&mut stream, &mut far).await.map(drop)
-                }
-                .await
-            }
+            // No rule can name a process that is not part of the run, such as a person's shell.
+            None => self.forward_without_faults(&mut stream, from).await,
         };
         if let Err(error) = ended {
             tracing::debug!(%error, "a connection broke");
         }
     }
 
-    /// Counts a connection that passes without faults, and says so the first time.
-    fn warn(&self, from: SocketAddr) {
-        if self.judge.unrecognized.fetch_add(1, Ordering::Relaxed) == 0 {
+    /// Forwards a connection from a process that is not a known caller, with no rules applied.
+    async fn forward_without_faults(
+        &self,
+        stream: &mut TcpStream,
+        from: SocketAddr,
+    ) -> std::io::Result<()> {
+        // A caller that has crashed is not recognized either. It sends nothing, and needs no warning.
+        if stream.peek(&mut [0]).await? > 0 {
+            self.count_unrecognized(from);
+        }
+        let target = self.state().target.clone();
+        let mut upstream = TcpStream::connect(target).await?;
+        copy_bidirectional(stream, &mut upstream).await?;
+        Ok(())
+    }
+
+    /// Counts a connection that passes without faults, and prints a warning for the first one.
+    fn count_unrecognized(&self, from: SocketAddr) {
+        if self.injector.unrecognized.fetch_add(1, Ordering::Relaxed) == 0 {
             let to = self.to;
             eprintln!(
                 "warning: a connection from {from} to {to} passes without faults, because its process is no server of the run, or has just ended"
@@ -112,17 +125,30 @@ impl SharedListener {
         }
     }
 
-    /// The link of the process that opened the connection between these addresses; `None` if it is not one of the callers.
-    fn link(&self, ends: (SocketAddr, SocketAddr)) -> Option<Arc<Link>> {
-        let inode = inode(ends)?;
+    /// Returns the link of the process that connected from the address `from` to `listen`; `None` if it is not a known caller.
+    fn link_of_caller(&self, from: SocketAddr, listen: SocketAddr) -> Option<Arc<Link>> {
+        let inode = socket_inode(from, listen)?;
         let callers = self.callers.lock().unwrap_or_else(PoisonError::into_inner);
-        let find = |has: fn(u32, &str) -> bool| callers.iter().find(|(_, pid)| has(**pid, &inode));
-        let (caller, _) = find(has_socket).or_else(|| find(has_descendant_with))?;
+        // The socket belongs to the caller's own process, or else to a process that the caller started.
+        let (caller, _) = callers
+            .iter()
+            .find(|(_, pid)| has_socket(**pid, &inode))
+            .or_else(|| {
+                callers
+                    .iter()
+                    .find(|(_, pid)| descendant_has_socket(**pid, &inode))
+            })?;
         let mut state = self.state();
         let ListenerState { target, links } = &mut *state;
         let link = links.entry(*caller).or_insert_with(|| {
-            let ends = (*caller, self.to);
-            Arc::new(Link::new(ends, target.clone(), true, self.judge.clone()))
+            let is_tcp = true;
+            Arc::new(Link::new(
+                *caller,
+                self.to,
+                target.clone(),
+                is_tcp,
+                self.injector.clone(),
+            ))
         });
         Some(link.clone())
     }
@@ -132,16 +158,16 @@ impl SharedListener {
     }
 }
 
-/// The inode of the socket that connects the first address to the second. The first address alone is ambiguous, because one port can have
+/// Returns the inode of the socket that connects `local` to `remote`. The local address alone is ambiguous, because one port can have
 /// connections to several destinations.
-fn inode(ends: (SocketAddr, SocketAddr)) -> Option<String> {
+fn socket_inode(local: SocketAddr, remote: SocketAddr) -> Option<String> {
     // Reading the socket list blocks the proxy for milliseconds, so it is only the fallback for kernels without sock_diag.
-    diagnosed(ends).or_else(|| listed(ends))
+    inode_from_sock_diag(local, remote).or_else(|| inode_from_proc(local, remote))
 }
 
-/// Asks the kernel for this one socket. The messages are those of sock_diag(7).
-fn diagnosed(ends: (SocketAddr, SocketAddr)) -> Option<String> {
-    let (SocketAddr::V4(local), SocketAddr::V4(remote)) = ends else {
+/// Asks the kernel for the inode of one IPv4 socket, through netlink. The messages are described in sock_diag(7).
+fn inode_from_sock_diag(local: SocketAddr, remote: SocketAddr) -> Option<String> {
+    let (SocketAddr::V4(local), SocketAddr::V4(remote)) = (local, remote) else {
         return None;
     };
     let request = [
@@ -170,60 +196,77 @@ fn diagnosed(ends: (SocketAddr, SocketAddr)) -> Option<String> {
     kernel.write_all(&request.concat()).ok()?;
     let mut answer = [0; 256];
     let length = kernel.read(&mut answer).ok()?;
-    let inode = answer[..length].get(INODE_AT..)?.first_chunk()?;
-    let is_found = answer[4..6] == SOCK_DIAG_BY_FAMILY.to_ne_bytes();
+    let inode = answer[..length].get(INODE_OFFSET..)?.first_chunk()?;
+    // If there is no such socket, the answer has the type of an error.
+    let is_found = answer[MESSAGE_TYPE_BYTES] == SOCK_DIAG_BY_FAMILY.to_ne_bytes();
     is_found.then(|| u32::from_ne_bytes(*inode).to_string())
 }
 
-/// Searches the list of all sockets.
-fn listed((local, remote): (SocketAddr, SocketAddr)) -> Option<String> {
-    let place = |address: SocketAddr| match address.ip() {
+/// Finds the inode of one IPv4 socket in `/proc/net/tcp`, the list of all TCP sockets.
+fn inode_from_proc(local: SocketAddr, remote: SocketAddr) -> Option<String> {
+    let as_listed = |address: SocketAddr| match address.ip() {
         IpAddr::V4(ip) => {
             let ip = u32::from_ne_bytes(ip.octets());
             Some(format!("{ip:08X}:{:04X}", address.port()))
         }
         IpAddr::V6(_) => None,
     };
-    let ends = [place(local)?, place(remote)?];
+    let local = as_listed(local)?;
+    let remote = as_listed(remote)?;
     let sockets = fs::read_to_string("/proc/net/tcp").ok()?;
-    let inode = |line: &str| {
-        let mut words = line.split_whitespace().skip(1);
-        let is_it = words.next()? == ends[0] && words.next()? == ends[1];
-        is_it.then(|| words.nth(6).map(str::to_owned))?
+    let inode_if_matching = |line: &str| {
+        // The columns are the slot, the local and the remote address, six others, and the inode.
+        let mut columns = line.split_whitespace().skip(1);
+        if columns.next()? != local || columns.next()? != remote {
+            return None;
+        }
+        columns.nth(6).map(str::to_owned)
     };
-    sockets.lines().skip(1).find_map(inode)
+    // The first line holds the names of the columns.
+    sockets.lines().skip(1).find_map(inode_if_matching)
 }
 
-/// Whether a process that this one has started, directly or not, has the socket open.
-fn has_descendant_with(pid: u32, inode: &str) -> bool {
-    let threads = fs::read_dir(format!("/proc/{pid}/task"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let mut lists =
-        threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
-    lists.any(|list| {
-        let mut children = list
+/// Returns `true` if a descendant of the process `pid` has the socket with this inode open.
+fn descendant_has_socket(pid: u32, inode: &str) -> bool {
+    let Ok(threads) = fs::read_dir(format!("/proc/{pid}/task")) else {
+        return false;
+    };
+    // Linux lists the children of each thread separately.
+    for thread in threads.flatten() {
+        let Ok(children) = fs::read_to_string(thread.path().join("children")) else {
+            continue;
+        };
+        let mut child_pids = children
             .split_whitespace()
             .filter_map(|child| child.parse().ok());
-        children.any(|child| has_socket(child, inode) || has_descendant_with(child, inode))
-    })
+        if child_pids.any(|child| has_socket(child, inode) || descendant_has_socket(child, inode)) {
+            return true;
+        }
+    }
+    false
 }
 
+/// Returns `true` if the process `pid` has the socket with this inode open.
 fn has_socket(pid: u32, inode: &str) -> bool {
     let socket = format!("socket:[{inode}]");
     // A process that has died has no open files.
-    let files = fs::read_dir(format!("/proc/{pid}/fd"));
-    let mut files = files.into_iter().flatten().flatten();
-    files.any(|file| fs::read_link(file.path()).is_ok_and(|to| to == Path::new(&socket)))
+    let Ok(files) = fs::read_dir(format!("/proc/{pid}/fd")) else {
+        return false;
+    };
+    files
+        .flatten()
+        .any(|file| fs::read_link(file.path()).is_ok_and(|target| target == Path::new(&socket)))
 }
 
-const RETRY: Duration = Duration::from_millis(50);
+/// How long the listener waits after it has failed to accept a connection.
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 const AF_NETLINK: i32 = 16;
 const NETLINK_SOCK_DIAG: i32 = 4;
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
-/// The offset of `idiag_inode` in an answer.
-const INODE_AT: usize = 84;
+/// The position of `nlmsg_type` in an answer of sock_diag.
+const MESSAGE_TYPE_BYTES: std::ops::Range<usize> = 4..6;
+/// The offset of `idiag_inode` in an answer of sock_diag.
+const INODE_OFFSET: usize = 84;
 
 #[cfg(test)]
 mod tests {
@@ -235,9 +278,10 @@ mod tests {
     fn both_ways_find_the_socket_of_the_caller() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let ends = (stream.local_addr().unwrap(), stream.peer_addr().unwrap());
-        let inode = listed(ends).unwrap();
+        let local = stream.local_addr().unwrap();
+        let remote = stream.peer_addr().unwrap();
+        let inode = inode_from_proc(local, remote).unwrap();
         assert!(has_socket(std::process::id(), &inode));
-        assert!(diagnosed(ends).is_none_or(|found| found == inode));
+        assert!(inode_from_sock_diag(local, remote).is_none_or(|diagnosed| diagnosed == inode));
     }
 }

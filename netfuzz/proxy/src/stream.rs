@@ -22,13 +22,16 @@ use tidemark_core::frames::FrameError;
 use tidemark_network::fate::InjectedStatus;
 use tokio::sync::{Semaphore, oneshot};
 
+/// Where the sequence numbers of a call's messages come from.
 pub(super) enum MessageNumbering {
-    /// The sender counts; this is the next message's number.
+    /// The sender numbered its first message, and the others follow. This is the number of the next message.
     Given(u64),
+    /// The proxy counts the messages of all calls of the method in this direction.
     Counted(Arc<MessageCounter>, Direction),
 }
 
 impl MessageNumbering {
+    /// Returns the sequence number of the next message.
     pub(super) fn next(&mut self) -> u64 {
         match self {
             Self::Given(next) => {
@@ -40,7 +43,7 @@ impl MessageNumbering {
         }
     }
 
-    /// Notes that a call has several messages.
+    /// Notes that this call has several messages, so that later calls of the method are treated as streams at once.
     fn note_stream(&self) {
         if let Self::Counted(method, direction) = self {
             method.note_stream(*direction);
@@ -48,58 +51,67 @@ impl MessageNumbering {
     }
 }
 
+/// How the proxy ends a call early, while its request is still being streamed.
 pub(super) enum Interruption {
+    /// The caller sees a reset.
     Reset,
+    /// The caller gets this status.
     Answer(InjectedStatus),
 }
 
-/// Moves messages from a reader to an outbox.
+/// Forwards one direction of a stream: reads each message, decides its fate, and puts its copies into an outbox when they are due.
 pub(super) struct Pump {
-    judge: Arc<FaultInjector>,
+    injector: Arc<FaultInjector>,
+    /// One permit for each byte of delayed messages that the link may still hold.
     room: Arc<Semaphore>,
     lane: Lane,
-    numbers: MessageNumbering,
+    numbering: MessageNumbering,
     outbox: Arc<Outbox>,
+    /// Tells the caller that its call ends early. `None` for the direction of the responses, and once it has been used.
     interrupt: Option<oneshot::Sender<Interruption>>,
-    /// On an ordered link, the release time of the previous message.
-    previous: Option<Duration>,
+    /// The release time of the previous message; `None` on a link whose messages may overtake each other.
+    previous_release: Option<Duration>,
     /// The latest release time so far.
-    latest: Duration,
-    /// Whether the messages behind a lost one still arrive.
+    latest_release: Duration,
+    /// True if the messages behind a lost one still arrive.
     allows_gaps: bool,
+    /// The number of messages of this stream that were lost.
     lost: u64,
+    /// The number of messages of this stream that were not lost, including those that are still delayed.
     delivered: u64,
 }
 
 impl Pump {
+    /// Creates a pump, and returns it with the outbox into which it puts the messages.
     pub(super) fn new(
         link: &Link,
-        shape: CallKind,
+        kind: CallKind,
         lane: Lane,
-        numbers: MessageNumbering,
+        numbering: MessageNumbering,
         interrupt: Option<oneshot::Sender<Interruption>>,
     ) -> (Self, Arc<Outbox>) {
         let outbox = Arc::<Outbox>::default();
         let datagram = link.datagram.load(Ordering::Relaxed);
         let pump = Self {
-            judge: link.judge.clone(),
+            injector: link.injector.clone(),
             room: link.room.clone(),
             lane,
-            numbers,
+            numbering,
             outbox: outbox.clone(),
             interrupt,
-            previous: (!datagram).then_some(Duration::ZERO),
-            latest: Duration::ZERO,
-            allows_gaps: shape == CallKind::Peer,
+            previous_release: (!datagram).then_some(Duration::ZERO),
+            latest_release: Duration::ZERO,
+            allows_gaps: kind == CallKind::Peer,
             lost: 0,
             delivered: 0,
         };
         (pump, outbox)
     }
 
-    /// Runs until either side ends the stream. Messages in flight are still released.
-    pub(super) async fn run(mut self, mut reader: MessageReader, seen: Vec<Message>) {
-        for message in seen {
+    /// Forwards the messages in `already_read` and then those from `reader`, until either side ends the stream. Messages that are
+    /// still delayed at that point are released later.
+    pub(super) async fn run(mut self, mut reader: MessageReader, already_read: Vec<Message>) {
+        for message in already_read {
             if !self.on_message(message).await {
                 return;
             }
@@ -129,7 +141,7 @@ impl Pump {
                     return outbox.finish(StreamEnd::Finished(trailers));
                 }
                 Err(StreamError::Reset(reason)) => {
-                    self.settle().await;
+                    self.wait_for_delayed().await;
                     return outbox.finish(StreamEnd::Broken(reason));
                 }
                 Err(StreamError::Refused(refused)) => return self.refuse(&refused),
@@ -137,37 +149,41 @@ impl Pump {
         }
     }
 
+    /// Returns `true` if a message was lost on a stream that must have no gaps, so that nothing more can be delivered.
     fn is_stalled(&self) -> bool {
         self.lost > 0 && !self.allows_gaps
     }
 
-    /// Discards the rest of the stream. Unread messages would use up the window that other calls of the connection share.
+    /// Reads and discards the rest of a stalled stream, and then resets it. Unread messages would use up the flow-control window that the
+    /// other calls of the connection share.
     async fn stall(&mut self, mut reader: MessageReader) {
-        let broken = async move {
+        let sender_reset = async move {
             loop {
                 match reader.next().await {
                     Ok(StreamItem::Message(_)) => {}
+                    // The end is stuck behind the lost message too.
                     Ok(StreamItem::End(_)) => return pending().await,
                     Err(StreamError::Reset(reason)) => return reason,
                     Err(StreamError::Refused(_)) => return Reason::CANCEL,
                 }
             }
         };
-        self.hang(broken).await;
+        self.hang(sender_reset).await;
     }
 
-    /// Resets the stream once its sender has broken it off, or it has hung for too long. Usually, the caller gives up first.
-    async fn hang(&mut self, broken: impl Future<Output = Reason>) {
+    /// Lets the stream hang, and resets it when `sender_reset` completes, the receiver is gone, or `limits.hang` has passed. Usually, the
+    /// caller gives up before that limit.
+    async fn hang(&mut self, sender_reset: impl Future<Output = Reason>) {
         let reason = tokio::select! {
-            reason = broken => reason,
-            () = tokio::time::sleep(self.judge.limits.hang) => Reason::CANCEL,
+            reason = sender_reset => reason,
+            () = tokio::time::sleep(self.injector.limits.hang) => Reason::CANCEL,
             () = self.outbox.closed() => Reason::CANCEL,
         };
-        self.settle().await;
+        self.wait_for_delayed().await;
         self.outbox.finish(StreamEnd::Broken(reason));
     }
 
-    /// Ends the stream because of a refused message, and tells the caller why.
+    /// Ends the stream because a message exceeds a limit of the proxy, and tells the caller why.
     fn refuse(&mut self, refused: &FrameError) {
         let status = exhausted(refused);
         let end = match self.interrupt.take() {
@@ -178,32 +194,38 @@ impl Pump {
                 let _ = interrupt.send(Interruption::Answer(InjectedStatus { code, message }));
                 StreamEnd::Broken(Reason::CANCEL)
             }
-            None => StreamEnd::Finished(Some(status.into_http::<()>().into_parts().0.headers)),
+            None => {
+                // A response carries the status in its trailers.
+                let (parts, ()) = status.into_http::<()>().into_parts();
+                StreamEnd::Finished(Some(parts.headers))
+            }
         };
         self.outbox.finish(end);
     }
 
-    /// Waits until everything that is held back has left, because a reset would overtake it.
-    async fn settle(&self) {
-        let left = self.latest.saturating_sub(timer::now());
-        if !left.is_zero() {
-            self.judge.delay(self.latest, LEAVING).await;
+    /// Waits until all delayed messages have been sent, because a reset would overtake them.
+    async fn wait_for_delayed(&self) {
+        let remaining = self.latest_release.saturating_sub(timer::now());
+        if !remaining.is_zero() {
+            self.injector.delay(self.latest_release, SEND_MARGIN).await;
         }
     }
 
     /// Applies the fate of a message. Returns `false` if that ends the stream.
     async fn on_message(&mut self, message: Message) -> bool {
-        if self.lost + self.delivered == 1 {
-            self.numbers.note_stream();
+        let is_second_message = self.lost + self.delivered == 1;
+        if is_second_message {
+            self.numbering.note_stream();
         }
         if self.is_stalled() {
             return true;
         }
-        let k = self.numbers.next();
-        let (fate, call_id) = self.judge.judge(&mut self.lane, k, &message);
-        let interruption = match fate.answer {
-            _ if fate.reset => Some(Interruption::Reset),
-            answer => answer.map(Interruption::Answer),
+        let k = self.numbering.next();
+        let (fate, reporter) = self.injector.decide_message(&mut self.lane, k, &message);
+        let interruption = if fate.reset {
+            Some(Interruption::Reset)
+        } else {
+            fate.answer.map(Interruption::Answer)
         };
         if let Some(interruption) = interruption {
             if let Some(interrupt) = self.interrupt.take() {
@@ -220,42 +242,44 @@ impl Pump {
         self.delivered += 1;
         // From here on, the message counts towards the link's limit, not the connection's.
         let frame = message.frame.into_bytes();
-        let bytes = (frame.len() + PIECE_BYTES).min(self.judge.limits.held_bytes);
-        let mut call_id = Some(call_id);
+        // A message that is longer than the whole limit must still get its permits.
+        let bytes = (frame.len() + PIECE_BYTES).min(self.injector.limits.held_bytes);
+        let mut reporter = Some(reporter);
         for copy in fate.copies {
             let room = self.room.clone().acquire_many_owned(bytes as u32).await;
-            let held = DelayedMessage {
+            let delayed = DelayedMessage {
                 frame: corrupted(frame.clone(), copy.corruption),
-                call_id: call_id.take(),
+                reporter: reporter.take(),
                 _room: room.ok(),
             };
-            self.hold(message.arrival, copy.delay, held);
+            self.schedule(message.arrival, copy.delay, delayed);
         }
         true
     }
 
-    fn hold(&mut self, arrival: Duration, delay: Duration, held: DelayedMessage) {
-        let own = arrival.saturating_add(delay);
-        let release = match &mut self.previous {
-            Some(previous) => {
-                *previous = own.max(*previous);
-                *previous
-            }
-            None => own,
-        };
-        self.latest = self.latest.max(release);
-        // A message without a delay is due, whatever the clock says.
-        let due = release <= arrival || release <= timer::now();
-        let behind = self.previous.is_some() && !self.outbox.is_idle();
-        if behind || !due {
-            self.outbox.announce();
-            return self.judge.hold(release, self.outbox.clone(), held);
+    /// Passes one copy of a message to the outbox: at once if it is due, and otherwise through the timer.
+    fn schedule(&mut self, arrival: Duration, delay: Duration, delayed: DelayedMessage) {
+        let mut release = arrival.saturating_add(delay);
+        // On an ordered link, no message leaves before the one that came before it.
+        if let Some(previous_release) = &mut self.previous_release {
+            release = release.max(*previous_release);
+            *previous_release = release;
         }
-        if let Some(reader) = self.outbox.pass(held) {
+        self.latest_release = self.latest_release.max(release);
+
+        // A message without a delay is due, whatever the clock says.
+        let is_due = release <= arrival || release <= timer::now();
+        // Even a message that is due must not overtake earlier ones that the timer has not released yet.
+        let must_queue = self.previous_release.is_some() && !self.outbox.is_idle();
+        if must_queue || !is_due {
+            self.outbox.announce();
+            return self.injector.hold(release, self.outbox.clone(), delayed);
+        }
+        if let Some(reader) = self.outbox.push_due(delayed) {
             reader.wake();
         }
     }
 }
 
-/// How long a released message may take to reach the socket.
-const LEAVING: Duration = Duration::from_millis(20);
+/// How long after its release a message may still need to reach the socket. A reset waits this much longer.
+const SEND_MARGIN: Duration = Duration::from_millis(20);

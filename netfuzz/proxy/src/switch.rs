@@ -26,7 +26,8 @@ use table::ForwardingTable;
 use tidemark_core::id::NodeId;
 use tidemark_network::schedule::Network;
 
-/// Forwards packets until it is dropped. All of them pass at once until a network is loaded.
+/// An Ethernet switch that applies the network's rules to packets, until it is dropped. Before a network is loaded, all packets pass
+/// at once.
 pub struct Switch {
     shared: Arc<SwitchState>,
     thread: Option<JoinHandle<()>>,
@@ -35,27 +36,32 @@ pub struct Switch {
 /// The host at one port of the switch.
 #[derive(Clone, Copy)]
 pub struct Host {
-    /// The participant that it is.
+    /// The participant that runs on this host.
     pub id: NodeId,
-    /// Its Ethernet address.
+    /// The host's Ethernet address.
     pub mac: [u8; 6],
 }
 
-/// How many packets the rules were asked about, how many of them were lost, and how many are held back now.
+/// Counts of what the switch has done with packets.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PacketCounts {
+    /// Packets whose fate the rules decided.
     pub packets: u64,
+    /// Packets that a rule lost.
     pub lost: u64,
+    /// Packets that are delayed now.
     pub held: u64,
     /// Packets that were dropped although no rule lost them, because too many were held back.
     pub overflowed: u64,
 }
 
+/// The state that the switch shares with its thread.
 struct SwitchState {
     table: Mutex<ForwardingTable>,
-    /// Wakes the thread.
-    bell: OwnedFd,
-    is_over: AtomicBool,
+    /// An eventfd that interrupts the thread's wait for packets.
+    wakeup: OwnedFd,
+    /// Tells the thread to end.
+    is_stopping: AtomicBool,
 }
 
 impl Switch {
@@ -64,13 +70,13 @@ impl Switch {
         let (hosts, sockets): (_, Vec<_>) = ports.into_iter().unzip();
         let shared = Arc::new(SwitchState {
             table: Mutex::new(ForwardingTable::new(hosts)),
-            bell: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
-            is_over: AtomicBool::new(false),
+            wakeup: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
+            is_stopping: AtomicBool::new(false),
         });
-        let (own, thread) = (Arc::clone(&shared), std::thread::Builder::new());
-        let thread = thread
+        let thread_state = Arc::clone(&shared);
+        let thread = std::thread::Builder::new()
             .name("switch".to_owned())
-            .spawn(move || own.run(&sockets))?;
+            .spawn(move || thread_state.run(&sockets))?;
         Ok(Self {
             shared,
             thread: Some(thread),
@@ -80,7 +86,7 @@ impl Switch {
     /// Replaces the rules. `epoch` is the start of the run on CLOCK_MONOTONIC.
     pub fn load(&self, network: Network, epoch: Duration) {
         self.shared.table().load(network, epoch);
-        self.shared.ring();
+        self.shared.wake_thread();
     }
 
     /// Reports the fates of packets from now on.
@@ -93,7 +99,7 @@ impl Switch {
         self.shared.table().heal(timer::now());
     }
 
-    /// What has happened to the packets so far.
+    /// Returns the counts of packets so far.
     #[must_use]
     pub fn counts(&self) -> PacketCounts {
         self.shared.table().counts()
@@ -102,54 +108,59 @@ impl Switch {
 
 impl Drop for Switch {
     fn drop(&mut self) {
-        self.shared.is_over.store(true, Ordering::Relaxed);
-        self.shared.ring();
-        // A thread that panicked has printed why.
-        let _ = self.thread.take().map(JoinHandle::join);
+        self.shared.is_stopping.store(true, Ordering::Relaxed);
+        self.shared.wake_thread();
+        if let Some(thread) = self.thread.take() {
+            // A thread that panicked has printed why.
+            let _ = thread.join();
+        }
     }
 }
 
 impl SwitchState {
+    /// The switch's thread: waits for a frame or the next deadline, and lets the table handle it. `sockets` is indexed by port.
     fn run(&self, sockets: &[OwnedFd]) {
         // Without this, delays are up to 50 µs too long.
         let _ = set_current_timer_slack(Some(NonZeroU64::MIN));
-        let watched = sockets.iter().chain([&self.bell]);
-        let mut watched: Vec<_> = watched.map(|it| PollFd::new(it, PollFlags::IN)).collect();
-        let mut buffer = vec![0; LONGEST_FRAME];
-        // A host that cannot take a frame loses it, as on a wire.
-        let mut out =
-            |port: usize, frame: &[u8]| _ = send(&sockets[port], frame, SendFlags::DONTWAIT);
-        while !self.is_over.load(Ordering::Relaxed) {
+        let watched = sockets.iter().chain([&self.wakeup]);
+        let mut watched: Vec<_> = watched.map(|fd| PollFd::new(fd, PollFlags::IN)).collect();
+        let mut buffer = vec![0; MAX_FRAME_BYTES];
+        let mut send_frame = |port: usize, frame: &[u8]| {
+            // A host that cannot take a frame loses it, as on a wire.
+            let _ = send(&sockets[port], frame, SendFlags::DONTWAIT);
+        };
+        while !self.is_stopping.load(Ordering::Relaxed) {
             let due = self.table().next_due();
-            let left =
+            let timeout =
                 due.and_then(|due| Timespec::try_from(due.saturating_sub(timer::now())).ok());
-            if poll(&mut watched, left.as_ref()).is_err() {
+            if poll(&mut watched, timeout.as_ref()).is_err() {
                 continue;
             }
             let mut table = self.table();
-            table.release(timer::now(), &mut out);
-            let ready = watched
-                .iter()
-                .enumerate()
-                .filter(|(_, it)| !it.revents().is_empty());
-            for (port, _) in ready {
+            table.release(timer::now(), &mut send_frame);
+            for (port, fd) in watched.iter().enumerate() {
+                if fd.revents().is_empty() {
+                    continue;
+                }
                 let Some(socket) = sockets.get(port) else {
-                    let _ = rustix::io::read(&self.bell, &mut [0; 8]);
+                    // The last descriptor is the eventfd. Reading resets it.
+                    let _ = rustix::io::read(&self.wakeup, &mut [0; 8]);
                     continue;
                 };
-                for _ in 0..AT_ONCE {
+                for _ in 0..MAX_FRAMES_PER_TURN {
                     let Ok((length, _)) = recv(socket, &mut buffer[..], RecvFlags::DONTWAIT) else {
                         break;
                     };
-                    table.on_frame(timer::now(), port, &mut buffer[..length], &mut out);
+                    table.on_frame(timer::now(), port, &mut buffer[..length], &mut send_frame);
                 }
             }
         }
     }
 
-    fn ring(&self) {
-        // It fails only if it has rung already.
-        let _ = rustix::io::write(&self.bell, &1_u64.to_ne_bytes());
+    /// Interrupts the thread's wait, so that it notices a new deadline or the request to end.
+    fn wake_thread(&self) {
+        // This fails only if a wake-up is pending already.
+        let _ = rustix::io::write(&self.wakeup, &1_u64.to_ne_bytes());
     }
 
     fn table(&self) -> MutexGuard<'_, ForwardingTable> {
@@ -157,6 +168,6 @@ impl SwitchState {
     }
 }
 
-const LONGEST_FRAME: usize = 1 << 16;
-/// How many frames one port may send before the others, and the frames that are due, get their turn.
-const AT_ONCE: usize = 16;
+const MAX_FRAME_BYTES: usize = 1 << 16;
+/// How many frames are read from one port before the other ports, and the delayed frames that are due, get their turn.
+const MAX_FRAMES_PER_TURN: usize = 16;

@@ -2,7 +2,6 @@
 
 use super::body::OutgoingBody;
 use crate::timer;
-use bytes::Bytes;
 use h2::Reason;
 use http::HeaderMap;
 use std::borrow::Cow;
@@ -20,37 +19,41 @@ use tonic::Code;
 /// A gRPC call that is being recorded.
 pub(super) struct TappedCall {
     tap: Box<dyn CallTap>,
-    /// When its request arrived, on CLOCK_MONOTONIC.
+    /// When the call's request arrived, on CLOCK_MONOTONIC.
     arrival: Duration,
-    /// How long its client waits.
-    pub(super) patience: Option<Duration>,
+    /// How long the client waits for the response; `None` if its request does not say.
+    pub(super) time_limit: Option<Duration>,
 }
 
 impl TappedCall {
-    /// Adds the call's id to the headers of its request.
+    /// Starts to record a call, and adds its operation ID to the headers of its request, so that the node uses the same ID.
     pub(super) fn new(tap: Box<dyn CallTap>, arrival: Duration, headers: &mut HeaderMap) -> Self {
         headers.insert(OPERATION_HEADER, tap.operation().bits().into());
         Self {
             tap,
             arrival,
-            patience: patience(headers),
+            time_limit: patience(headers),
         }
     }
 
+    /// Records the response that the client gets: the reply if its status is `OK`, and otherwise the status code.
     pub(super) fn on_response(self, headers: &HeaderMap, body: &OutgoingBody) {
-        let OutgoingBody::Whole(frame, trailers) = body else {
+        let OutgoingBody::Whole { frame, trailers } = body else {
             return self.tap.end(Err(Code::Unknown));
         };
+        // A response without trailers has its status in the headers.
         let status = trailers.as_ref().unwrap_or(headers).get("grpc-status");
-        let reply = |frame: &Bytes| frame.slice(PREFIX..);
-        self.tap.end(
-            match status.map_or(Code::Unknown, |it| Code::from_bytes(it.as_bytes())) {
-                Code::Ok => frame.as_ref().map(reply).ok_or(Code::Internal),
-                code => Err(code),
-            },
-        );
+        let code = status.map_or(Code::Unknown, |status| Code::from_bytes(status.as_bytes()));
+        let result = match (code, frame) {
+            (Code::Ok, Some(frame)) => Ok(frame.slice(PREFIX..)),
+            (Code::Ok, None) => Err(Code::Internal),
+            (code, _) => Err(code),
+        };
+        self.tap.end(result);
     }
 
+    /// Records that the call was reset, with the status code that a gRPC client derives from the reason.
+    ///
     /// Reference: gRPC over HTTP/2, “Errors”.
     pub(super) fn on_reset(self, reason: Reason) {
         self.tap.end(Err(match reason {
@@ -60,10 +63,13 @@ impl TappedCall {
         }));
     }
 
-    /// A client does not say why it gives up. Its own timer began before its request arrived, so it runs out a little early.
+    /// Records that the client gave up on the call: as a timeout if nearly all of its time limit has passed, and otherwise as cancelled.
     pub(super) fn on_cancel(self) {
         let waited = timer::now().saturating_sub(self.arrival);
-        let is_overdue = self.patience.is_some_and(|it| waited >= it - it / 10);
+        // A client does not say why it gives up. Its timer started before the request arrived here, so allow it to be a tenth early.
+        let is_overdue = self
+            .time_limit
+            .is_some_and(|limit| waited >= limit - limit / 10);
         self.tap.end(Err(if is_overdue {
             Code::DeadlineExceeded
         } else {
@@ -72,49 +78,63 @@ impl TappedCall {
     }
 }
 
-/// The tap of a TCP connection, which both directions share. Most connections have none.
-pub(super) struct SharedTap(Option<Mutex<Box<dyn ConnectionTap>>>);
+/// The tap of a TCP connection, which both directions share.
+pub(super) struct SharedTap {
+    /// `None` if the connection is not recorded, which is the usual case.
+    tap: Option<Mutex<Box<dyn ConnectionTap>>>,
+}
+
+/// Bytes of a TCP connection after the tap has seen them.
+pub(super) struct RewrittenBytes<'a> {
+    /// The bytes to forward.
+    pub(super) bytes: Cow<'a, [u8]>,
+    /// The size that the rules see: as the client sends or receives the bytes, without what the tap and the node tell each other.
+    pub(super) client_size: usize,
+}
 
 impl SharedTap {
     pub(super) fn new(tap: Option<Box<dyn ConnectionTap>>) -> Self {
-        Self(tap.map(Mutex::new))
+        Self {
+            tap: tap.map(Mutex::new),
+        }
     }
 
-    /// Returns the bytes to forward, and their size for the rules: without what the tap and the node tell each other.
-    pub(super) fn rewrite<'a>(
-        &self,
-        direction: Direction,
-        bytes: &'a [u8],
-    ) -> (Cow<'a, [u8]>, usize) {
+    /// Shows bytes to the tap, which may change them. Without a tap, they stay as they are.
+    pub(super) fn rewrite<'a>(&self, direction: Direction, bytes: &'a [u8]) -> RewrittenBytes<'a> {
         let forwarded = self.with(|tap| tap.rewrite(direction, bytes));
         let forwarded = forwarded.map_or(Cow::Borrowed(bytes), Cow::Owned);
-        let size = match direction {
+        let client_size = match direction {
             Direction::Request => bytes.len(),
             Direction::Response => forwarded.len(),
         };
-        (forwarded, size)
+        RewrittenBytes {
+            bytes: forwarded,
+            client_size,
+        }
     }
 
-    /// Records the first request on a connection that cannot be forwarded.
-    pub(super) async fn refuse(&self, client: &mut TcpStream) {
-        if self.0.is_some() {
-            let mut request = Vec::with_capacity(FIRST_BYTES);
-            // Without a request, there is nothing to record.
-            let _ = timeout(SENT_WITHIN, client.read_buf(&mut request)).await;
+    /// Shows the tap the first request on a connection that cannot be forwarded, so that the history has the failed call.
+    pub(super) async fn record_refused_request(&self, client: &mut TcpStream) {
+        if self.tap.is_some() {
+            let mut request = Vec::with_capacity(FIRST_REQUEST_BYTES);
+            // If no request arrives, there is nothing to record.
+            let _ = timeout(FIRST_REQUEST_WAIT, client.read_buf(&mut request)).await;
             self.rewrite(Direction::Request, &request);
         }
     }
 
-    pub(super) fn with<T>(&self, work: impl FnOnce(&mut dyn ConnectionTap) -> T) -> Option<T> {
+    /// Calls `action` with the locked tap, and returns its result; `None` if the connection has no tap.
+    pub(super) fn with<T>(&self, action: impl FnOnce(&mut dyn ConnectionTap) -> T) -> Option<T> {
         let mut tap = self
-            .0
+            .tap
             .as_ref()?
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        Some(work(&mut **tap))
+        Some(action(&mut **tap))
     }
 }
 
-/// How long a client may take from connecting to sending.
-const SENT_WITHIN: Duration = Duration::from_millis(300);
-const FIRST_BYTES: usize = 1 << 16;
+/// How long the proxy waits for the first request on a connection that it cannot forward.
+const FIRST_REQUEST_WAIT: Duration = Duration::from_millis(300);
+/// How many bytes of that first request are read.
+const FIRST_REQUEST_BYTES: usize = 1 << 16;

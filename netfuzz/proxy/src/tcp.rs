@@ -11,11 +11,10 @@
 //! Reference: RFC 6298 §5, for the time between retransmissions; RFC 6928, for the window.
 
 use super::injector::FateReporter;
-use super::link::Link;
-use super::tap::SharedTap;
+use super::link::{Link, MessageCounter};
+use super::tap::{RewrittenBytes, SharedTap};
 use crate::timer;
 use std::io;
-use std::num::NonZero;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -29,107 +28,111 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, mpsc};
 
-/// Bytes that were read, and what happens to them first.
+/// Bytes that were read and cannot be forwarded yet.
 struct DelayedBytes {
     bytes: Vec<u8>,
-    carried: PayloadKind,
+    payload: PayloadKind,
+    /// When the bytes were read, on CLOCK_MONOTONIC.
     arrival: Duration,
+    /// The fate of the first transmission. If that loses the bytes, each retransmission gets a fate of its own.
     fate: Fate,
-    call_id: FateReporter,
-    /// If TCP could not send them, because acknowledgements were missing: when it had last sent something.
-    silent: Option<Duration>,
-    /// The room that they take.
+    reporter: FateReporter,
+    /// If TCP could not send the bytes because acknowledgements were missing: the time at which it had last sent something.
+    blocked_since: Option<Duration>,
+    /// The share of the link's `held_bytes` that these bytes take.
     _room: OwnedSemaphorePermit,
 }
 
-/// Connects to the receiver, and forwards both directions until they have ended.
-pub(super) async fn forward(link: Arc<Link>, mut near: TcpStream) -> io::Result<()> {
+/// Connects to the link's receiver, and forwards both directions of a caller's connection until they have ended.
+pub(super) async fn forward(link: Arc<Link>, mut caller: TcpStream) -> io::Result<()> {
     let lane = link.lane(&link.method(&link.service), REQUEST);
-    let (mut closed, target) = (pin!(link.judge.closed(lane)), link.target());
-    let far = tokio::select! {
+    let mut closed = pin!(link.injector.closed(lane));
+    let target = link.target();
+    let receiver = tokio::select! {
         biased;
-        () = &mut closed => near.set_zero_linger().and(Err(io::ErrorKind::ConnectionReset.into())),
-        far = TcpStream::connect(&*target) => far,
+        // A partition refuses the connection. With a linger time of zero, closing a socket resets it.
+        () = &mut closed => caller.set_zero_linger().and(Err(io::ErrorKind::ConnectionReset.into())),
+        connected = TcpStream::connect(&*target) => connected,
     };
     let tap = link.tap().cloned();
     let tap = SharedTap::new(tap.and_then(|tap| tap.on_connection(link.to, &link.service)));
-    if far.is_err() {
-        tap.refuse(&mut near).await;
+    if receiver.is_err() {
+        tap.record_refused_request(&mut caller).await;
     }
-    let mut far = far?;
-    far.set_nodelay(true)?;
-    let (near_in, near_out) = near.split();
-    let (far_in, far_out) = far.split();
-    let reserved = AtomicU64::new(0);
+    let mut receiver = receiver?;
+    receiver.set_nodelay(true)?;
+    let (from_caller, to_caller) = caller.split();
+    let (from_receiver, to_receiver) = receiver.split();
+    let reserved_response = AtomicU64::new(0);
     let both = async {
-        tokio::try_join!(
-            pass(
-                &link,
-                [REQUEST, RESPONSE],
-                near_in,
-                far_out,
-                &reserved,
-                &tap
-            ),
-            pass(
-                &link,
-                [RESPONSE, REQUEST],
-                far_in,
-                near_out,
-                &reserved,
-                &tap
-            ),
-        )
+        let requests = forward_direction(
+            &link,
+            REQUEST,
+            from_caller,
+            to_receiver,
+            &reserved_response,
+            &tap,
+        );
+        let responses = forward_direction(
+            &link,
+            RESPONSE,
+            from_receiver,
+            to_caller,
+            &reserved_response,
+            &tap,
+        );
+        tokio::try_join!(requests, responses)
     };
-    let passed = tokio::select! {
-        passed = both => passed,
+    let result = tokio::select! {
+        result = both => result,
         () = closed => Err(io::ErrorKind::ConnectionReset.into()),
     };
-    if let Err(error) = &passed
+    if let Err(error) = &result
         && error.kind() == io::ErrorKind::ConnectionReset
     {
         // A rule or one of the ends reset the connection, so the other end sees a reset too, not a normal end.
-        near.set_zero_linger()?;
-        far.set_zero_linger()?;
+        caller.set_zero_linger()?;
+        receiver.set_zero_linger()?;
     }
-    passed.map(|_| ())
+    result.map(|_| ())
 }
 
-/// Forwards one direction. The second one carries its acknowledgements.
-async fn pass(
+/// Forwards one direction of a connection. Reading and writing run side by side, so that delayed bytes do not hold up reading.
+async fn forward_direction(
     link: &Arc<Link>,
-    directions: [Direction; 2],
+    direction: Direction,
     from: ReadHalf<'_>,
     to: WriteHalf<'_>,
-    reserved: &AtomicU64,
+    reserved_response: &AtomicU64,
     tap: &SharedTap,
 ) -> io::Result<()> {
-    let (hold, held) = mpsc::unbounded_channel();
-    let out = SocketWriter {
+    let (delay_sender, delay_receiver) = mpsc::unbounded_channel();
+    let writer = SocketWriter {
         to: Mutex::new(to),
         held: AtomicUsize::new(0),
-        reserved,
+        reserved_response,
         tap,
     };
     tokio::try_join!(
-        take(link, directions, from, hold, &out),
-        release(link, directions, held, &out)
+        read_and_decide(link, direction, from, delay_sender, &writer),
+        write_delayed(link, direction, delay_receiver, &writer)
     )?;
     Ok(())
 }
 
-/// The way out of one direction.
+/// The socket to which one direction of a connection is written, and the state that its reading and its writing half share.
 struct SocketWriter<'a> {
     to: Mutex<WriteHalf<'a>>,
-    /// How many messages are held back.
+    /// How many messages are delayed now. While there are any, newer bytes must queue behind them.
     held: AtomicUsize,
-    /// The number of the connection's next response, or 0. A request that does not arrive reserves one, so that `first = 2` affects the
-    /// first two requests and their responses, not also the responses to two more.
-    reserved: &'a AtomicU64,
+    /// The message number that is reserved for the connection's next response; 0 if there is none. A request that does not arrive reserves
+    /// one, so that a rule with `first = 2` affects the first two requests and their responses, and not also the responses to two more.
+    reserved_response: &'a AtomicU64,
     tap: &'a SharedTap,
 }
 
 impl SocketWriter<'_> {
+    /// Writes bytes to the socket, and tells the tap if they went to the client.
     async fn write(&self, direction: Direction, bytes: &[u8]) -> io::Result<()> {
         self.to.lock().await.write_all(bytes).await?;
         if direction == RESPONSE {
@@ -137,199 +140,262 @@ impl SocketWriter<'_> {
         }
         Ok(())
     }
+
+    /// Returns the message number for the next bytes in this direction. A response uses the reserved number, if there is one.
+    fn next_message_number(&self, counter: &MessageCounter, direction: Direction) -> u64 {
+        if direction == RESPONSE {
+            let reserved_response = self.reserved_response.swap(0, Ordering::Relaxed);
+            if reserved_response != 0 {
+                return reserved_response;
+            }
+        }
+        counter.next_message(direction)
+    }
+
+    /// Reserves a message number for the connection's next response, unless one is reserved already.
+    fn reserve_response_number(&self, counter: &MessageCounter) {
+        if self.reserved_response.load(Ordering::Relaxed) == 0 {
+            self.reserved_response
+                .store(counter.next_message(RESPONSE), Ordering::Relaxed);
+        }
+    }
 }
 
-/// Reads bytes, and decides their fate at once, so that the delays of bytes that follow each other overlap. Bytes that need not wait
-/// are passed on without a copy.
-async fn take(
+/// Models how long TCP keeps sending while a partition blocks its acknowledgements.
+#[derive(Default)]
+struct SendWindow {
+    /// The number of messages that were sent and not acknowledged.
+    unacknowledged: u32,
+    /// When the last of these messages was sent.
+    last_sent: Duration,
+}
+
+impl SendWindow {
+    /// Notes that a message is to be sent at `now`. If TCP could not send it, returns the time at which TCP last sent something.
+    fn on_message(&mut self, now: Duration, acks_are_cut: bool) -> Option<Duration> {
+        if !acks_are_cut {
+            self.unacknowledged = 0;
+            return None;
+        }
+        // TCP sends nothing new once its window is full, or once it has begun to retransmit.
+        let is_full = self.unacknowledged == WINDOW_MESSAGES;
+        let is_retransmitting =
+            self.unacknowledged > 0 && now >= self.last_sent + RETRANSMISSION_TIMEOUT;
+        if is_full || is_retransmitting {
+            return Some(self.last_sent);
+        }
+        self.unacknowledged += 1;
+        self.last_sent = now;
+        None
+    }
+}
+
+/// Reads one direction of a connection, and decides the fate of each read at once, so that the delays of consecutive reads overlap.
+/// Bytes that need not wait are written without a copy. All others are sent to [`write_delayed`].
+async fn read_and_decide(
     link: &Arc<Link>,
-    [direction, back]: [Direction; 2],
+    direction: Direction,
     mut from: ReadHalf<'_>,
-    hold: mpsc::UnboundedSender<DelayedBytes>,
-    out: &SocketWriter<'_>,
+    delay_sender: mpsc::UnboundedSender<DelayedBytes>,
+    writer: &SocketWriter<'_>,
 ) -> io::Result<()> {
-    let counted = link.method(&link.service);
-    let mut lane = link.lane(&counted, direction);
-    let mut way_back = link.lane(&counted, back);
-    // What was sent without being acknowledged: how many messages, and the time of the last.
-    let mut unacknowledged = (0, Duration::ZERO);
-    let mut buffer = vec![0; AT_ONCE];
+    let counter = link.method(&link.service);
+    let mut lane = link.lane(&counter, direction);
+    let mut ack_lane = link.lane(&counter, opposite(direction));
+    let mut window = SendWindow::default();
+    let mut buffer = vec![0; MAX_MESSAGE_BYTES];
+    // The part of `buffer` that was read and has no fate yet.
     let mut unsent = 0..0;
     loop {
         if unsent.is_empty() {
             let read = from.read(&mut buffer).await;
-            if direction == REQUEST && !matches!(read, Ok(1..)) {
-                out.tap.with(|tap| tap.on_close(REQUEST));
+            let has_ended = !matches!(read, Ok(1..));
+            if direction == REQUEST && has_ended {
+                writer.tap.with(|tap| tap.on_close(REQUEST));
             }
             unsent = 0..read?;
         }
         if unsent.is_empty() {
             return Ok(());
         }
+        // Take the next message. Under a throttle, one read is split into several, so that it is sent at an even pace.
         let arrival = timer::now();
-        let rate = link
-            .judge
-            .pace(&mut lane, arrival)
-            .map(|pace| pace.bytes_per_second);
-        let length = unsent
-            .len()
-            .min(rate.map_or(AT_ONCE, |rate| step(rate).max(SEGMENT)));
+        let pace = link.injector.pace(&mut lane, arrival);
+        let max_length = pace.map_or(MAX_MESSAGE_BYTES, |pace| {
+            bytes_per_interval(pace.bytes_per_second).max(SEGMENT_BYTES)
+        });
+        let length = unsent.len().min(max_length);
         let bytes = &buffer[unsent.start..][..length];
         unsent.start += length;
-        let (bytes, length) = out.tap.rewrite(direction, bytes);
+        let RewrittenBytes {
+            bytes,
+            client_size: length,
+        } = writer.tap.rewrite(direction, bytes);
         if length == 0 {
             continue;
         }
-        // The history must have the start of a call before the fate of its request.
-        let arrival = out.tap.with(|_| timer::now()).unwrap_or(arrival);
-        let message = match direction {
-            REQUEST => None,
-            RESPONSE => NonZero::new(out.reserved.swap(0, Ordering::Relaxed)),
-        };
-        let message = message.map_or_else(|| counted.next_message(direction), NonZero::get);
-        let (k, carried) = (counted.next(direction), PayloadKind::Tcp { message });
-        let (fate, mut call_id) = (link.judge).decide(&mut lane, k, length, arrival, |_| carried);
-        let is_missing = direction == REQUEST && (fate.copies.is_empty() || fate.ends_call());
-        if is_missing && out.reserved.load(Ordering::Relaxed) == 0 {
-            out.reserved
-                .store(counted.next_message(RESPONSE), Ordering::Relaxed);
+        // A tap may just have recorded the start of a call, which must come before the fate of its request in the history.
+        let arrival = writer.tap.with(|_| timer::now()).unwrap_or(arrival);
+
+        let message = writer.next_message_number(&counter, direction);
+        let k = counter.next(direction);
+        let payload = PayloadKind::Tcp { message };
+        let (fate, mut reporter) = link
+            .injector
+            .decide(&mut lane, k, length, arrival, |_| payload);
+        if direction == REQUEST && (fate.copies.is_empty() || fate.ends_call()) {
+            writer.reserve_response_number(&counter);
         }
         if fate.ends_call() {
             return Err(io::ErrorKind::ConnectionReset.into());
         }
         if fate.copies.is_empty() {
-            call_id.report();
+            // Report the loss now, because the bytes may wait for a long time behind earlier ones.
+            reporter.report();
         }
-        let silent = if link.judge.is_cut(&mut way_back, arrival) {
-            let (count, last) = unacknowledged;
-            let is_silent = count == WINDOW || count > 0 && arrival >= last + RETRANSMISSION;
-            if !is_silent {
-                unacknowledged = (count + 1, arrival);
-            }
-            is_silent.then_some(last)
-        } else {
-            unacknowledged.0 = 0;
-            None
-        };
-        let is_immediate = (fate.copies.first()).is_some_and(|copy| copy.delay.is_zero());
-        if is_immediate && silent.is_none() && out.held.load(Ordering::Relaxed) == 0 {
-            out.write(direction, &bytes).await?;
-            call_id.delivered(timer::now());
+        let blocked_since =
+            window.on_message(arrival, link.injector.is_cut(&mut ack_lane, arrival));
+        let is_immediate = fate.copies.first().is_some_and(|copy| copy.delay.is_zero());
+        if is_immediate && blocked_since.is_none() && writer.held.load(Ordering::Relaxed) == 0 {
+            writer.write(direction, &bytes).await?;
+            reporter.delivered(timer::now());
             continue;
         }
         let size = u32::try_from(length + PIECE_BYTES).unwrap_or(u32::MAX);
         // While there is no room, nothing is read, so the sender has to wait.
         let room = Arc::clone(&link.room).acquire_many_owned(size).await;
         let room = room.map_err(io::Error::other)?;
-        out.held.fetch_add(1, Ordering::Relaxed);
-        let held = DelayedBytes {
+        writer.held.fetch_add(1, Ordering::Relaxed);
+        let delayed = DelayedBytes {
             bytes: bytes.into_owned(),
-            carried,
+            payload,
             arrival,
             fate,
-            call_id,
-            silent,
+            reporter,
+            blocked_since,
             _room: room,
         };
-        if hold.send(held).is_err() {
+        if delay_sender.send(delayed).is_err() {
             return Ok(());
         }
-        if let Some(pace) = rate.and_then(|_| link.judge.pace(&mut lane, arrival)) {
-            link.judge
-                .delay(arrival, pace.backlog.saturating_sub(AHEAD))
+        // Under a throttle, read on only when the link has nearly caught up, so that the sender has to wait.
+        if pace.is_some()
+            && let Some(pace) = link.injector.pace(&mut lane, arrival)
+        {
+            link.injector
+                .delay(arrival, pace.backlog.saturating_sub(READ_AHEAD))
                 .await;
         }
     }
 }
 
-/// Writes bytes in their order, each when they are due.
-async fn release(
+/// Writes the delayed bytes of one direction in their order, each when they are due, and then closes that direction. Bytes that a rule
+/// lost are written once a retransmission gets through.
+async fn write_delayed(
     link: &Arc<Link>,
-    [direction, back]: [Direction; 2],
-    mut held: mpsc::UnboundedReceiver<DelayedBytes>,
-    out: &SocketWriter<'_>,
+    direction: Direction,
+    mut delay_receiver: mpsc::UnboundedReceiver<DelayedBytes>,
+    writer: &SocketWriter<'_>,
 ) -> io::Result<()> {
-    let counted = link.method(&link.service);
-    let mut lane = link.lane(&counted, direction);
-    let mut way_back = link.lane(&counted, back);
-    // When TCP last got something through by sending it again. What had to wait until then follows at once.
+    let counter = link.method(&link.service);
+    let mut lane = link.lane(&counter, direction);
+    let mut ack_lane = link.lane(&counter, opposite(direction));
+    // When a retransmission last got through.
     let mut resumed = Duration::ZERO;
-    while let Some(next) = held.recv().await {
+    while let Some(next) = delay_receiver.recv().await {
         let DelayedBytes {
             bytes,
-            carried,
+            payload,
             arrival,
             mut fate,
-            mut call_id,
-            silent,
+            mut reporter,
+            blocked_since,
             _room,
         } = next;
+        // Find out when the bytes are sent, and how long TCP then waits before it retransmits them.
         let mut sent = arrival;
-        let mut pause = RETRANSMISSION;
-        if arrival < resumed && (silent.is_some() || fate.copies.is_empty()) {
-            (sent, pause) = (resumed, Duration::ZERO);
-        } else if let Some(last) = silent {
-            // What was not acknowledged is sent again and again, and nothing else, until the way back is open.
-            (sent, pause) = (last, RETRANSMISSION);
-            while sent < arrival || link.judge.is_cut(&mut way_back, sent) {
-                link.judge.delay(sent, pause).await;
-                (sent, pause) = (sent + pause, 2 * pause);
+        let mut backoff = RETRANSMISSION_TIMEOUT;
+        if arrival < resumed && (blocked_since.is_some() || fate.copies.is_empty()) {
+            // These bytes waited behind a retransmission that has got through, so they follow it at once.
+            sent = resumed;
+            backoff = Duration::ZERO;
+        } else if let Some(last_sent) = blocked_since {
+            // TCP retransmits the unacknowledged bytes, and sends nothing new, until acknowledgements get through again.
+            sent = last_sent;
+            while sent < arrival || link.injector.is_cut(&mut ack_lane, sent) {
+                link.injector.delay(sent, backoff).await;
+                sent += backoff;
+                backoff *= 2;
             }
-            (resumed, pause) = (sent, Duration::ZERO);
+            resumed = sent;
+            backoff = Duration::ZERO;
         }
+
+        // Retransmit until a rule no longer loses the bytes. Each attempt has its own fate, and its own record in the history.
         while fate.copies.is_empty() {
-            drop(call_id);
-            link.judge.delay(sent, pause).await;
-            sent += pause;
-            pause = RETRANSMISSION.max(2 * pause);
-            let k = counted.next(direction);
-            (fate, call_id) = (link.judge).decide(&mut lane, k, bytes.len(), sent, |_| carried);
+            drop(reporter);
+            link.injector.delay(sent, backoff).await;
+            sent += backoff;
+            backoff = RETRANSMISSION_TIMEOUT.max(2 * backoff);
+            let k = counter.next(direction);
+            (fate, reporter) = link
+                .injector
+                .decide(&mut lane, k, bytes.len(), sent, |_| payload);
             resumed = sent;
             if fate.ends_call() {
                 return Err(io::ErrorKind::ConnectionReset.into());
             }
         }
-        // Under a throttle, the bytes trickle out, and the last one is due at the end of the delay.
         let rate = link
-            .judge
+            .injector
             .pace(&mut lane, sent)
             .map(|pace| pace.bytes_per_second);
-        let mut left = bytes.len();
-        for part in bytes.chunks(rate.map_or(AT_ONCE, step)) {
-            left -= part.len();
-            let early = rate.map_or(Duration::ZERO, |rate| {
-                Duration::from_nanos((1e9 * left as f64 / rate) as u64)
+        // Under a throttle, the bytes trickle out, and the last one is due at the end of the delay.
+        let mut remaining_bytes = bytes.len();
+        for part in bytes.chunks(rate.map_or(MAX_MESSAGE_BYTES, bytes_per_interval)) {
+            remaining_bytes -= part.len();
+            let time_for_rest = rate.map_or(Duration::ZERO, |rate| {
+                Duration::from_nanos((1e9 * remaining_bytes as f64 / rate) as u64)
             });
-            link.judge
-                .delay(sent, fate.delay().saturating_sub(early))
+            link.injector
+                .delay(sent, fate.delay().saturating_sub(time_for_rest))
                 .await;
-            out.write(direction, part).await?;
+            writer.write(direction, part).await?;
         }
-        out.held.fetch_sub(1, Ordering::Relaxed);
-        call_id.delivered(timer::now());
+        writer.held.fetch_sub(1, Ordering::Relaxed);
+        reporter.delivered(timer::now());
     }
     if direction == RESPONSE {
-        out.tap.with(|tap| tap.on_close(RESPONSE));
+        writer.tap.with(|tap| tap.on_close(RESPONSE));
     }
-    out.to.lock().await.shutdown().await
+    writer.to.lock().await.shutdown().await
 }
 
-/// The bytes that a throttle lets through at once.
-fn step(rate: f64) -> usize {
-    ((rate * STEP.as_secs_f64()) as usize).clamp(1, AT_ONCE)
+/// Returns the direction in which the acknowledgements for `direction` travel.
+fn opposite(direction: Direction) -> Direction {
+    match direction {
+        REQUEST => RESPONSE,
+        RESPONSE => REQUEST,
+    }
+}
+
+/// Returns how many bytes a throttle of `rate` bytes per second lets through in one write.
+fn bytes_per_interval(rate: f64) -> usize {
+    ((rate * THROTTLE_INTERVAL.as_secs_f64()) as usize).clamp(1, MAX_MESSAGE_BYTES)
 }
 
 const REQUEST: Direction = Direction::Request;
 const RESPONSE: Direction = Direction::Response;
-/// The most bytes that count as one message.
-const AT_ONCE: usize = 1 << 16;
-/// The payload of an Ethernet packet. A throttle splits nothing shorter, so a small request stays one message for other rules.
-const SEGMENT: usize = 1_460;
+/// The size of the read buffer, and so the largest number of bytes that count as one message.
+const MAX_MESSAGE_BYTES: usize = 1 << 16;
+/// The TCP payload of a full Ethernet packet. A throttle splits nothing shorter, so a small request stays one message for other rules.
+const SEGMENT_BYTES: usize = 1_460;
 /// The time between the writes of a throttled connection.
-const STEP: Duration = Duration::from_millis(10);
-/// How far a throttled connection is read ahead. Less: the line is idle if the proxy wakes late; more: a throttle outlasts its removal.
-const AHEAD: Duration = Duration::from_millis(50);
+const THROTTLE_INTERVAL: Duration = Duration::from_millis(10);
+/// How far the proxy reads ahead of a throttled link. With less, the link would be idle whenever the proxy wakes late. With more, a
+/// throttle would still slow the connection long after its removal.
+const READ_AHEAD: Duration = Duration::from_millis(50);
 /// How many messages TCP sends before the first is acknowledged. Linux begins with 10, and CUBIC raises that only for busy connections.
-const WINDOW: u32 = 10;
+const WINDOW_MESSAGES: u32 = 10;
 /// The time until TCP sends a packet again on a fast link; it doubles each time.
-const RETRANSMISSION: Duration = Duration::from_millis(210);
+const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(210);

@@ -33,9 +33,10 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 type Frames = StreamBody<UnboundedReceiverStream<Result<Frame<Bytes>, h2::Error>>>;
 type FrameSender = UnboundedSender<Result<Frame<Bytes>, h2::Error>>;
 
-struct Fated(fn(&Packet, &mut Fate));
+/// A rule that changes fates with a plain function.
+struct FnRule(fn(&Packet, &mut Fate));
 
-impl Rule for Fated {
+impl Rule for FnRule {
     fn about(&self) -> String {
         "fated".to_owned()
     }
@@ -44,7 +45,7 @@ impl Rule for Fated {
         &self,
         packet: &Packet,
         _: &mut MessageRng,
-        _line: &mut LinkState,
+        _link_state: &mut LinkState,
         fate: &mut Fate,
     ) -> bool {
         self.0(packet, fate);
@@ -53,22 +54,22 @@ impl Rule for Fated {
 }
 
 /// A caller, a link with one rule, and a service that echoes every message.
-struct Stage {
-    judge: Arc<FaultInjector>,
+struct Fixture {
+    injector: Arc<FaultInjector>,
     link: Arc<Link>,
     caller: SendRequest<Frames>,
     journal: UnboundedReceiver<MessageRecord>,
     received: UnboundedReceiver<Bytes>,
 }
 
-impl Stage {
-    async fn set(rule: fn(&Packet, &mut Fate)) -> Self {
+impl Fixture {
+    async fn start(rule: fn(&Packet, &mut Fate)) -> Self {
         let (seen, received) = unbounded_channel();
-        Self::before(serve(seen).await, received, rule).await
+        Self::in_front_of(serve(seen).await, received, rule).await
     }
 
-    /// Uses the test's own service, which sends what it receives to `received`.
-    async fn before(
+    /// Starts a link in front of the test's own service at `upstream`, which sends what it receives to `received`.
+    async fn in_front_of(
         upstream: SocketAddr,
         received: UnboundedReceiver<Bytes>,
         rule: fn(&Packet, &mut Fate),
@@ -78,7 +79,7 @@ impl Stage {
             Event::Fate(message_record) => drop(note.send(*message_record)),
             other => panic!("{other:?} is no fate"),
         };
-        let noted = FateJournal {
+        let fate_journal = FateJournal {
             keep: DetailLevel::All,
             note: Arc::new(note),
         };
@@ -90,12 +91,17 @@ impl Stage {
             hang: Duration::from_millis(100),
             ..Limits::default()
         };
-        let judge = Arc::new(FaultInjector::new(noted, limits).unwrap());
-        judge.load(Network::of(Box::new(Fated(rule))), Duration::ZERO);
-        let ends = (NodeId::client(1), NodeId::node(1));
-        let link = Arc::new(Link::new(ends, upstream.to_string(), false, judge.clone()));
+        let injector = Arc::new(FaultInjector::new(fate_journal, limits).unwrap());
+        injector.load(Network::of(Box::new(FnRule(rule))), Duration::ZERO);
+        let link = Arc::new(Link::new(
+            NodeId::client(1),
+            NodeId::node(1),
+            upstream.to_string(),
+            false,
+            injector.clone(),
+        ));
         Self {
-            judge,
+            injector,
             caller: dial(&link).await,
             link,
             journal,
@@ -121,6 +127,7 @@ impl Stage {
         )
     }
 
+    /// Makes a call with a single message, and returns its response.
     async fn ask(
         &mut self,
         path: &str,
@@ -149,6 +156,7 @@ async fn dial(link: &Arc<Link>) -> SendRequest<Frames> {
     caller
 }
 
+/// Starts the echo service, and returns its address. It also sends all data that it receives to `seen`.
 async fn serve(seen: UnboundedSender<Bytes>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -165,6 +173,7 @@ async fn serve(seen: UnboundedSender<Bytes>) -> SocketAddr {
     address
 }
 
+/// Echoes a request. A path that ends in `Reset`, `Page` or `Greet` gets a reset, an error page or a greeting first.
 async fn echo(
     request: Request<Incoming>,
     seen: UnboundedSender<Bytes>,
@@ -205,6 +214,7 @@ fn body() -> (FrameSender, Frames) {
     )
 }
 
+/// Returns a short payload with its gRPC prefix.
 fn message(payload: &str) -> Bytes {
     let mut frame = vec![0, 0, 0, 0, u8::try_from(payload.len()).unwrap()];
     frame.extend(payload.as_bytes());
@@ -236,9 +246,9 @@ async fn accept(listener: TcpListener) -> (RecvStream, SendResponse<Bytes>) {
 }
 
 /// Waits until the proxy holds this many bytes for its callers.
-async fn until_held(judge: &FaultInjector, bytes: usize) {
+async fn until_held(injector: &FaultInjector, bytes: usize) {
     let is_held = async {
-        while judge.connections.held() < bytes {
+        while injector.connections.held() < bytes {
             tokio::task::yield_now().await;
         }
     };
@@ -246,6 +256,7 @@ async fn until_held(judge: &FaultInjector, bytes: usize) {
     held.expect("the proxy counts what it holds");
 }
 
+/// Returns the reason of the HTTP/2 reset behind an error.
 fn reset(error: &hyper::Error) -> Option<Reason> {
     let source = std::error::Error::source(error)?;
     source.downcast_ref::<h2::Error>()?.reason()
@@ -258,12 +269,12 @@ const PUT: &str = "/tidemark.v1.Kv/Put";
 
 #[tokio::test]
 async fn an_unknown_service_passes_with_its_trailers_and_is_counted_by_the_proxy() {
-    let mut stage = Stage::set(PASS).await;
-    let mut answer = stage.ask(ADD, "one").await.unwrap().into_body();
+    let mut fixture = Fixture::start(PASS).await;
+    let mut answer = fixture.ask(ADD, "one").await.unwrap().into_body();
     let (bytes, trailers) = read(&mut answer, usize::MAX).await;
     assert_eq!(bytes, message("one"));
     assert_eq!(trailers.unwrap()["mark"], "end");
-    let (sender, response) = stage.call(ADD);
+    let (sender, response) = fixture.call(ADD);
     let mut answer = None;
     let mut response = Some(response);
     for payload in ["two", "three", "four"] {
@@ -271,9 +282,9 @@ async fn an_unknown_service_passes_with_its_trailers_and_is_counted_by_the_proxy
         if let Some(response) = response.take() {
             answer = Some(response.await.unwrap().into_body());
         }
-        let echoed = read(answer.as_mut().unwrap(), payload.len() + 5).await;
+        let (echoed, _) = read(answer.as_mut().unwrap(), payload.len() + 5).await;
         assert_eq!(
-            echoed.0,
+            echoed,
             message(payload),
             "a stream answers while it is asked"
         );
@@ -283,7 +294,7 @@ async fn an_unknown_service_passes_with_its_trailers_and_is_counted_by_the_proxy
     assert_eq!(trailers.unwrap()["grpc-status"], "0");
     let mut message_records = Vec::new();
     for _ in 0..8 {
-        message_records.push(stage.journal.recv().await.unwrap());
+        message_records.push(fixture.journal.recv().await.unwrap());
     }
     message_records.sort_by_key(|message_record| (message_record.direction, message_record.k));
     let numbers: Vec<_> = message_records
@@ -296,7 +307,7 @@ async fn an_unknown_service_passes_with_its_trailers_and_is_counted_by_the_proxy
     };
     assert!(message_records.iter().all(as_sent), "{message_records:?}");
     // Otherwise, the first message of every stream waits for the second.
-    let method = stage.link.method(ADD);
+    let method = fixture.link.method(ADD);
     let streams = [Direction::Request, Direction::Response].map(|way| method.has_streamed(way));
     assert_eq!(streams, [true, true]);
 }
@@ -315,8 +326,8 @@ async fn a_foreign_stream_stalls_at_a_lost_message_and_never_ends_with_ok() {
         },
     ];
     for rule in rules {
-        let mut stage = Stage::set(rule).await;
-        let (sender, response) = stage.call(ADD);
+        let mut fixture = Fixture::start(rule).await;
+        let (sender, response) = fixture.call(ADD);
         sender.send(Ok(Frame::data(message("one")))).unwrap();
         let mut answer = response.await.unwrap().into_body();
         assert_eq!(read(&mut answer, 8).await.0, message("one"));
@@ -324,7 +335,7 @@ async fn a_foreign_stream_stalls_at_a_lost_message_and_never_ends_with_ok() {
             sender.send(Ok(Frame::data(message(payload)))).unwrap();
         }
         drop(sender);
-        while stage.journal.recv().await.unwrap().verdict != DeliveryOutcome::Lost {}
+        while fixture.journal.recv().await.unwrap().verdict != DeliveryOutcome::Lost {}
         let next = answer.frame().await;
         assert!(matches!(next, Some(Err(_))), "{next:?}");
     }
@@ -332,23 +343,23 @@ async fn a_foreign_stream_stalls_at_a_lost_message_and_never_ends_with_ok() {
 
 #[tokio::test]
 async fn a_service_that_speaks_first_is_heard() {
-    let mut stage = Stage::set(PASS).await;
-    let (_sender, response) = stage.call("/shop.v1.Cart/Greet");
+    let mut fixture = Fixture::start(PASS).await;
+    let (_sender, response) = fixture.call("/shop.v1.Cart/Greet");
     let mut answer = response.await.unwrap().into_body();
     assert_eq!(read(&mut answer, 10).await.0, message("hello"));
 }
 
 #[tokio::test]
 async fn a_reset_passes_with_its_reason() {
-    let mut stage = Stage::set(PASS).await;
-    let error = stage.ask("/shop.v1.Cart/Reset", "x").await.unwrap_err();
+    let mut fixture = Fixture::start(PASS).await;
+    let error = fixture.ask("/shop.v1.Cart/Reset", "x").await.unwrap_err();
     assert_eq!(reset(&error), Some(Reason::ENHANCE_YOUR_CALM));
 }
 
 #[tokio::test]
 async fn health_and_what_is_not_grpc_passes_untouched() {
-    let mut stage = Stage::set(|_, fate| fate.copies.clear()).await;
-    let answer = stage.ask("/grpc.health.v1.Health/Check", "x").await;
+    let mut fixture = Fixture::start(|_, fate| fate.copies.clear()).await;
+    let answer = fixture.ask("/grpc.health.v1.Health/Check", "x").await;
     assert_eq!(
         read(&mut answer.unwrap().into_body(), 6).await.0,
         message("x")
@@ -356,11 +367,11 @@ async fn health_and_what_is_not_grpc_passes_untouched() {
     for kind in ["text/plain", "application/grpc-web-text"] {
         let other = Request::post("http://n1/page").header("content-type", kind);
         let other = other.body(body().1).unwrap();
-        let answer = stage.caller.send_request(other).await.unwrap();
+        let answer = fixture.caller.send_request(other).await.unwrap();
         assert_eq!(answer.status(), StatusCode::OK);
     }
     assert!(
-        stage.journal.try_recv().is_err(),
+        fixture.journal.try_recv().is_err(),
         "nothing of it is journalled"
     );
 }
@@ -371,13 +382,13 @@ async fn what_waits_for_the_receiver_counts_towards_the_limits_of_the_caller() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let upstream = listener.local_addr().unwrap();
     let accepted = tokio::spawn(accept(listener));
-    let mut stage = Stage::before(upstream, unbounded_channel().1, PASS).await;
-    let (sender, response) = stage.call("/grpc.health.v1.Health/Check");
+    let mut fixture = Fixture::in_front_of(upstream, unbounded_channel().1, PASS).await;
+    let (sender, response) = fixture.call("/grpc.health.v1.Health/Check");
     let long = Bytes::from(vec![b'x'; 1_000_000]);
     sender.send(Ok(Frame::data(long))).unwrap();
     tokio::spawn(response);
     let _unread = accepted.await.unwrap();
-    until_held(&stage.judge, 500_000).await;
+    until_held(&fixture.injector, 500_000).await;
 }
 
 /// If this fails, a long body breaks off if its receiver is slower than its sender.
@@ -386,8 +397,8 @@ async fn a_long_body_that_passes_untouched_waits_for_its_receiver() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let upstream = listener.local_addr().unwrap();
     let accepted = tokio::spawn(accept(listener));
-    let mut stage = Stage::before(upstream, unbounded_channel().1, PASS).await;
-    let (sender, response) = stage.call("/grpc.health.v1.Health/Check");
+    let mut fixture = Fixture::in_front_of(upstream, unbounded_channel().1, PASS).await;
+    let (sender, response) = fixture.call("/grpc.health.v1.Health/Check");
     let piece = Bytes::from(vec![b'x'; 1 << 20]);
     for _ in 0..16 {
         sender.send(Ok(Frame::data(piece.clone()))).unwrap();
@@ -395,7 +406,7 @@ async fn a_long_body_that_passes_untouched_waits_for_its_receiver() {
     drop(sender);
     tokio::spawn(response);
     let (mut body, _answer) = accepted.await.unwrap();
-    until_held(&stage.judge, 1_000_000).await;
+    until_held(&fixture.injector, 1_000_000).await;
     // Meanwhile, a proxy that did not wait would read more than it may hold.
     for _ in 0..10_000 {
         tokio::task::yield_now().await;
@@ -415,13 +426,13 @@ async fn a_cancellation_reaches_a_server_that_has_stopped_reading() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let upstream = listener.local_addr().unwrap();
     let accepted = tokio::spawn(accept(listener));
-    let mut stage = Stage::before(upstream, unbounded_channel().1, PASS).await;
-    let (sender, response) = stage.call("/grpc.health.v1.Health/Check");
+    let mut fixture = Fixture::in_front_of(upstream, unbounded_channel().1, PASS).await;
+    let (sender, response) = fixture.call("/grpc.health.v1.Health/Check");
     let long = Bytes::from(vec![b'x'; 1_000_000]);
     sender.send(Ok(Frame::data(long))).unwrap();
     let response = tokio::spawn(response);
     let (_unread, mut answer) = accepted.await.unwrap();
-    until_held(&stage.judge, 500_000).await;
+    until_held(&fixture.injector, 500_000).await;
     response.abort();
     let reason = poll_fn(|context| answer.poll_reset(context));
     let reason = tokio::time::timeout(Duration::from_secs(10), reason).await;
@@ -434,23 +445,23 @@ async fn a_cancellation_reaches_a_server_that_has_stopped_reading() {
 async fn callers_share_no_connection_to_the_receiver() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let upstream = listener.local_addr().unwrap();
-    let mut stage = Stage::before(upstream, unbounded_channel().1, PASS).await;
+    let mut fixture = Fixture::in_front_of(upstream, unbounded_channel().1, PASS).await;
     let mut connections = Vec::new();
     for _ in 0..2 {
-        let (sender, response) = stage.call(PUT);
+        let (sender, response) = fixture.call(PUT);
         sender.send(Ok(Frame::data(message("x")))).unwrap();
         drop(sender);
         tokio::spawn(response);
         let dialled = tokio::time::timeout(Duration::from_secs(10), listener.accept()).await;
         connections.push(dialled.expect("each caller has a connection").unwrap());
-        stage.caller = dial(&stage.link).await;
+        fixture.caller = dial(&fixture.link).await;
     }
 }
 
 #[tokio::test]
 async fn an_error_page_of_a_server_without_grpc_passes_unchanged() {
-    let mut stage = Stage::set(PASS).await;
-    let answer = stage.ask("/shop.v1.Cart/Page", "x").await.unwrap();
+    let mut fixture = Fixture::start(PASS).await;
+    let answer = fixture.ask("/shop.v1.Cart/Page", "x").await.unwrap();
     assert_eq!(answer.status(), StatusCode::BAD_GATEWAY);
     let (page, _) = read(&mut answer.into_body(), usize::MAX).await;
     assert_eq!(page, PAGE.as_bytes());
@@ -462,8 +473,8 @@ async fn a_request_without_a_message_ends_with_data() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let upstream = listener.local_addr().unwrap();
     let first = tokio::spawn(async move { accept(listener).await.0.data().await });
-    let mut stage = Stage::before(upstream, unbounded_channel().1, PASS).await;
-    let (sender, response) = stage.call(ADD);
+    let mut fixture = Fixture::in_front_of(upstream, unbounded_channel().1, PASS).await;
+    let (sender, response) = fixture.call(ADD);
     drop(sender);
     tokio::spawn(response);
     assert_eq!(first.await.unwrap().unwrap().unwrap(), Bytes::new());
@@ -471,7 +482,7 @@ async fn a_request_without_a_message_ends_with_data() {
 
 #[tokio::test]
 async fn a_duplicated_request_is_sent_twice_and_answered_once() {
-    let mut stage = Stage::set(|packet, fate| {
+    let mut fixture = Fixture::start(|packet, fate| {
         if packet.direction == Direction::Request {
             let delay = Duration::from_millis(20);
             fate.copies.push(DeliveredCopy {
@@ -481,16 +492,16 @@ async fn a_duplicated_request_is_sent_twice_and_answered_once() {
         }
     })
     .await;
-    let mut answer = stage.ask(PUT, "twice").await.unwrap().into_body();
+    let mut answer = fixture.ask(PUT, "twice").await.unwrap().into_body();
     assert_eq!(read(&mut answer, usize::MAX).await.0, message("twice"));
     for _ in 0..2 {
-        assert_eq!(stage.received.recv().await.unwrap(), message("twice"));
+        assert_eq!(fixture.received.recv().await.unwrap(), message("twice"));
     }
     let verdicts = [
-        stage.journal.recv().await.unwrap(),
-        stage.journal.recv().await.unwrap(),
+        fixture.journal.recv().await.unwrap(),
+        fixture.journal.recv().await.unwrap(),
     ]
-    .map(|p| p.verdict);
+    .map(|record| record.verdict);
     assert_eq!(
         verdicts,
         [DeliveryOutcome::Duplicated, DeliveryOutcome::Delivered]
@@ -499,49 +510,50 @@ async fn a_duplicated_request_is_sent_twice_and_answered_once() {
 
 #[tokio::test]
 async fn corruption_spares_the_prefix() {
-    let mut stage =
-        Stage::set(|_, fate| fate.copies[0].corruption = Some(Corruption { seed: 9 })).await;
-    stage.ask(PUT, "abc").await.unwrap();
-    assert_eq!(stage.received.recv().await.unwrap(), message("a`c"));
+    let mut fixture =
+        Fixture::start(|_, fate| fate.copies[0].corruption = Some(Corruption { seed: 9 })).await;
+    fixture.ask(PUT, "abc").await.unwrap();
+    assert_eq!(fixture.received.recv().await.unwrap(), message("a`c"));
 }
 
 #[tokio::test]
 async fn a_status_or_a_reset_takes_the_place_of_the_answer() {
-    let mut stage = Stage::set(|_, fate| {
+    let mut fixture = Fixture::start(|_, fate| {
         let message = "not today".into();
         fate.answer = Some(InjectedStatus { code: 14, message });
     })
     .await;
-    let answer = stage.ask(PUT, "x").await.unwrap();
+    let answer = fixture.ask(PUT, "x").await.unwrap();
     assert_eq!(answer.headers()["grpc-status"], "14");
     assert_eq!(answer.headers()["grpc-message"], "not%20today");
     assert_eq!(
-        stage.journal.recv().await.unwrap().verdict,
+        fixture.journal.recv().await.unwrap().verdict,
         DeliveryOutcome::Answered
     );
-    let mut stage = Stage::set(|_, fate| fate.reset = true).await;
-    let error = stage.ask(PUT, "x").await.unwrap_err();
+    let mut fixture = Fixture::start(|_, fate| fate.reset = true).await;
+    let error = fixture.ask(PUT, "x").await.unwrap_err();
     assert_eq!(reset(&error), Some(Reason::CANCEL));
     assert_eq!(
-        stage.journal.recv().await.unwrap().verdict,
+        fixture.journal.recv().await.unwrap().verdict,
         DeliveryOutcome::Reset
     );
-    assert!(stage.received.try_recv().is_err(), "nothing arrived");
+    assert!(fixture.received.try_recv().is_err(), "nothing arrived");
 }
 
 #[tokio::test]
 async fn what_is_under_way_on_a_stream_arrives_though_the_caller_is_gone() {
-    let mut stage = Stage::set(|_, fate| fate.copies[0].delay = Duration::from_millis(100)).await;
-    let (sender, response) = stage.call("/tidemark.v1.Peer/Store");
+    let mut fixture =
+        Fixture::start(|_, fate| fate.copies[0].delay = Duration::from_millis(100)).await;
+    let (sender, response) = fixture.call("/tidemark.v1.Peer/Store");
     sender.send(Ok(Frame::data(message("held")))).unwrap();
     let response = tokio::spawn(response);
-    while stage.judge.messages.load(Ordering::Relaxed) == 0 {
+    while fixture.injector.messages.load(Ordering::Relaxed) == 0 {
         tokio::task::yield_now().await;
     }
     response.abort();
     drop(sender);
-    assert_eq!(stage.received.recv().await.unwrap(), message("held"));
-    assert!(stage.journal.recv().await.unwrap().achieved.is_some());
+    assert_eq!(fixture.received.recv().await.unwrap(), message("held"));
+    assert!(fixture.journal.recv().await.unwrap().achieved.is_some());
 }
 
 #[tokio::test]
@@ -558,11 +570,11 @@ async fn a_call_cancelled_while_it_streams_is_reset_and_does_not_end() {
             }
         }
     });
-    let mut stage = Stage::before(upstream, unbounded_channel().1, PASS).await;
-    let (sender, response) = stage.call("/tidemark.v1.Peer/Store");
+    let mut fixture = Fixture::in_front_of(upstream, unbounded_channel().1, PASS).await;
+    let (sender, response) = fixture.call("/tidemark.v1.Peer/Store");
     sender.send(Ok(Frame::data(message("half")))).unwrap();
     let response = tokio::spawn(response);
-    stage.journal.recv().await.unwrap();
+    fixture.journal.recv().await.unwrap();
     response.abort();
     assert_eq!(ended.await.unwrap(), Some(Reason::CANCEL));
 }
@@ -579,12 +591,12 @@ async fn a_call_cancelled_after_its_last_request_is_reset() {
         seen.send(Bytes::new()).unwrap();
         poll_fn(|context| answer.poll_reset(context)).await.unwrap()
     });
-    let mut stage = Stage::before(upstream, received, PASS).await;
-    let (sender, response) = stage.call("/tidemark.v1.Peer/Store");
+    let mut fixture = Fixture::in_front_of(upstream, received, PASS).await;
+    let (sender, response) = fixture.call("/tidemark.v1.Peer/Store");
     sender.send(Ok(Frame::data(message("all")))).unwrap();
     drop(sender);
     let response = tokio::spawn(response);
-    stage.received.recv().await.unwrap();
+    fixture.received.recv().await.unwrap();
     response.abort();
     assert_eq!(reason.await.unwrap(), Reason::CANCEL);
 }

@@ -25,7 +25,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tidemark_core::clock::Clock;
 
-/// Hands items back at their deadlines. Those that are due together come in one batch, ordered by deadline, then by age.
+/// A timer thread that hands items back at their deadlines. Items that are due together come in one batch, ordered by deadline, and
+/// then by when they were scheduled.
 pub struct Timer<T> {
     shared: Arc<TimerState<T>>,
     thread: Option<JoinHandle<()>>,
@@ -42,7 +43,7 @@ impl<T: Send + 'static> Timer<T> {
                 sleeps_until: Duration::ZERO,
                 closed: false,
             }),
-            bell: AtomicU32::new(0),
+            wakeups: AtomicU32::new(0),
         });
         let thread = std::thread::Builder::new()
             .name("timer".to_owned())
@@ -60,10 +61,10 @@ impl<T: Send + 'static> Timer<T> {
     pub fn schedule(&self, deadline: Duration, item: T) {
         let mut queue = self.shared.queue();
         queue.deadlines.push(deadline, item);
-        let early = deadline < queue.sleeps_until;
+        let must_wake = deadline < queue.sleeps_until;
         drop(queue);
-        if early {
-            self.shared.ring();
+        if must_wake {
+            self.shared.wake_thread();
         }
     }
 }
@@ -71,7 +72,8 @@ impl<T: Send + 'static> Timer<T> {
 impl<T> Drop for Timer<T> {
     fn drop(&mut self) {
         self.shared.queue().closed = true;
-        self.shared.ring();
+        self.shared.wake_thread();
+        // `release` may drop the timer on the timer's own thread, which cannot join itself.
         if let Some(thread) = self.thread.take()
             && thread.thread().id() != std::thread::current().id()
         {
@@ -87,22 +89,25 @@ pub fn now() -> Duration {
     Clock::since(0).elapsed()
 }
 
+/// The state that a [`Timer`] shares with its thread.
 struct TimerState<T> {
     queue: Mutex<TimerQueue<T>>,
-    /// Changes whenever the thread has to look at the queue.
-    bell: AtomicU32,
+    /// The futex on which the thread sleeps. It is incremented whenever the thread has to look at the queue again.
+    wakeups: AtomicU32,
 }
 
 struct TimerQueue<T> {
     deadlines: Deadlines<T>,
-    /// Zero while the thread is awake.
+    /// The deadline until which the thread sleeps; zero while it is awake, so that no new item wakes it needlessly.
     sleeps_until: Duration,
+    /// Tells the thread to end.
     closed: bool,
 }
 
-/// Items by deadline, then by age.
+/// A priority queue of items, ordered by deadline, and then by when they were added.
 struct Deadlines<T> {
     heap: BinaryHeap<Reverse<TimerEntry<T>>>,
+    /// The number of items added so far, which breaks ties between equal deadlines.
     sequence: u64,
 }
 
@@ -124,14 +129,17 @@ impl<T> Deadlines<T> {
         }));
     }
 
+    /// Returns the earliest deadline.
     fn first(&self) -> Option<Duration> {
-        self.heap.peek().map(|Reverse(waiting)| waiting.deadline)
+        self.heap.peek().map(|Reverse(entry)| entry.deadline)
     }
 
     /// Moves the items that are due by `now` to `due`.
     fn drain_due(&mut self, now: Duration, due: &mut Vec<T>) {
         while self.first().is_some_and(|deadline| deadline <= now) {
-            due.extend(self.heap.pop().map(|Reverse(waiting)| waiting.item));
+            if let Some(Reverse(entry)) = self.heap.pop() {
+                due.push(entry.item);
+            }
         }
     }
 }
@@ -147,12 +155,14 @@ impl<T> TimerState<T> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn ring(&self) {
-        self.bell.fetch_add(1, Ordering::Release);
-        // The thread may be awake already.
-        let _ = wake(&self.bell, Flags::PRIVATE, 1);
+    /// Wakes the timer's thread, so that it looks at the queue again.
+    fn wake_thread(&self) {
+        self.wakeups.fetch_add(1, Ordering::Release);
+        // The result does not matter: the thread may be awake already.
+        let _ = wake(&self.wakeups, Flags::PRIVATE, 1);
     }
 
+    /// The timer's thread: passes due items to `release`, and sleeps until the next deadline.
     fn run(&self, mut release: impl FnMut(std::vec::Drain<'_, T>)) {
         // Otherwise the timer is late by the default slack of 50 µs.
         let _ = set_current_timer_slack(NonZeroU64::new(1));
@@ -171,11 +181,18 @@ impl<T> TimerState<T> {
             }
             let next = queue.deadlines.first();
             queue.sleeps_until = next.unwrap_or(Duration::MAX);
-            let bell = self.bell.load(Ordering::Acquire);
+            // Read under the lock. If an item is scheduled after this, the value changes, and the wait below returns at once.
+            let wakeups = self.wakeups.load(Ordering::Acquire);
             drop(queue);
             let until = next.and_then(|deadline| Timespec::try_from(deadline).ok());
-            // The bell, a signal and the deadline all mean: look at the queue again.
-            let _ = wait_bitset(&self.bell, Flags::PRIVATE, bell, until.as_ref(), ANYBODY);
+            // Whether a wake-up, a signal or the deadline ends the wait, the loop looks at the queue again.
+            let _ = wait_bitset(
+                &self.wakeups,
+                Flags::PRIVATE,
+                wakeups,
+                until.as_ref(),
+                FUTEX_MATCH_ANY,
+            );
         }
     }
 }
@@ -200,7 +217,8 @@ impl<T> Ord for TimerEntry<T> {
     }
 }
 
-const ANYBODY: NonZeroU32 = NonZeroU32::MAX;
+/// The bitset with which a futex wait accepts every wake-up.
+const FUTEX_MATCH_ANY: NonZeroU32 = NonZeroU32::MAX;
 
 #[cfg(test)]
 mod tests {

@@ -1,18 +1,24 @@
-//! Classifies calls by their path.
+//! Classifies calls by their path and their headers.
 
+use http::HeaderMap;
+
+/// How many messages a call has, as far as its path tells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CallKind {
     /// One message each way.
     Unary,
-    /// A stream of messages, answered only by a final status.
+    /// A stream of messages between nodes, answered only by a final status.
     Peer,
-    /// Unknown until the messages arrive.
+    /// A method that the proxy does not know. Only its messages show whether it streams.
     Unknown,
 }
 
-/// Returns the shape of a call and the name of its method; `None` if the call passes untouched.
+/// Returns the kind of a call, and the name by which rules know its method; `None` if no rule applies to the call.
 pub(super) fn classify(path: &str) -> Option<(CallKind, &str)> {
-    if UNTOUCHED.iter().any(|prefix| path.starts_with(prefix)) {
+    if UNTOUCHED_PREFIXES
+        .iter()
+        .any(|prefix| path.starts_with(prefix))
+    {
         return None;
     }
     let Some((service, method)) = path
@@ -21,15 +27,29 @@ pub(super) fn classify(path: &str) -> Option<(CallKind, &str)> {
     else {
         return Some((CallKind::Unknown, path));
     };
-    let shape = match service {
+    let kind = match service {
         "Kv" => CallKind::Unary,
         "Peer" => CallKind::Peer,
         _ => CallKind::Unknown,
     };
-    Some((shape, method))
+    Some((kind, method))
 }
 
-const UNTOUCHED: [&str; 4] = [
+/// Returns the sequence number that one of the run's own clients or nodes gave its request.
+pub(super) fn sequence_number(headers: &HeaderMap) -> Option<u64> {
+    headers.get("tidemark-k")?.to_str().ok()?.parse().ok()
+}
+
+/// Returns `true` for `application/grpc` and its variants, such as `application/grpc+proto`, but not for gRPC-Web.
+pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
+    let content_type = headers.get(http::header::CONTENT_TYPE);
+    let rest = content_type
+        .and_then(|content_type| content_type.as_bytes().strip_prefix(b"application/grpc"));
+    rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))
+}
+
+/// The paths of the services to which no rule applies: health checks, reflection, and Tidemark's own reports and control.
+const UNTOUCHED_PREFIXES: [&str; 4] = [
     "/grpc.health.",
     "/grpc.reflection.",
     "/tidemark.v1.Observer/",

@@ -6,38 +6,103 @@ use crate::FateJournal;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Direction, Event, MessageRecord};
-use tidemark_core::id::{NodeId, Role};
+use tidemark_core::id::Role;
 use tidemark_network::schedule::{LaneId, Network};
 
-/// Hosts are numbered by their ports. Times are on CLOCK_MONOTONIC.
+/// Decides what happens to each frame, and holds the delayed ones. Hosts are identified by the index of their port on the switch. Times
+/// are on CLOCK_MONOTONIC.
 pub(super) struct ForwardingTable {
     hosts: Vec<Host>,
-    /// With the run's epoch.
-    rules: Option<(Network, Duration)>,
+    /// `None` until a network is loaded.
+    rules: Option<LoadedRules>,
     pub(super) journal: Option<FateJournal>,
-    /// How many packets each host has sent to each other since the epoch.
-    sent: BTreeMap<(usize, usize), u64>,
-    /// The last segment from each end of a connection, and when it came.
-    ends: BTreeMap<TcpFlow, (TcpSegment, Duration)>,
-    /// When the cuts begin that have yet to close connections; the next one is last.
+    /// How many packets each host has sent to each other host since the epoch.
+    sent: BTreeMap<Route, u64>,
+    /// The last segment in each direction of each TCP connection. A reset for the connection is built from it.
+    flows: BTreeMap<TcpFlow, LastSegment>,
+    /// The start times of the partitions that have yet to close connections, latest first.
     closings: Vec<Duration>,
-    /// By the time at which they are due, and then by age.
-    held: BTreeMap<(Duration, u64), DelayedFrame>,
+    /// The delayed frames, in the order in which they will be sent.
+    held: BTreeMap<ReleaseOrder, DelayedFrame>,
+    /// How many frames have been delayed so far.
     ever_held: u64,
     counts: PacketCounts,
 }
 
+/// The network of a run, and the time at which the run starts.
+struct LoadedRules {
+    network: Network,
+    epoch: Duration,
+}
+
+/// The lane between two hosts, with what is needed to ask the network about it.
+struct ActiveLane<'a> {
+    network: &'a mut Network,
+    /// The time since the run's epoch.
+    at: Duration,
+    lane: LaneId,
+}
+
+/// The sending and the receiving host of a packet.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Route {
+    from: usize,
+    to: usize,
+}
+
+/// One direction of a TCP connection.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct TcpFlow {
+    route: Route,
+    source_port: u16,
+    destination_port: u16,
+}
+
+impl TcpFlow {
+    /// Returns the flow that a segment on this route belongs to.
+    fn of(route: Route, segment: &TcpSegment) -> Self {
+        Self {
+            route,
+            source_port: segment.source_port(),
+            destination_port: segment.destination_port(),
+        }
+    }
+
+    /// Returns the other direction of the same connection.
+    fn reversed(self) -> Self {
+        let Route { from, to } = self.route;
+        Self {
+            route: Route { from: to, to: from },
+            source_port: self.destination_port,
+            destination_port: self.source_port,
+        }
+    }
+}
+
+/// The most recent segment of a flow, and when it arrived.
+struct LastSegment {
+    segment: TcpSegment,
+    arrival: Duration,
+}
+
+/// Orders delayed frames by the time at which they are due, and then by arrival.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ReleaseOrder {
+    due: Duration,
+    sequence: u64,
+}
+
+/// A frame that waits for its delay to pass.
 struct DelayedFrame {
+    /// The host that will get the frame.
     to: usize,
     frame: Vec<u8>,
     arrival: Duration,
+    /// The record for the journal; `None` if the journal does not keep it, or if another copy of the frame has it.
     message_record: Option<Box<MessageRecord>>,
 }
 
-/// The sender, the receiver, and their TCP ports.
-type TcpFlow = (usize, usize, (u16, u16));
-
-/// Sends a frame to a host.
+/// A function that sends a frame to the host with this index.
 type FrameSender<'a> = &'a mut dyn FnMut(usize, &[u8]);
 
 impl ForwardingTable {
@@ -47,7 +112,7 @@ impl ForwardingTable {
             rules: None,
             journal: None,
             sent: BTreeMap::new(),
-            ends: BTreeMap::new(),
+            flows: BTreeMap::new(),
             closings: Vec::new(),
             held: BTreeMap::new(),
             ever_held: 0,
@@ -55,17 +120,19 @@ impl ForwardingTable {
         }
     }
 
+    /// Replaces the rules. `epoch` is the start of the run.
     pub(super) fn load(&mut self, network: Network, epoch: Duration) {
         self.closings = network
             .closings()
             .map(|at| epoch.saturating_add(at))
             .collect();
         self.closings.sort_by_key(|at| std::cmp::Reverse(*at));
-        self.rules = Some((network, epoch));
+        self.rules = Some(LoadedRules { network, epoch });
     }
 
+    /// Ends all faults at `now`.
     pub(super) fn heal(&mut self, now: Duration) {
-        if let Some((network, epoch)) = &mut self.rules {
+        if let Some(LoadedRules { network, epoch }) = &mut self.rules {
             network.heal(now.saturating_sub(*epoch));
         }
     }
@@ -77,104 +144,119 @@ impl ForwardingTable {
         }
     }
 
-    /// When there is something to [release](Self::release).
+    /// Returns the next time at which [`Self::release`] has work: a delayed frame is due, or a partition closes connections.
     pub(super) fn next_due(&self) -> Option<Duration> {
-        let held = self.held.keys().next().map(|(due, _)| due);
-        held.into_iter().chain(self.closings.last()).min().copied()
+        let next_frame = self.held.keys().next().map(|order| order.due);
+        let next_closing = self.closings.last().copied();
+        [next_frame, next_closing].into_iter().flatten().min()
     }
 
-    /// Sends the frames that are due, and closes the connections across cuts that have begun.
-    pub(super) fn release(&mut self, now: Duration, out: FrameSender<'_>) {
-        while let Some(first) = self.held.first_entry().filter(|it| it.key().0 <= now) {
+    /// Sends the frames that are due, and resets the connections across partitions that have begun and that close connections.
+    pub(super) fn release(&mut self, now: Duration, send: FrameSender<'_>) {
+        while let Some(first) = self.held.first_entry()
+            && first.key().due <= now
+        {
             let held = first.remove();
-            out(held.to, &held.frame);
+            send(held.to, &held.frame);
             self.report(held.message_record, Some(now - held.arrival));
         }
         while self.closings.pop_if(|at| *at <= now).is_some() {
-            let mut ends = std::mem::take(&mut self.ends);
-            ends.retain(|(from, to, _), (segment, _)| {
-                let lane = self.lane(now, *from, *to);
-                let is_closed = lane.is_some_and(|(network, at, lane)| network.is_closed(at, lane));
-                if is_closed {
-                    out(*from, &segment.reset());
-                }
-                !is_closed
-            });
-            self.ends = ends;
+            self.reset_closed_flows(now, send);
         }
     }
 
-    /// Takes a frame from a host.
+    /// Sends a reset to the sender of every TCP flow that a partition closes now, and forgets those flows.
+    fn reset_closed_flows(&mut self, now: Duration, send: FrameSender<'_>) {
+        // The flows are taken out, because looking up a lane borrows all of `self`.
+        let mut flows = std::mem::take(&mut self.flows);
+        flows.retain(|flow, last| {
+            let lane = self.lane(now, flow.route);
+            let is_closed =
+                lane.is_some_and(|ActiveLane { network, at, lane }| network.is_closed(at, lane));
+            if is_closed {
+                send(flow.route.from, &last.segment.reset());
+            }
+            !is_closed
+        });
+        self.flows = flows;
+    }
+
+    /// Handles a frame that the host `from` sent: forwards it to each host that it is addressed to, according to its fate.
     pub(super) fn on_frame(
         &mut self,
         now: Duration,
         from: usize,
         frame: &mut [u8],
-        out: FrameSender<'_>,
+        send: FrameSender<'_>,
     ) {
-        let Some(content) = frame::complete(frame) else {
+        let Some(payload) = frame::parse_and_fill_checksum(frame) else {
             return;
         };
-        let is_for_all = frame[0] & 1 == 1;
+        // A frame starts with its destination's address, whose lowest bit marks a broadcast or multicast.
+        let is_broadcast = frame[0] & 1 == 1;
         for to in 0..self.hosts.len() {
-            if to == from || !is_for_all && !frame.starts_with(&self.hosts[to].mac) {
+            let is_addressed = is_broadcast || frame.starts_with(&self.hosts[to].mac);
+            if to == from || !is_addressed {
                 continue;
             }
-            match content {
-                // If a cut lost these, hosts would learn of it: their connections would fail with "no route to host".
-                FramePayload::Arp => out(to, frame),
-                FramePayload::Ip => self.pass(now, (from, to), frame, None, out),
+            let route = Route { from, to };
+            match payload {
+                // ARP always passes. If a partition lost it, hosts would notice: their connections would fail with "no route to host".
+                FramePayload::Arp => send(to, frame),
+                FramePayload::Ip => self.apply_fate(now, route, frame, None, send),
                 FramePayload::Tcp(segment) => {
-                    self.remember(now, (from, to), segment);
-                    self.pass(now, (from, to), frame, Some(segment), out);
+                    self.remember(now, route, segment);
+                    self.apply_fate(now, route, frame, Some(segment), send);
                 }
             }
         }
     }
 
-    fn pass(
+    /// Decides the fate of an IPv4 packet, and sends or delays its copies. `segment` is its TCP header, if it has one.
+    fn apply_fate(
         &mut self,
         now: Duration,
-        (from, to): (usize, usize),
+        route: Route,
         frame: &[u8],
         segment: Option<TcpSegment>,
-        out: FrameSender<'_>,
+        send: FrameSender<'_>,
     ) {
-        let keep = self
+        let to = route.to;
+        let detail = self
             .journal
             .as_ref()
-            .map_or(DetailLevel::None, |it| it.keep);
-        let k = self.sent.get(&(from, to)).map_or(1, |sent| sent + 1);
-        let Some((network, at, lane)) = self.lane(now, from, to) else {
-            return out(to, frame);
+            .map_or(DetailLevel::None, |journal| journal.keep);
+        let k = self.sent.get(&route).map_or(1, |sent| sent + 1);
+        let Some(ActiveLane { network, at, lane }) = self.lane(now, route) else {
+            // No rules apply before the run begins.
+            return send(to, frame);
         };
         let fate = network.fate(at, lane, k, frame.len(), 0);
-        let is_kept = keep == DetailLevel::All
-            || keep >= DetailLevel::Faults && network.is_faulty(fate.touched_by);
+        let is_recorded = detail == DetailLevel::All
+            || (detail >= DetailLevel::Faults && network.is_faulty(fate.touched_by));
         let mut message_record =
-            is_kept.then(|| Box::new(network.passage(at, lane, k, frame.len(), &fate, None)));
+            is_recorded.then(|| Box::new(network.passage(at, lane, k, frame.len(), &fate, None)));
         let is_closed = network.is_closed(at, lane);
-        self.sent.insert((from, to), k);
+        self.sent.insert(route, k);
         self.counts.packets += 1;
         self.counts.lost += u64::from(fate.copies.is_empty());
-        if let Some(segment) =
-            segment.filter(|it| !it.is_reset && (is_closed || fate.ends_call() && !it.is_bare))
+        // A reset is never answered with a reset. A rule that ends calls spares segments that only acknowledge others.
+        if let Some(segment) = segment
+            && !segment.is_reset
+            && (is_closed || (fate.ends_call() && !segment.is_ack_only))
         {
-            out(from, &segment.reset());
-            let (own, other) = segment.ports();
-            if let Some((last, _)) = self.ends.remove(&(to, from, (other, own))) {
-                out(to, &last.reset());
-            }
+            self.reset_connection(route, &segment, send);
         }
+
         for copy in fate.copies {
             let mut frame = frame.to_vec();
             if let Some(corruption) = copy.corruption {
-                corruption.apply(frame::body(&mut frame));
+                corruption.apply(frame::ip_payload(&mut frame));
             }
             if copy.delay.is_zero() {
-                out(to, &frame);
+                send(to, &frame);
                 self.report(message_record.take(), Some(Duration::ZERO));
-            } else if self.held.len() < MOST_HELD {
+            } else if self.held.len() < MAX_HELD_FRAMES {
                 self.ever_held += 1;
                 let held = DelayedFrame {
                     to,
@@ -182,44 +264,66 @@ impl ForwardingTable {
                     arrival: now,
                     message_record: message_record.take(),
                 };
-                self.held
-                    .insert((now.saturating_add(copy.delay), self.ever_held), held);
+                let order = ReleaseOrder {
+                    due: now.saturating_add(copy.delay),
+                    sequence: self.ever_held,
+                };
+                self.held.insert(order, held);
             } else {
                 self.counts.overflowed += 1;
             }
         }
+        // If no copy took the record, the packet was not delivered.
         self.report(message_record, None);
     }
 
-    /// The rules, the time since the epoch, and the lane from one host to another; `None` before the run begins.
-    fn lane(
-        &mut self,
-        now: Duration,
-        from: usize,
-        to: usize,
-    ) -> Option<(&mut Network, Duration, LaneId)> {
-        let (network, epoch) = self.rules.as_mut()?;
-        let at = now.checked_sub(*epoch)?;
-        let (caller, callee, direction) = link(self.hosts[from].id, self.hosts[to].id);
-        let lane = network.lane(caller, callee, METHOD, direction);
-        Some((network, at, lane))
+    /// Resets both ends of the TCP connection that a segment belongs to. The receiver's end is reset only if it has sent a segment.
+    fn reset_connection(&mut self, route: Route, segment: &TcpSegment, send: FrameSender<'_>) {
+        send(route.from, &segment.reset());
+        if let Some(last) = self.flows.remove(&TcpFlow::of(route, segment).reversed()) {
+            send(route.to, &last.segment.reset());
+        }
     }
 
-    fn remember(&mut self, now: Duration, (from, to): (usize, usize), segment: TcpSegment) {
+    /// Returns the lane from one host to another; `None` before the run begins.
+    fn lane(&mut self, now: Duration, route: Route) -> Option<ActiveLane<'_>> {
+        let LoadedRules { network, epoch } = self.rules.as_mut()?;
+        let at = now.checked_sub(*epoch)?;
+        let sender = self.hosts[route.from].id;
+        let receiver = self.hosts[route.to].id;
+        // Nothing calls a client, so a packet to a client is a response on the client's own link.
+        let lane = match receiver.role() {
+            Role::Client => network.lane(receiver, sender, METHOD, Direction::Response),
+            Role::Node | Role::Gateway => {
+                network.lane(sender, receiver, METHOD, Direction::Request)
+            }
+        };
+        Some(ActiveLane { network, at, lane })
+    }
+
+    /// Notes a segment as the latest of its flow, so that the flow can be reset later. A reset ends the flow instead.
+    fn remember(&mut self, now: Duration, route: Route, segment: TcpSegment) {
+        let flow = TcpFlow::of(route, &segment);
         if segment.is_reset {
-            self.ends.remove(&(from, to, segment.ports()));
+            self.flows.remove(&flow);
             return;
         }
-        // A connection that is forgotten is closed only with its next packet.
-        if self.ends.len() >= MOST_ENDS {
-            let mut times: Vec<_> = self.ends.values().map(|(_, at)| *at).collect();
-            let (_, median, _) = times.select_nth_unstable(MOST_ENDS / 2);
-            self.ends.retain(|_, (_, at)| *at > *median);
+        // A full table forgets its older half. A partition then closes those connections only when their next packet arrives.
+        if self.flows.len() >= MAX_FLOWS {
+            let mut arrivals: Vec<_> = self.flows.values().map(|last| last.arrival).collect();
+            let (_, median, _) = arrivals.select_nth_unstable(MAX_FLOWS / 2);
+            self.flows.retain(|_, last| last.arrival > *median);
         }
-        self.ends
-            .insert((from, to, segment.ports()), (segment, now));
+        self.flows.insert(
+            flow,
+            LastSegment {
+                segment,
+                arrival: now,
+            },
+        );
     }
 
+    /// Reports a packet's fate to the journal, if it has a record. `achieved` is its actual delay; `None` if it was not delivered.
     fn report(&self, message_record: Option<Box<MessageRecord>>, achieved: Option<Duration>) {
         if let (Some(mut message_record), Some(journal)) = (message_record, &self.journal) {
             message_record.achieved = achieved;
@@ -228,25 +332,19 @@ impl ForwardingTable {
     }
 }
 
-/// The caller, the callee and the direction of a packet.
-fn link(sender: NodeId, receiver: NodeId) -> (NodeId, NodeId, Direction) {
-    match receiver.role() {
-        Role::Client => (receiver, sender, Direction::Response),
-        Role::Node | Role::Gateway => (sender, receiver, Direction::Request),
-    }
-}
-
-/// What the history calls a packet.
+/// The method name under which rules and the history know every packet.
 const METHOD: &str = "ip";
-/// About 400 MB of full frames.
-const MOST_HELD: usize = 1 << 18;
-const MOST_ENDS: usize = 1 << 17;
+/// The limit on delayed frames. At full size, they take about 400 MB.
+const MAX_HELD_FRAMES: usize = 1 << 18;
+/// The limit on the TCP flows that the switch remembers.
+const MAX_FLOWS: usize = 1 << 17;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use etherparse::{PacketBuilder, SlicedPacket, TransportSlice};
     use serde_json::{Value, json};
+    use tidemark_core::id::NodeId;
     use tidemark_network::spec::NetworkSpec;
 
     /// If this fails, hosts drop every packet for its checksum, or get it at the wrong time.
@@ -294,7 +392,7 @@ mod tests {
         }
     }
 
-    /// n1, n2 and c1.
+    /// Creates a table with this fault, for the hosts n1, n2 and c1.
     fn table(fault: Value) -> ForwardingTable {
         let ids = [NodeId::node(1), NodeId::node(2), NodeId::client(1)];
         let hosts = ids
@@ -315,7 +413,9 @@ mod tests {
         from: usize,
         to: usize,
     ) -> Vec<(usize, Vec<u8>)> {
-        let (mut frame, mut sent) = (segment(from, to), Vec::new());
+        let mut frame = segment(from, to);
+        let mut sent = Vec::new();
+        // These two bytes are the TCP checksum.
         frame[50..52].fill(0);
         table.on_frame(ms(at_ms), from, &mut frame, &mut |to, frame| {
             sent.push((to, frame.to_vec()))
@@ -330,7 +430,8 @@ mod tests {
     }
 
     fn segment(from: usize, to: usize) -> Vec<u8> {
-        let (ip, port) = (|host| [10, 0, 0, host as u8], |host| 7_000 + host as u16);
+        let ip = |host| [10, 0, 0, host as u8];
+        let port = |host| 7_000 + host as u16;
         let packet = PacketBuilder::ethernet2(mac(from), mac(to)).ipv4(ip(from), ip(to), 64);
         let packet = packet
             .tcp(port(from), port(to), 100, 1_000)

@@ -18,13 +18,13 @@ impl Alarm {
     pub fn new() -> io::Result<Self> {
         let flags = TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC;
         let timer = timerfd_create(TimerfdClockId::Monotonic, flags)?;
-        // It is no pipe, but becomes readable like one, and tokio has no other safe way to wait for that.
+        // A timerfd is not a pipe, but becomes readable like one, and tokio has no other safe way to wait for that.
         Receiver::from_owned_fd_unchecked(timer).map(Self)
     }
 
-    /// Sets the alarm to a time as returned by [`now`](super::now), in place of the one before.
+    /// Sets the alarm to a time as returned by [`now`](super::now). This replaces the time that was set before.
     pub fn set(&self, deadline: Duration) {
-        // Zero turns the alarm off, which is right only for a time too far away to be written.
+        // A value of zero turns a timerfd off. So a deadline of zero becomes 1 ns, and only one too large for a `Timespec` becomes zero.
         let deadline = Timespec::try_from(deadline.max(Duration::from_nanos(1)));
         let time = Itimerspec {
             it_interval: Timespec::default(),
@@ -33,14 +33,16 @@ impl Alarm {
         timerfd_settime(&self.0, TimerfdTimerFlags::ABSTIME, &time).expect("the time is valid");
     }
 
-    /// Waits until the alarm has rung, perhaps for a time that it was set to before. Dropping the future loses nothing.
+    /// Waits until the alarm has rung. It may have rung for a deadline that has since been replaced. This is cancel safe.
     pub async fn rung(&self) {
         let ready = poll_fn(|context| self.0.poll_read_ready(context)).await;
         if ready.is_err() {
             // The runtime is shutting down.
             return pending().await;
         }
-        // The runtime is told of every ring, so it is enough to forget this one, without reading the timerfd.
-        let _ = (self.0).try_io(|| Err::<(), _>(io::ErrorKind::WouldBlock.into()));
+        // Clear tokio's readiness flag. The timerfd need not be read, because the runtime is notified of every expiry anyway.
+        let _ = self
+            .0
+            .try_io(|| Err::<(), _>(io::ErrorKind::WouldBlock.into()));
     }
 }

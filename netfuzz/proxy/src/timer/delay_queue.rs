@@ -1,4 +1,4 @@
-//! A timer without a thread: a task that waits for an alarm. What is due thus takes one wake-up, not two.
+//! A timer without a thread: a task that waits for an alarm. An item that is due thus needs one wake-up, not two.
 
 use super::{Alarm, Deadlines, now};
 use std::io;
@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::task::AbortHandle;
 
-/// Hands items back at their deadlines, ordered by deadline, then by age.
+/// A task that hands items back at their deadlines, ordered by deadline, and then by when they were scheduled.
 pub(crate) struct DelayQueue<T> {
     shared: Arc<DelayQueueState<T>>,
     task: AbortHandle,
@@ -19,13 +19,15 @@ impl<T: Send + 'static> DelayQueue<T> {
             deadlines: Mutex::new(Deadlines::new()),
             alarm: Alarm::new()?,
         });
-        let own = Arc::clone(&shared);
+        let task_state = Arc::clone(&shared);
         let task = tokio::spawn(async move {
             let mut due = Vec::new();
             loop {
-                own.alarm.rung().await;
-                own.drain_due(&mut due);
-                due.drain(..).for_each(&mut release);
+                task_state.alarm.rung().await;
+                task_state.drain_due(&mut due);
+                for item in due.drain(..) {
+                    release(item);
+                }
             }
         });
         let task = task.abort_handle();
@@ -50,11 +52,12 @@ impl<T> Drop for DelayQueue<T> {
 
 struct DelayQueueState<T> {
     deadlines: Mutex<Deadlines<T>>,
-    /// Set to the first deadline, under the lock.
+    /// Always set to the earliest deadline. It is changed only while `deadlines` is locked.
     alarm: Alarm,
 }
 
 impl<T> DelayQueueState<T> {
+    /// Moves the items that are due to `due`, and sets the alarm for the next one.
     fn drain_due(&self, due: &mut Vec<T>) {
         let mut deadlines = self.deadlines();
         deadlines.drain_due(now(), due);
@@ -78,23 +81,23 @@ mod tests {
     #[tokio::test]
     async fn items_come_back_by_deadline_and_never_early() {
         let (sender, mut receiver) = unbounded_channel();
-        let agenda = DelayQueue::start(move |item| sender.send((item, now())).unwrap()).unwrap();
-        agenda.schedule(Duration::MAX, (9, Duration::MAX));
+        let queue = DelayQueue::start(move |item| sender.send((item, now())).unwrap()).unwrap();
+        queue.schedule(Duration::MAX, (9, Duration::MAX));
         // The second time, the alarm has been off.
         for _ in 0..2 {
             let start = now();
             for (number, ms) in [5, 1, 3, 3, 0, 4].into_iter().enumerate() {
                 let deadline = start + Duration::from_millis(ms);
-                agenda.schedule(deadline, (number, deadline));
+                queue.schedule(deadline, (number, deadline));
             }
-            agenda.schedule(Duration::ZERO, (6, Duration::ZERO));
+            queue.schedule(Duration::ZERO, (6, Duration::ZERO));
             for expected in [6, 4, 1, 2, 3, 5, 0] {
                 let ((number, deadline), at) = receiver.recv().await.unwrap();
                 assert_eq!(number, expected);
                 assert!(at >= deadline);
             }
         }
-        drop(agenda);
+        drop(queue);
         assert_eq!(receiver.recv().await, None, "what is not due is dropped");
     }
 }

@@ -13,10 +13,10 @@ pub struct LoopbackAddress(pub SocketAddr);
 /// Text that is not an address on loopback.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// It is not an address with a port.
+    /// The text is not an address with a port.
     #[error("{0:?} is not an address; write it like 127.0.0.1:7001")]
     Unreadable(String),
-    /// Other machines could reach it.
+    /// The address is not on loopback, so other machines could reach it.
     #[error(
         "{0} is not on loopback, and there is no TLS or token to keep strangers out; choose 127.0.0.1 or [::1]"
     )]
@@ -39,9 +39,10 @@ impl FromStr for LoopbackAddress {
 
     fn from_str(text: &str) -> Result<Self, AddressError> {
         let address = socket_address(text)?;
-        match address.ip().is_loopback() {
-            true => Ok(Self(address)),
-            false => Err(AddressError::Open(address)),
+        if address.ip().is_loopback() {
+            Ok(Self(address))
+        } else {
+            Err(AddressError::Open(address))
         }
     }
 }
@@ -72,19 +73,20 @@ impl fmt::Display for LoopbackAddress {
 pub(super) struct UpstreamAddress(String);
 
 impl UpstreamAddress {
-    /// Whether a connection to it may reach this address on loopback. A name is resolved only if the ports are equal.
+    /// Returns `true` if a connection to this upstream may arrive at the address `listen`. A host name is resolved only if the ports
+    /// are equal.
     pub(super) async fn leads_to(&self, listen: SocketAddr) -> bool {
         let port = self.0.rsplit(':').next().and_then(|port| port.parse().ok());
         if port != Some(listen.port()) {
             return false;
         }
-        let is_it = |address: SocketAddr| {
+        let reaches_listener = |address: SocketAddr| {
             let ip = address.ip().to_canonical();
             // Linux connects the unspecified address to loopback.
-            ip == listen.ip() || ip.is_unspecified() && ip.is_ipv4() == listen.is_ipv4()
+            ip == listen.ip() || (ip.is_unspecified() && ip.is_ipv4() == listen.is_ipv4())
         };
-        let found = tokio::net::lookup_host(&self.0).await;
-        found.is_ok_and(|mut addresses| addresses.any(is_it))
+        let resolved = tokio::net::lookup_host(&self.0).await;
+        resolved.is_ok_and(|mut addresses| addresses.any(reaches_listener))
     }
 }
 
@@ -100,12 +102,12 @@ impl TryFrom<String> for UpstreamAddress {
         let is_address = text.rsplit_once(':').is_some_and(|(host, port)| {
             is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0)
         });
-        match is_address {
-            true => Ok(Self(text)),
-            false => Err(format!(
+        if !is_address {
+            return Err(format!(
                 "{text:?} is not an address; write it like 127.0.0.1:6379"
-            )),
+            ));
         }
+        Ok(Self(text))
     }
 }
 
@@ -121,13 +123,13 @@ impl fmt::Display for UpstreamAddress {
     }
 }
 
-/// Whether a text is a host name or an IP address. An IPv6 address may have brackets and a zone.
+/// Returns `true` if the text is a host name or an IP address. An IPv6 address may have brackets and a zone.
 fn is_host(text: &str) -> bool {
-    let is_name = |letter: char| letter.is_ascii_alphanumeric() || ".-_".contains(letter);
-    let inside = text
+    let is_name_char = |letter: char| letter.is_ascii_alphanumeric() || ".-_".contains(letter);
+    let is_name_or_ipv4 = !text.is_empty() && text.chars().all(is_name_char);
+    let in_brackets = text
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'));
-    let ip = inside.unwrap_or(text).split('%').next();
-    !text.is_empty() && text.chars().all(is_name)
-        || ip.is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok())
+    let without_zone = in_brackets.unwrap_or(text).split('%').next();
+    is_name_or_ipv4 || without_zone.is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok())
 }

@@ -27,13 +27,13 @@ use tokio::task::JoinSet;
 
 type HttpResponse = Response<Full<Bytes>>;
 
-/// Answers requests. Never ends.
+/// Serves the HTTP API on `listener`. Never ends.
 pub(super) async fn serve(listener: TcpListener, instance: Arc<ProxyInstance>) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok(_) if connections.len() >= CONNECTIONS => {
+                Ok(_) if connections.len() >= MAX_CONNECTIONS => {
                     tracing::warn!("the API has too many connections");
                 }
                 Ok((stream, _)) => {
@@ -51,7 +51,7 @@ pub(super) async fn serve(listener: TcpListener, instance: Arc<ProxyInstance>) {
                 }
                 Err(error) => {
                     tracing::warn!(%error, "the API accepts no connections");
-                    tokio::time::sleep(RETRY).await;
+                    tokio::time::sleep(ACCEPT_RETRY).await;
                 }
             },
             Some(_) = connections.join_next() => {}
@@ -59,24 +59,28 @@ pub(super) async fn serve(listener: TcpListener, instance: Arc<ProxyInstance>) {
     }
 }
 
+/// Answers one request to the API. An error becomes a JSON object with the key `error`.
 async fn answer(
     instance: Arc<ProxyInstance>,
     request: Request<Incoming>,
 ) -> Result<HttpResponse, Infallible> {
-    Ok(execute(&instance, request)
-        .await
-        .unwrap_or_else(|refused| json(refused.status, &json!({ "error": refused.error.told() }))))
+    let response = match execute(&instance, request).await {
+        Ok(response) => response,
+        Err(ApiError { status, error }) => json(status, &json!({ "error": error.told() })),
+    };
+    Ok(response)
 }
 
+/// Reads a request, and carries out the action that its method and path name.
 async fn execute(
     instance: &ProxyInstance,
     request: Request<Incoming>,
 ) -> Result<HttpResponse, ApiError> {
     let (parts, body) = request.into_parts();
-    let body = Limited::new(body, BODY_BYTES).collect().await;
+    let body = Limited::new(body, MAX_BODY_BYTES).collect().await;
     let body = body.map_err(|error| {
         let reason =
-            format!("the request cannot be read: {error}; send at most {BODY_BYTES} bytes");
+            format!("the request cannot be read: {error}; send at most {MAX_BODY_BYTES} bytes");
         ApiError::new(StatusCode::BAD_REQUEST, reason)
     })?;
     let body = body.to_bytes();
@@ -84,29 +88,27 @@ async fn execute(
         check_sender(&parts.headers)?;
     }
     let path = parts.uri.path();
-    let steps: Vec<String> = path.trim_matches('/').split('/').map(decoded).collect();
-    let steps: Vec<&str> = steps.iter().map(String::as_str).collect();
-    let done = match (&parts.method, &steps[..]) {
+    let segments: Vec<String> = path.trim_matches('/').split('/').map(decoded).collect();
+    let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
+    let response = match (&parts.method, &segments[..]) {
         (&Method::GET, [""]) => json(StatusCode::OK, &instance.list().await),
         (&Method::GET, ["metrics"]) => {
             respond(StatusCode::OK, OPEN_METRICS, instance.metrics().await)
         }
         (&Method::POST, ["links"]) => {
-            let added = instance.add(vec![read(&body)?], Vec::new()).await;
-            json(
-                StatusCode::CREATED,
-                &added.map_err(of_one("link[0]"))?.link[0],
-            )
+            let added = instance.add(vec![parse_body(&body)?], Vec::new()).await;
+            let added = added.map_err(without_path_prefix("link[0]"))?;
+            json(StatusCode::CREATED, &added.link[0])
         }
         (&Method::POST, ["rules"]) => {
-            let added = instance.add(Vec::new(), vec![read(&body)?]).await;
-            json(
-                StatusCode::CREATED,
-                &added.map_err(of_one("rule[0]"))?.rule[0],
-            )
+            let added = instance.add(Vec::new(), vec![parse_body(&body)?]).await;
+            let added = added.map_err(without_path_prefix("rule[0]"))?;
+            json(StatusCode::CREATED, &added.rule[0])
         }
         (&Method::PATCH, ["links", from, to]) => {
-            let changed = instance.change_link(ends(from, to)?, read(&body)?).await?;
+            let changed = instance
+                .change_link(parse_endpoints(from, to)?, parse_body(&body)?)
+                .await?;
             json(StatusCode::OK, &changed)
         }
         (&Method::PATCH, ["rules", name]) => {
@@ -114,7 +116,7 @@ async fn execute(
             json(StatusCode::OK, &changed)
         }
         (&Method::DELETE, ["links", from, to]) => {
-            instance.remove_link(ends(from, to)?).await?;
+            instance.remove_link(parse_endpoints(from, to)?).await?;
             respond(StatusCode::NO_CONTENT, JSON, String::new())
         }
         (&Method::DELETE, ["rules", name]) => {
@@ -126,17 +128,18 @@ async fn execute(
             return Err(ApiError::new(StatusCode::NOT_FOUND, reason));
         }
     };
-    Ok(done)
+    Ok(response)
 }
 
-/// Refuses changes that a web page asks for. Any page can send requests to loopback, but the browser says where the page is from.
+/// Refuses a request that a web page made. Any page can send requests to loopback, but the browser reveals the page in the headers `Host`
+/// and `Origin`.
 fn check_sender(headers: &HeaderMap) -> Result<(), ApiError> {
-    let text = |name: HeaderName| {
+    let header_text = |name: HeaderName| {
         let value = headers.get(name).map(HeaderValue::as_bytes);
         value.map(|value| String::from_utf8_lossy(value).into_owned())
     };
     let refuse = |reason: String| Err(ApiError::new(StatusCode::FORBIDDEN, reason));
-    let host = text(HOST).unwrap_or_default();
+    let host = header_text(HOST).unwrap_or_default();
     let is_loopback = host.parse::<Authority>().is_ok_and(|host| {
         let name = host.host().trim_matches(['[', ']']);
         let address = name.parse::<IpAddr>();
@@ -146,7 +149,7 @@ fn check_sender(headers: &HeaderMap) -> Result<(), ApiError> {
         let reason = format!("Host is {host:?}; choose one of: 127.0.0.1, [::1], localhost");
         return refuse(reason);
     }
-    match text(ORIGIN) {
+    match header_text(ORIGIN) {
         Some(origin) if origin != format!("http://{host}") => refuse(format!(
             "Origin is {origin:?}, but web pages must not change links and rules"
         )),
@@ -154,10 +157,12 @@ fn check_sender(headers: &HeaderMap) -> Result<(), ApiError> {
     }
 }
 
-fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
+/// Parses a request's JSON body. The error names the key that is wrong.
+fn parse_body<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     Ok(parse(&options(body)?)?)
 }
 
+/// Parses a request's body as a JSON object with any keys.
 fn options(body: &[u8]) -> Result<Options, ApiError> {
     serde_json::from_slice(body).map_err(|error| {
         let reason = format!("the request's body is not a JSON object: {error}");
@@ -165,55 +170,63 @@ fn options(body: &[u8]) -> Result<Options, ApiError> {
     })
 }
 
-fn ends(from: &str, to: &str) -> Result<LinkEndpoints, ApiError> {
+/// Parses the names of a link's caller and callee from a path.
+fn parse_endpoints(from: &str, to: &str) -> Result<LinkEndpoints, ApiError> {
     let id = |name: &str| {
         let id = name.parse::<NodeId>();
         id.map_err(|error| ApiError::from(OptionError::new(error.to_string())))
     };
-    Ok((id(from)?, id(to)?))
+    Ok(LinkEndpoints {
+        from: id(from)?,
+        to: id(to)?,
+    })
 }
 
-/// Removes the path of the only link or rule of a request from an error about it.
-fn of_one(table: &'static str) -> impl Fn(ApiError) -> ApiError {
-    move |mut refused: ApiError| {
-        let option = refused.error.option.take();
-        let within = option.and_then(|option| {
+/// Returns a function that removes `table`, like `rule[0]`, from the start of an error's path. A request adds only one link or rule, so
+/// its sender knows of no list.
+fn without_path_prefix(table: &'static str) -> impl Fn(ApiError) -> ApiError {
+    move |mut api_error: ApiError| {
+        let option = api_error.error.option.take();
+        let relative_path = option.and_then(|option| {
             let rest = option.strip_prefix(table)?.trim_start_matches('.');
             (!rest.is_empty()).then(|| rest.to_owned())
         });
-        refused.error.option = within;
-        refused
+        api_error.error.option = relative_path;
+        api_error
     }
 }
 
+/// Builds a response with `value` as its JSON body.
 fn json(status: StatusCode, value: &impl Serialize) -> HttpResponse {
     let text = serde_json::to_string_pretty(value).unwrap_or_default();
     respond(status, JSON, text + "\n")
 }
 
-fn respond(status: StatusCode, kind: &'static str, text: String) -> HttpResponse {
-    let mut answer = Response::new(Full::new(Bytes::from(text)));
-    *answer.status_mut() = status;
-    let kind = HeaderValue::from_static(kind);
-    answer.headers_mut().insert(CONTENT_TYPE, kind);
-    answer
+fn respond(status: StatusCode, content_type: &'static str, text: String) -> HttpResponse {
+    let mut response = Response::new(Full::new(Bytes::from(text)));
+    *response.status_mut() = status;
+    let content_type = HeaderValue::from_static(content_type);
+    response.headers_mut().insert(CONTENT_TYPE, content_type);
+    response
 }
 
-/// Writes a name so that it can be part of a path.
+/// Percent-encodes a name, so that it can be a segment of a URL's path.
 pub(super) fn encoded(name: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
     utf8_percent_encode(name, ESCAPED).to_string()
 }
 
-/// Reads a part of a path.
+/// Decodes a percent-encoded segment of a URL's path.
 fn decoded(part: &str) -> String {
     percent_decode_str(part).decode_utf8_lossy().into_owned()
 }
 
+/// The requests that the API accepts, for the error about any other.
 const REQUESTS: &str = "GET /, GET /metrics, POST /links, PATCH or DELETE /links/<from>/<to>, POST /rules, PATCH or DELETE /rules/<name>";
 const JSON: &str = "application/json";
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 /// The longest body of a request in bytes.
-const BODY_BYTES: usize = 1 << 20;
-const CONNECTIONS: usize = 100;
-const RETRY: Duration = Duration::from_millis(50);
+const MAX_BODY_BYTES: usize = 1 << 20;
+const MAX_CONNECTIONS: usize = 100;
+/// How long the API waits after it has failed to accept a connection.
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);

@@ -22,7 +22,7 @@ pub struct CtlArguments {
     #[arg(long, value_name = "ADDRESS", default_value = API, global = true)]
     api: LoopbackAddress,
     #[command(subcommand)]
-    order: CtlCommand,
+    command: CtlCommand,
 }
 
 #[derive(Subcommand)]
@@ -59,29 +59,45 @@ enum CtlCommand {
 }
 
 impl CtlCommand {
-    /// Returns the method, the path and the body of the request that carries out the order.
-    fn request(&self) -> Result<(Method, String, Value), Failure> {
+    /// Returns the API request that carries out this command.
+    fn request(&self) -> Result<ApiRequest, Failure> {
+        let request = |method, path, body| ApiRequest { method, path, body };
         Ok(match self {
-            Self::List => (Method::GET, "/".to_owned(), Value::Null),
+            Self::List => request(Method::GET, "/".to_owned(), Value::Null),
             Self::Add { keys } => {
-                let table = table(keys)?;
+                let table = parse_inline_table(keys)?;
                 let is_link = table.contains_key("upstream");
                 let path = if is_link { "/links" } else { "/rules" };
-                (Method::POST, path.to_owned(), table.into())
+                request(Method::POST, path.to_owned(), table.into())
             }
-            Self::Change { name, keys } => (Method::PATCH, path(name), table(keys)?.into()),
-            Self::Pause { name } => (Method::PATCH, path(name), json!({ "paused": true })),
-            Self::Resume { name } => (Method::PATCH, path(name), json!({ "paused": false })),
-            Self::Remove { name } => (Method::DELETE, path(name), Value::Null),
+            Self::Change { name, keys } => {
+                request(Method::PATCH, path(name), parse_inline_table(keys)?.into())
+            }
+            Self::Pause { name } => request(Method::PATCH, path(name), json!({ "paused": true })),
+            Self::Resume { name } => request(Method::PATCH, path(name), json!({ "paused": false })),
+            Self::Remove { name } => request(Method::DELETE, path(name), Value::Null),
         })
     }
 }
 
+/// A request to the HTTP API of a running netfuzz.
+struct ApiRequest {
+    method: Method,
+    path: String,
+    body: Value,
+}
+
+/// The API's answer to a request.
+struct ApiResponse {
+    status: StatusCode,
+    text: String,
+}
+
 impl CtlArguments {
+    /// Sends the command to the API, and prints the answer. Fails with the API's reason if it refuses the command.
     pub(super) async fn execute(self) -> Result<(), Failure> {
-        let (method, path, body) = self.order.request()?;
-        let answer = ask(self.api, method, &path, &body).await;
-        let (status, text) = answer.map_err(|error| {
+        let response = send_request(self.api, self.command.request()?).await;
+        let ApiResponse { status, text } = response.map_err(|error| {
             let advice = "start one with `netfuzz run`, or choose another --api";
             Failure::Refused(format!(
                 "no netfuzz answers at {}: {error}; {advice}",
@@ -98,12 +114,12 @@ impl CtlArguments {
     }
 }
 
-async fn ask(
+/// Sends one request to the API at this address, on a connection of its own.
+async fn send_request(
     api: LoopbackAddress,
-    method: Method,
-    path: &str,
-    body: &Value,
-) -> Result<(StatusCode, String), Box<dyn Error + Send + Sync>> {
+    request: ApiRequest,
+) -> Result<ApiResponse, Box<dyn Error + Send + Sync>> {
+    let ApiRequest { method, path, body } = request;
     let stream = TokioIo::new(TcpStream::connect(api.0).await?);
     let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
     tokio::spawn(connection);
@@ -115,11 +131,15 @@ async fn ask(
     let response = sender.send_request(request).await?;
     let status = response.status();
     let text = response.into_body().collect().await?.to_bytes();
-    Ok((status, String::from_utf8_lossy(&text).into_owned()))
+    Ok(ApiResponse {
+        status,
+        text: String::from_utf8_lossy(&text).into_owned(),
+    })
 }
 
-/// Reads the keys of a table that is written on one line.
-fn table(keys: &str) -> Result<Options, Failure> {
+/// Parses the content of an inline TOML table, like `loss = 0.1, every = 2`.
+fn parse_inline_table(keys: &str) -> Result<Options, Failure> {
+    // A TOML document needs a key for the table. Any key will do.
     let tables = toml::from_str::<BTreeMap<String, Options>>(&format!("it = {{ {keys} }}"));
     let table = tables.map(|mut tables| tables.remove("it").unwrap_or_default());
     table.map_err(|error| {
@@ -130,7 +150,7 @@ fn table(keys: &str) -> Result<Options, Failure> {
     })
 }
 
-/// Returns the path of a link or a rule.
+/// Returns the API path of a link, if `name` is like `c1 -> n1`, and otherwise that of the rule with this name.
 fn path(name: &str) -> String {
     match name.split_once("->") {
         Some((from, to)) => format!("/links/{}/{}", encoded(from.trim()), encoded(to.trim())),

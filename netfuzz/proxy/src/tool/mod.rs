@@ -47,18 +47,18 @@ pub enum Failure {
     /// A file or an address cannot be used.
     #[error("{what}: {error}")]
     Io {
-        /// What was tried.
+        /// What the tool tried to do, like `cannot read rules.toml`.
         what: String,
-        /// What the system says.
+        /// The operating system's error.
         error: io::Error,
     },
-    /// The running netfuzz cannot be reached, or refuses.
+    /// The running netfuzz cannot be reached, or refused the request.
     #[error("{0}")]
     Refused(String),
 }
 
 impl Failure {
-    /// Returns a function that adds what was tried to an error.
+    /// Returns a function that turns an I/O error into a failure, with `what` as the description of the attempt.
     fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let what = what.into();
         move |error| Self::Io { what, error }
@@ -90,8 +90,9 @@ pub fn main() -> ExitCode {
     }
 }
 
+/// Writes text to standard output. Unlike `print!`, it does not panic if the reader of a pipe is gone.
 fn print(text: &str) {
-    // It fails only if the reader is gone.
+    // If the reader is gone, nobody needs the text.
     let _ = io::stdout().write_all(text.as_bytes());
 }
 

@@ -4,6 +4,7 @@ use super::rules::Rule;
 use http::StatusCode;
 use tidemark_core::registry::OptionError;
 
+/// Why a request to the API was refused, with the HTTP status of the answer.
 #[derive(Debug)]
 pub(super) struct ApiError {
     pub(super) status: StatusCode,
@@ -19,15 +20,15 @@ impl ApiError {
         }
     }
 
-    /// Creates the refusal of a change that a rule does not allow.
+    /// Creates the error for a change that conflicts with an existing rule.
     pub(super) fn by_rule(rule: &Rule, error: &OptionError) -> Self {
         let reason = format!("rule {:?}: {}", rule.name(), error.told());
         Self::new(StatusCode::BAD_REQUEST, reason)
     }
 
-    /// Creates the refusal of a name that does not exist, with those that do.
+    /// Creates the error for a link or rule that does not exist. `what` names it, and `names` are the ones that do exist.
     pub(super) fn unknown(what: &str, names: impl Iterator<Item = String>) -> Self {
-        let names: Vec<_> = names.take(SHOWN).collect();
+        let names: Vec<_> = names.take(MAX_LISTED_NAMES).collect();
         let reason = match &names[..] {
             [] => format!("there is no {what}; none are defined yet"),
             names => format!("there is no {what}; choose one of: {}", names.join(", ")),
@@ -35,7 +36,7 @@ impl ApiError {
         Self::new(StatusCode::NOT_FOUND, reason)
     }
 
-    /// Adds the path of the table that the wrong option is in.
+    /// Puts the path of a table, like `link[0]`, before the path of the wrong option.
     pub(super) fn within(mut self, table: &str) -> Self {
         self.error.option = Some(match self.error.option {
             Some(option) => format!("{table}.{option}"),
@@ -54,5 +55,5 @@ impl From<OptionError> for ApiError {
     }
 }
 
-/// The most names that a refusal lists.
-const SHOWN: usize = 20;
+/// The limit on the names that an error lists as choices.
+const MAX_LISTED_NAMES: usize = 20;

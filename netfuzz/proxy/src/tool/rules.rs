@@ -13,14 +13,27 @@ use tidemark_network::selector::{EndpointPattern, LinkPattern, LinkSelector, Sel
 use tidemark_network::spec::{NetworkSpec, RuleSpec, SpecError};
 
 /// A link's caller and callee.
-pub(super) type LinkEndpoints = (NodeId, NodeId);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LinkEndpoints {
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
+}
 
+/// A rule that failed a check.
+pub(super) struct InvalidRule {
+    /// The rule's index in the list that was checked.
+    pub(super) index: usize,
+    pub(super) error: OptionError,
+}
+
+/// A rule of a running netfuzz.
 #[derive(Clone)]
 pub(super) struct Rule {
+    /// The rule as the user wrote it.
     pub(super) line: RuleLine,
-    /// The link that it belongs to; `None` if it selects its links itself.
+    /// The link that the rule belongs to; `None` if the rule selects its links itself.
     pub(super) link: Option<LinkEndpoints>,
-    /// When it was added, since the process started. Its own times count from there.
+    /// When the rule was added, since the process started. The rule's own times count from there.
     pub(super) added: Duration,
 }
 
@@ -29,18 +42,21 @@ impl Rule {
         self.line.spec.name.as_deref().unwrap_or_default()
     }
 
-    /// Returns the rule with its times since the process started, and restricted to its link.
+    /// Returns the rule as a network needs it: restricted to its link, and with times that count from the start of the process.
     fn spec(&self) -> RuleSpec {
         let mut spec = self.line.spec.clone();
-        if let Some((from, to)) = self.link {
-            let (from, to) = (EndpointPattern::One(from), EndpointPattern::One(to));
-            spec.selector.links = LinkSelector::Listed(vec![LinkPattern { from, to }]);
+        if let Some(LinkEndpoints { from, to }) = self.link {
+            let pattern = LinkPattern {
+                from: EndpointPattern::One(from),
+                to: EndpointPattern::One(to),
+            };
+            spec.selector.links = LinkSelector::Listed(vec![pattern]);
         }
         let since_start = |period: ActivePeriod| ActivePeriod {
             from: period.from.saturating_add(self.added),
             until: period.until.saturating_add(self.added),
         };
-        // A network refuses a fault that matches no link, but accepts other rules. So all rules are faults here.
+        // Every rule becomes a fault, because a network checks only for faults that they match a link.
         spec.period = Some(spec.period.map_or(ActivePeriod::ALWAYS, since_start));
         spec
     }
@@ -58,32 +74,33 @@ impl Rule {
             );
             return Err(OptionError::of("links", reason));
         }
-        let why = match selector.methods {
+        // Some rules work only for gRPC. They must not select a TCP link.
+        let not_for_tcp = match selector.methods {
             Some(_) => Some("requests cannot be told apart; leave out methods"),
             None => self.line.spec.not_for_tcp(),
         };
-        let Some(why) = why else { return Ok(()) };
+        let Some(why) = not_for_tcp else {
+            return Ok(());
+        };
         let selected = Selector {
             links: self.spec().selector.links,
             ..Selector::default()
         };
-        let is_wrong = |((from, to), carried): &(&LinkEndpoints, &LinkProtocol)| {
-            **carried == LinkProtocol::Tcp && selected.concerns(*from, *to, "", Direction::Request)
-        };
-        match links.iter().find(is_wrong) {
-            None => Ok(()),
-            Some(((from, to), _)) => {
+        for (&LinkEndpoints { from, to }, protocol) in links {
+            if *protocol == LinkProtocol::Tcp && selected.concerns(from, to, "", Direction::Request)
+            {
                 let reason =
                     format!("{kind} cannot be applied to {from} -> {to}, which carries TCP: {why}");
-                Err(OptionError::of(kind, reason))
+                return Err(OptionError::of(kind, reason));
             }
         }
+        Ok(())
     }
 }
 
-/// Gives every rule without a name its kind and a number.
-pub(super) fn name_all(rules: &mut [Rule]) {
-    // More rules are refused anyway.
+/// Names every rule that has no name after its kind and the lowest free number, like `loss-1`.
+pub(super) fn name_unnamed(rules: &mut [Rule]) {
+    // Rules beyond the limit are refused anyway.
     for index in 0..rules.len().min(RuleSet::LIMIT) {
         if rules[index].line.spec.name.is_none() {
             let kind = &rules[index].line.spec.kind;
@@ -95,35 +112,38 @@ pub(super) fn name_all(rules: &mut [Rule]) {
     }
 }
 
-/// Checks new rules, and that the others can stay beside them. The error has the index of the wrong rule.
-pub(super) fn check(
+/// Checks that every rule fits the links and has a unique name. The rules for which `is_new` holds are also built, to check their options.
+pub(super) fn check_rules(
     setup: &RulesFile,
     links: &BTreeMap<LinkEndpoints, LinkProtocol>,
     rules: &[Rule],
     is_new: impl Fn(usize) -> bool,
-) -> Result<(), (usize, OptionError)> {
+) -> Result<(), InvalidRule> {
     let limit = RuleSet::LIMIT;
     if rules.len() > limit {
         let reason = format!("one rule too many; the limit is {limit}");
-        return Err((limit, OptionError::new(reason)));
+        return Err(InvalidRule {
+            index: limit,
+            error: OptionError::new(reason),
+        });
     }
     for (index, rule) in rules.iter().enumerate() {
-        let wrong = |error| (index, error);
+        let invalid = |error| InvalidRule { index, error };
         if is_new(index) {
-            build(setup, links, [rule]).map_err(|error| wrong(error.error))?;
+            build(setup, links, [rule]).map_err(|error| invalid(error.error))?;
         }
-        rule.check_links(links).map_err(wrong)?;
+        rule.check_links(links).map_err(invalid)?;
         let name = rule.name();
-        if rules[..index].iter().any(|other| other.name() == name) {
+        if rules[..index].iter().any(|earlier| earlier.name() == name) {
             let reason = format!("name is {name:?}, but another rule has the same name");
-            return Err(wrong(OptionError::of("name", reason)));
+            return Err(invalid(OptionError::of("name", reason)));
         }
     }
     Ok(())
 }
 
-/// Builds the network of rules that were checked. It leaves out those that are paused, and those whose links are gone.
-pub(super) fn network(
+/// Builds the network from rules that were checked. It leaves out paused rules, and rules whose links are gone.
+pub(super) fn build_network(
     setup: &RulesFile,
     links: &BTreeMap<LinkEndpoints, LinkProtocol>,
     rules: &[Rule],
@@ -133,12 +153,14 @@ pub(super) fn network(
     active.expect("each rule is valid, and their names differ")
 }
 
+/// Builds a network with these rules, whose participants are the ends of the links.
 fn build<'a>(
     setup: &RulesFile,
     links: &BTreeMap<LinkEndpoints, LinkProtocol>,
     rules: impl IntoIterator<Item = &'a Rule>,
 ) -> Result<Network, SpecError> {
-    let participants: BTreeSet<NodeId> = links.keys().flat_map(|(from, to)| [*from, *to]).collect();
+    let participants: BTreeSet<NodeId> =
+        links.keys().flat_map(|link| [link.from, link.to]).collect();
     let mut spec = NetworkSpec::perfect(participants.into_iter().collect());
     spec.sites.clone_from(&setup.sites);
     spec.fault = rules.into_iter().map(Rule::spec).collect();

@@ -3,7 +3,7 @@
 use super::address::LoopbackAddress;
 use super::instance::ProxyInstance;
 use super::record::FateLog;
-use super::setup::{RulesFile, SourceFile};
+use super::setup::{LinkSpec, RulesFile, SourceFile};
 use super::{API, Failure, api, print};
 use clap::Args;
 use std::path::PathBuf;
@@ -24,6 +24,7 @@ pub struct RunArguments {
 }
 
 impl RunArguments {
+    /// Opens the links of the file, prints their addresses, and serves them and the API until the process ends.
     pub(super) async fn execute(self) -> Result<(), Failure> {
         let file = match &self.file {
             None => SourceFile::new(String::new(), String::new()),
@@ -37,17 +38,23 @@ impl RunArguments {
             std::fs::File::create(path).map_err(unwritable)
         });
         let (instance, opened) = open(&file, FateLog::new(journal.transpose()?)).await?;
-        let taken = Failure::io(format!("cannot listen on {}", self.api));
-        let listener = TcpListener::bind(self.api.0).await.map_err(taken)?;
+        let cannot_listen = Failure::io(format!("cannot listen on {}", self.api));
+        let listener = TcpListener::bind(self.api.0).await.map_err(cannot_listen)?;
         let address = listener
             .local_addr()
             .map_err(Failure::io("cannot listen"))?;
         print(&format!("the API listens on {address}\n"));
         for link in opened.link {
             let to = link.to.map_or_else(String::new, |to| to.to_string());
-            let (from, listen, upstream) = (link.from, link.listen, link.upstream);
-            let link = format!("{from} -> {to} listens on {listen}, forwards to {upstream}\n");
-            print(&link);
+            let LinkSpec {
+                from,
+                listen,
+                upstream,
+                ..
+            } = link;
+            print(&format!(
+                "{from} -> {to} listens on {listen}, forwards to {upstream}\n"
+            ));
         }
         let instance = Arc::new(instance);
         tokio::join!(
@@ -58,7 +65,7 @@ impl RunArguments {
     }
 }
 
-/// Opens the links of a file with its rules. Also returns them as they were opened.
+/// Starts an instance with the links and rules of a file. Also returns these with their defaults filled in, such as ports and names.
 pub(super) async fn open(
     file: &SourceFile,
     record: FateLog,

@@ -53,7 +53,7 @@ pub(super) struct LinkSpec {
     #[serde(default = "any_port")]
     pub(super) listen: LoopbackAddress,
     pub(super) upstream: UpstreamAddress,
-    /// Whether the link is closed for now.
+    /// True if the link is closed until it is resumed.
     #[serde(default)]
     pub(super) paused: bool,
     /// The rules for this link alone. They are removed with it.
@@ -80,7 +80,7 @@ pub(super) struct RuleLine {
     pub(super) paused: bool,
 }
 
-/// What can be changed about an open link.
+/// A change to an existing link. Fields that are `None` stay as they are.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct LinkChange {
@@ -88,9 +88,10 @@ pub(super) struct LinkChange {
     pub(super) paused: Option<bool>,
 }
 
-const MOST_BYTES: u64 = 16_000_000;
+/// The limit on the size of a rules file.
+const MAX_FILE_BYTES: u64 = 16_000_000;
 
-/// The text of a rules file, which errors point into.
+/// The name and the text of a rules file, kept so that errors can name their line.
 pub(super) struct SourceFile {
     name: String,
     text: String,
@@ -101,14 +102,15 @@ impl SourceFile {
         Self { name, text }
     }
 
+    /// Reads a rules file. Fails if it is too long, or is not UTF-8.
     pub(super) fn read(path: &Path) -> io::Result<Self> {
         let mut bytes = Vec::new();
         fs::File::open(path)?
-            .take(MOST_BYTES + 1)
+            .take(MAX_FILE_BYTES + 1)
             .read_to_end(&mut bytes)?;
-        if bytes.len() as u64 > MOST_BYTES {
+        if bytes.len() as u64 > MAX_FILE_BYTES {
             return Err(io::Error::other(format!(
-                "it is longer than {MOST_BYTES} bytes, the limit for rules"
+                "it is longer than {MAX_FILE_BYTES} bytes, the limit for rules"
             )));
         }
         let text = String::from_utf8(bytes).map_err(io::Error::other)?;
@@ -120,40 +122,44 @@ impl SourceFile {
         let options: Options = toml::from_str(&self.text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
             let reason = match serde_json::from_str(&self.text) {
-                Ok(Value::Array(_) | Value::Object(_)) => JSON,
+                Ok(Value::Array(_) | Value::Object(_)) => JSON_ADVICE,
                 Ok(_) | Err(_) => error.message(),
             };
-            format!("{}expected TOML: {reason}", self.line(start))
+            format!("{}expected TOML: {reason}", self.location_prefix(start))
         })?;
         parse(&options).map_err(|error| self.located(&error))
     }
 
-    /// Puts the file's name and the line before an error.
+    /// Returns an error's message, prefixed with the file's name and the line of the wrong option, like `rules.toml:6: …`.
     pub(super) fn located(&self, error: &OptionError) -> String {
         let path = error.option.as_deref().unwrap_or_default();
-        // The reason quotes an unknown key, which is not part of the path.
-        let quoted = error.reason.split(['`', '"']).nth(1);
-        let steps = path.split(['.', '[', ']']).chain(quoted);
-        let root = DeTable::parse(&self.text);
-        let root = root.map_or(DeValue::Boolean(false), |table| {
-            DeValue::Table(table.into_inner())
-        });
-        let (mut start, mut value) = (0, &root);
+        // If a key is unknown, the path ends at its table, and the reason has the key in quotes.
+        let quoted_key = error.reason.split(['`', '"']).nth(1);
+        let steps = path.split(['.', '[', ']']).chain(quoted_key);
+        let Ok(table) = DeTable::parse(&self.text) else {
+            return self.location_prefix(0) + &error.told();
+        };
+        let root = DeValue::Table(table.into_inner());
+
+        // Follow the path as far as the file has it. Steps that the file lacks, such as the long form of a shorthand, are skipped.
+        let mut offset = 0;
+        let mut value = &root;
         for step in steps {
-            let next = match step.parse::<usize>() {
+            let child = match step.parse::<usize>() {
                 Ok(index) => value.get(index),
                 Err(_) => value.get(step),
             };
-            if let Some(next) = next {
-                (start, value) = (next.span().start, next.get_ref());
+            if let Some(child) = child {
+                offset = child.span().start;
+                value = child.get_ref();
             }
         }
-        self.line(start) + &error.told()
+        self.location_prefix(offset) + &error.told()
     }
 
-    /// Returns the file's name and the number of the line at an offset.
-    fn line(&self, start: usize) -> String {
-        let before = self.text.get(..start).unwrap_or(&self.text);
+    /// Returns the file's name and the number of the line at a byte offset, like `rules.toml:6: `.
+    fn location_prefix(&self, offset: usize) -> String {
+        let before = self.text.get(..offset).unwrap_or(&self.text);
         format!("{}:{}: ", self.name, before.matches('\n').count() + 1)
     }
 }
@@ -166,5 +172,6 @@ fn any_port() -> LoopbackAddress {
     LoopbackAddress(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))
 }
 
-const JSON: &str =
+/// The error's advice for a rules file that is written in JSON.
+const JSON_ADVICE: &str =
     "this file is JSON; write each link as a [[link]] table with kind, listen and upstream";

@@ -14,7 +14,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 /// A running netfuzz, and the address of its API.
-struct Running(SocketAddr);
+struct Running {
+    api: SocketAddr,
+}
 
 impl Running {
     async fn start(file: &str, record: FateLog) -> Self {
@@ -22,23 +24,23 @@ impl Running {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         tokio::spawn(api::serve(listener, Arc::new(instance)));
-        Self(address)
+        Self { api: address }
     }
 
     /// Sends a request like `GET /`, and returns the status and the body of its answer.
     async fn ask(&self, request: &str, body: Value) -> (u16, Value) {
-        self.ask_as(&format!("Host: {}", self.0), request, body)
+        self.ask_as(&format!("Host: {}", self.api), request, body)
             .await
     }
 
-    /// Does the same with these headers.
+    /// Like [`Self::ask`], but with these headers in place of the usual `Host`.
     async fn ask_as(&self, headers: &str, request: &str, body: Value) -> (u16, Value) {
         let body = body.to_string();
         let length = body.len();
         let request = format!(
             "{request} HTTP/1.1\r\n{headers}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
         );
-        let mut stream = TcpStream::connect(self.0).await.unwrap();
+        let mut stream = TcpStream::connect(self.api).await.unwrap();
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();
@@ -52,11 +54,12 @@ impl Running {
     }
 }
 
+/// Returns a rules file with this text, named `rules.toml`.
 fn named(file: &str) -> SourceFile {
     SourceFile::new("rules.toml".to_owned(), file.to_owned())
 }
 
-/// Sends back what arrives, on each connection.
+/// Starts a TCP server that sends back whatever it receives, and returns its address.
 async fn mirror() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -208,7 +211,7 @@ async fn rules_and_links_can_be_changed_and_paused() {
 #[tokio::test]
 async fn only_programs_of_this_machine_change_anything() {
     let netfuzz = Running::start("", FateLog::new(None)).await;
-    let port = netfuzz.0.port();
+    let port = netfuzz.api.port();
     for (headers, may_change) in [
         (format!("Host: 127.0.0.1:{port}"), true),
         (format!("Host: localhost:{port}"), true),
@@ -404,7 +407,7 @@ async fn what_is_refused_says_why_and_changes_nothing() {
 #[tokio::test]
 async fn a_request_that_is_too_long_is_refused() {
     let netfuzz = Running::start("", FateLog::new(None)).await;
-    let mut stream = TcpStream::connect(netfuzz.0).await.unwrap();
+    let mut stream = TcpStream::connect(netfuzz.api).await.unwrap();
     let head = "POST /rules HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9999999\r\n\r\n";
     stream.write_all(head.as_bytes()).await.unwrap();
     // The server closes the connection before it has read everything.
@@ -431,7 +434,9 @@ fn localhost_is_the_only_name_to_listen_on() {
     let listen = |address: &str| {
         let file =
             format!("[[link]]\nkind = 'tcp'\nupstream = 'localhost:1'\nlisten = '{address}'");
-        named(&file).setup().map(|it| it.link[0].listen.to_string())
+        named(&file)
+            .setup()
+            .map(|setup| setup.link[0].listen.to_string())
     };
     assert_eq!(listen("localhost:7112").unwrap(), "127.0.0.1:7112");
     for address in ["localhost", "localhost:x", "localhost.example:7112"] {
@@ -495,16 +500,16 @@ async fn messages_are_counted_and_those_that_a_rule_affected_are_written_down() 
         r#"netfuzz_rule_in_force{rule="\"slow\""} 1"#,
     ] {
         assert!(
-            metrics.lines().any(|other| other == line),
+            metrics.lines().any(|reported| reported == line),
             "{line}\n{metrics}"
         );
     }
     assert!(metrics.ends_with("\n# EOF\n"), "{metrics}");
     let mut lines = Vec::new();
     while lines.iter().filter(|byte| **byte == b'\n').count() < 3 {
-        let mut some = [0; 4096];
-        let length = journal.read(&mut some).unwrap();
-        lines.extend(&some[..length]);
+        let mut buffer = [0; 4096];
+        let length = journal.read(&mut buffer).unwrap();
+        lines.extend(&buffer[..length]);
     }
     for line in lines.split(|byte| *byte == b'\n').take(3) {
         let line: Value = serde_json::from_slice(line).unwrap();
