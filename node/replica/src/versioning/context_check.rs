@@ -1,8 +1,7 @@
 //! Validates the context that a client sends with a write.
 
 use crate::hash::StreamingHasher;
-use crate::versioning::dated_set::dots;
-use crate::versioning::dot_set;
+use crate::versioning::clock::VectorClock;
 use bytes::{BufMut, Bytes, BytesMut};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -27,7 +26,7 @@ impl ContextCheck {
         if self == Self::Off || context.is_empty() {
             return context;
         }
-        let mut sealed = BytesMut::with_capacity(context.len() + SEAL);
+        let mut sealed = BytesMut::with_capacity(context.len() + CHECKSUM_BYTES);
         sealed.put_slice(&context);
         sealed.put_u64(checksum(seed, key, &context));
         sealed.freeze()
@@ -38,18 +37,18 @@ impl ContextCheck {
         if self == Self::Off || given.is_empty() {
             return Some(given.clone());
         }
-        let (context, seal) = given.split_last_chunk::<SEAL>()?;
+        let (context, seal) = given.split_last_chunk::<CHECKSUM_BYTES>()?;
         let is_ours = u64::from_be_bytes(*seal) == checksum(seed, key, context);
         is_ours.then(|| given.slice(..context.len()))
     }
 
-    /// Whether a write with this context may be stamped onto an object with this clock.
-    pub(crate) fn admits(self, context: &[u8], clock: &[u8]) -> bool {
-        self != Self::RejectStale || dot_set::covers(dots(context), dots(clock))
+    /// True if a write with this context may be applied to a key that has `stored_clock`.
+    pub(crate) fn admits(self, context: &VectorClock<'_>, stored_clock: &VectorClock<'_>) -> bool {
+        self != Self::RejectStale || context >= stored_clock
     }
 }
 
-/// Detects mistakes, not forgeries: anyone who knows the seed can compute it.
+/// The checksum that ties a context to its key. It detects mistakes, not forgeries: anyone who knows the seed can compute it.
 fn checksum(seed: u64, key: &[u8], context: &[u8]) -> u64 {
     let mut hash = StreamingHasher::with_seed(seed);
     hash.update(&(key.len() as u64).to_be_bytes());
@@ -58,7 +57,7 @@ fn checksum(seed: u64, key: &[u8], context: &[u8]) -> u64 {
     hash.digest()
 }
 
-const SEAL: usize = 8;
+const CHECKSUM_BYTES: usize = 8;
 
 #[cfg(test)]
 mod tests {

@@ -5,6 +5,8 @@
 //! vector is a set in which every run starts at 1. Runs that start later are the exceptions that keep a write from covering one it has not
 //! seen.
 //!
+//! The strategies use these functions through the type `VectorClock` in `clock.rs`.
+//!
 //! Reference: Malkhi & Terry, Concise version vectors in WinFS, Distributed Computing 2007, §3 (vectors with
 //! exceptions); Preguiça et al., Dotted version vectors, 2012, §4 (dots).
 
@@ -53,16 +55,23 @@ struct DotRange {
 /// Whether the bytes are a well-formed set.
 #[must_use]
 pub fn is_valid(set: &[u8]) -> bool {
+    if !set.len().is_multiple_of(RUN_BYTES) {
+        return false;
+    }
     let mut previous: Option<DotRange> = None;
-    set.len().is_multiple_of(RECORD)
-        && runs(set).all(|run| {
-            let follows = previous.is_none_or(|before| {
-                before.actor < run.actor
-                    || before.actor == run.actor && before.last.saturating_add(1) < run.first
-            });
-            previous = Some(run);
-            follows && 1 <= run.first && run.first <= run.last && run.last <= MOST_COUNTED
-        })
+    for run in runs(set) {
+        // One actor's runs must have a gap between them, or the same set would have two encodings.
+        let is_in_order = previous.is_none_or(|previous| {
+            previous.actor < run.actor
+                || previous.actor == run.actor && previous.last.saturating_add(1) < run.first
+        });
+        let has_valid_counters = 1 <= run.first && run.first <= run.last && run.last <= MAX_COUNTER;
+        if !is_in_order || !has_valid_counters {
+            return false;
+        }
+        previous = Some(run);
+    }
+    true
 }
 
 /// Whether a set holds a dot.
@@ -76,47 +85,49 @@ pub fn contains(set: &[u8], dot: Dot) -> bool {
 /// Whether every dot of `part` is in `whole`.
 #[must_use]
 pub fn covers(whole: &[u8], part: &[u8]) -> bool {
+    if whole == part {
+        return true;
+    }
+    // Both sets are sorted, so one pass is enough. Runs never touch, so each run of `part` must lie within a single run of `whole`.
     let mut candidates = runs(whole).peekable();
-    whole == part
-        || runs(part).all(|run| {
-            while candidates
-                .next_if(|c| (c.actor, c.last) < (run.actor, run.first))
-                .is_some()
-            {}
-            candidates
-                .peek()
-                .is_some_and(|c| c.actor == run.actor && c.first <= run.first && run.last <= c.last)
+    runs(part).all(|run| {
+        let ends_before_run =
+            |candidate: &DotRange| (candidate.actor, candidate.last) < (run.actor, run.first);
+        while candidates.next_if(ends_before_run).is_some() {}
+        candidates.peek().is_some_and(|candidate| {
+            candidate.actor == run.actor
+                && candidate.first <= run.first
+                && run.last <= candidate.last
         })
+    })
 }
 
 /// The union of two sets.
 #[must_use]
 pub fn join(a: &[u8], b: &[u8]) -> Vec<u8> {
-    let mut joined = Vec::with_capacity(a.len().max(b.len()) + RECORD);
-    let (mut left, mut right) = (runs(a).peekable(), runs(b).peekable());
-    let mut open: Option<DotRange> = None;
+    let mut joined = Vec::with_capacity(a.len().max(b.len()) + RUN_BYTES);
+    let mut left = runs(a).peekable();
+    let mut right = runs(b).peekable();
+    // The latest run is held back, because the next one may extend it.
+    let mut pending: Option<DotRange> = None;
     loop {
-        let from_left = match (left.peek(), right.peek()) {
-            (Some(l), Some(r)) => l <= r,
-            (Some(_), None) => true,
-            (None, Some(_)) => false,
-            (None, None) => break,
+        let lowest = match (left.peek(), right.peek()) {
+            (Some(left_run), Some(right_run)) if left_run <= right_run => left.next(),
+            (Some(_), None) => left.next(),
+            (_, Some(_)) => right.next(),
+            (None, None) => None,
         };
-        let Some(next) = (if from_left { left.next() } else { right.next() }) else {
-            break;
-        };
-        match &mut open {
-            Some(run) if run.actor == next.actor && next.first <= run.last.saturating_add(1) => {
-                run.last = run.last.max(next.last);
-            }
-            _ => {
-                if let Some(run) = open.replace(next) {
-                    push(&mut joined, run);
-                }
-            }
+        let Some(next) = lowest else { break };
+        if let Some(run) = &mut pending
+            && run.actor == next.actor
+            && next.first <= run.last.saturating_add(1)
+        {
+            run.last = run.last.max(next.last);
+        } else if let Some(complete) = pending.replace(next) {
+            push(&mut joined, complete);
         }
     }
-    if let Some(run) = open {
+    if let Some(run) = pending {
         push(&mut joined, run);
     }
     invariant!(
@@ -130,16 +141,16 @@ pub fn join(a: &[u8], b: &[u8]) -> Vec<u8> {
 /// The set with one more dot.
 #[must_use]
 pub fn with(set: &[u8], dot: Dot) -> Vec<u8> {
-    let mut one = Vec::with_capacity(RECORD);
+    let mut single_dot = Vec::with_capacity(RUN_BYTES);
     push(
-        &mut one,
+        &mut single_dot,
         DotRange {
             actor: dot.actor.bits(),
             first: dot.counter,
             last: dot.counter,
         },
     );
-    join(set, &one)
+    join(set, &single_dot)
 }
 
 /// The set without the dots of some actors.
@@ -165,19 +176,21 @@ pub fn last(set: &[u8], actor: Actor) -> u32 {
 /// Each actor of a set with its greatest counter, sorted by actor.
 #[must_use]
 pub fn describe(set: &[u8]) -> Vec<(Actor, u64)> {
-    let mut pairs: Vec<(Actor, u64)> = Vec::with_capacity(set.len() / RECORD);
+    let mut pairs: Vec<(Actor, u64)> = Vec::with_capacity(set.len() / RUN_BYTES);
     for run in runs(set) {
         let actor = Actor::from_bits(run.actor);
         match pairs.last_mut() {
-            Some(pair) if pair.0 == actor => pair.1 = run.last.into(),
+            // An actor's runs are sorted, so its last run has the greatest counter.
+            Some((last_actor, counter)) if *last_actor == actor => *counter = run.last.into(),
             _ => pairs.push((actor, run.last.into())),
         }
     }
     pairs
 }
 
+/// Decodes the runs of a set, in order.
 fn runs(set: &[u8]) -> impl Iterator<Item = DotRange> + '_ {
-    let (records, _) = set.as_chunks::<RECORD>();
+    let (records, _) = set.as_chunks::<RUN_BYTES>();
     records.iter().map(|record| {
         let number = u128::from_be_bytes(*record);
         DotRange {
@@ -188,15 +201,17 @@ fn runs(set: &[u8]) -> impl Iterator<Item = DotRange> + '_ {
     })
 }
 
+/// Appends an encoded run to a set.
 fn push(set: &mut Vec<u8>, run: DotRange) {
     set.extend_from_slice(&run.actor.to_be_bytes());
     set.extend_from_slice(&run.first.to_be_bytes());
     set.extend_from_slice(&run.last.to_be_bytes());
 }
 
-const RECORD: usize = 16;
+/// The size of an encoded run.
+const RUN_BYTES: usize = 16;
 /// The largest valid counter. No actor reaches it, and it leaves room to increment an untrusted counter without overflow.
-const MOST_COUNTED: u32 = u32::MAX / 2;
+const MAX_COUNTER: u32 = u32::MAX / 2;
 
 #[cfg(test)]
 mod tests {
@@ -226,17 +241,19 @@ mod tests {
         /// If this fails, the encoding does not behave like a set of dots, and a write is lost or kept twice.
         #[test]
         fn bytes_behave_as_the_sets_they_stand_for(a in dots(), b in dots(), probe in (1..4u16, 1..8u32)) {
-            let (left, right) = (set(&a), set(&b));
+            let left = set(&a);
+            let right = set(&b);
+            let (probed_node, probed_counter) = probe;
             prop_assert!(is_valid(&left));
             prop_assert_eq!(covers(&left, &right), b.is_subset(&a));
             prop_assert_eq!(join(&left, &right), set(&a.union(&b).copied().collect()));
-            prop_assert_eq!(contains(&left, dot(probe.0, probe.1)), a.contains(&probe));
+            prop_assert_eq!(contains(&left, dot(probed_node, probed_counter)), a.contains(&probe));
             prop_assert_eq!(left == right, a == b);
-            let greatest = a.iter().filter(|d| d.0 == probe.0).map(|d| d.1).max().unwrap_or(0);
-            prop_assert_eq!(last(&left, dot(probe.0, 1).actor), greatest);
-            let others = a.iter().filter(|dot| dot.0 != probe.0).copied().collect();
-            prop_assert_eq!(without(&left, &[dot(probe.0, 1).actor]), set(&others));
-            prop_assert_eq!(describe(&left).len(), a.iter().map(|d| d.0).collect::<BTreeSet<_>>().len());
+            let greatest = a.iter().filter(|(node, _)| *node == probed_node).map(|(_, counter)| *counter).max().unwrap_or(0);
+            prop_assert_eq!(last(&left, dot(probed_node, 1).actor), greatest);
+            let others = a.iter().filter(|(node, _)| *node != probed_node).copied().collect();
+            prop_assert_eq!(without(&left, &[dot(probed_node, 1).actor]), set(&others));
+            prop_assert_eq!(describe(&left).len(), a.iter().map(|(node, _)| node).collect::<BTreeSet<_>>().len());
         }
 
         /// If this fails, a client can send a context that later comparisons misread.
@@ -256,11 +273,11 @@ mod tests {
 
     #[test]
     fn runs_that_touch_or_stand_out_of_order_are_no_set() {
-        let one = with(&[], dot(1, 1));
-        let touching = [one.clone(), with(&[], dot(1, 2))].concat();
-        let backwards = [with(&[], dot(2, 1)), one.clone()].concat();
-        assert!(is_valid(&one) && !is_valid(&touching) && !is_valid(&backwards));
-        assert!(!is_valid(&one[..15]));
+        let single_dot = with(&[], dot(1, 1));
+        let touching = [single_dot.clone(), with(&[], dot(1, 2))].concat();
+        let backwards = [with(&[], dot(2, 1)), single_dot.clone()].concat();
+        assert!(is_valid(&single_dot) && !is_valid(&touching) && !is_valid(&backwards));
+        assert!(!is_valid(&single_dot[..15]));
         assert!(
             !is_valid(&with(&[], dot(1, u32::MAX))),
             "nobody could count on from it"

@@ -10,16 +10,13 @@
 //! replicas and count without gaps. Here a coordinator that is not a replica uses its own counter, so its dots are isolated in the clock
 //! until the rest of their run arrives.
 
-use super::{ActorEpochs, Build, NewWrite, StampedWrite, Versioning, Versions};
-use crate::versioning::context_check::ContextCheck;
-use crate::versioning::dated_set::RetryMemory;
-use crate::versioning::{dated_set, object};
-use bytes::Bytes;
+use super::clock::{RetryMemory, VectorClock};
+use super::clocked::{ClockRules, ClockedVersioning, Replaced};
+use super::context_check::ContextCheck;
+use super::{ActorEpochs, Build};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::registry::{Entry, Options, Promise, parse, resolve, schema};
-use tidemark_core::time::Timestamp;
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "dotted",
@@ -31,13 +28,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     ],
     resolve: resolve::<DottedOptions>,
     schema: schema::<DottedOptions>,
-    build: |options: &Options, identity| {
-        let options = parse(options)?;
-        Ok(Box::new(DottedVersionVectors {
-            options,
-            seed: identity.seed,
-        }))
-    },
+    build: |options: &Options, identity| Ok(Box::new(build(parse(options)?, identity.seed))),
 };
 
 /// What clients may write with, and as whom replicas count.
@@ -52,108 +43,44 @@ struct DottedOptions {
     retries: RetryMemory,
 }
 
-struct DottedVersionVectors {
-    options: DottedOptions,
-    seed: u64,
+/// The rule of dotted version vectors: a write replaces exactly the versions that its client had read.
+struct DottedVersionVectors;
+
+impl ClockRules for DottedVersionVectors {
+    fn replaced_by_update(&self, _: &VectorClock<'_>, _: &VectorClock<'_>) -> Replaced {
+        planted!(
+            "read-version-kept",
+            Replaced::Nothing,
+            Replaced::CoveredByContext
+        )
+    }
 }
 
-impl Versioning for DottedVersionVectors {
-    fn update(&mut self, stored: &Versions, write: NewWrite<'_>) -> StampedWrite {
-        if let Some(repeated) = object::repeated(stored, &write, self.options.retries) {
-            return repeated;
-        }
-        let held = object::clock_of(stored);
-        let dot = object::next_dot(held, &write);
-        let (seen, memory) = (write.context, self.options.retries);
-        let context = object::context_with(dot, &write, None, memory);
-        let clock = dated_set::join(&context, held, memory);
-        let unread = stored
-            .iter()
-            .filter(|version| planted!("read-version-kept") || !object::covers(seen, version));
-        let versions = object::with_written(unread, dot, write, &clock);
-        StampedWrite {
-            held: versions.clone(),
-            sent: versions,
-            context,
-        }
-    }
-
-    fn has_applied(&self, versions: &Versions, operation: OperationId) -> bool {
-        object::has_applied(versions, operation)
-    }
-
-    fn remember_update(&self, context: Bytes, update: OperationId, wall: Timestamp) -> Bytes {
-        object::remember_update(&context, update, wall, self.options.retries)
-    }
-
-    fn sync(&self, a: &Versions, b: &Versions) -> Versions {
-        object::sync(a, b, self.options.retries)
-    }
-
-    fn resolve(&self, versions: &Versions) -> Bytes {
-        object::context_of(versions)
-    }
-
-    fn describe(&self, clock: &[u8]) -> Vec<(Actor, u64)> {
-        object::describe(clock)
-    }
-
-    fn describe_sibling(&self, clock: &[u8]) -> Vec<(Actor, u64)> {
-        object::describe_dot(clock)
-    }
-
-    fn seal(&self, key: &[u8], context: Bytes) -> Bytes {
-        self.options.context_check.seal(self.seed, key, context)
-    }
-
-    fn open(&self, key: &[u8], given: &Bytes) -> Option<Bytes> {
-        let context = self.options.context_check.open(self.seed, key, given)?;
-        dated_set::is_valid(&context).then_some(context)
-    }
-
-    fn admits(&self, context: &[u8], stored: &Versions) -> bool {
-        let held = object::clock_of(stored);
-        self.options.context_check.admits(context, held)
-    }
-
-    fn actor(&self, stored: &Versions, first: Actor) -> Option<Actor> {
-        match self.options.epochs {
-            ActorEpochs::Life => Some(first),
-            ActorEpochs::Key => object::last_actor(stored, first),
-        }
-    }
-
-    fn mark(&self, versions: &Versions) -> Bytes {
-        object::mark(versions)
-    }
-
-    fn join_marks(&self, a: &[u8], b: &[u8]) -> Option<Bytes> {
-        object::join_marks(a, b)
-    }
-
-    fn accepts_versions(&self, versions: &Versions) -> bool {
-        object::is_valid(versions)
+fn build(options: DottedOptions, seed: u64) -> ClockedVersioning<DottedVersionVectors> {
+    ClockedVersioning {
+        rules: DottedVersionVectors,
+        context_check: options.context_check,
+        epochs: options.epochs,
+        retries: options.retries,
+        seed,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::WriteActor;
     use super::*;
-    use crate::versioning::dot_set;
+    use crate::versioning::{NewWrite, Versioning, Versions, WriteActor, object};
+    use bytes::Bytes;
     use std::time::Duration;
-    use tidemark_core::id::{NodeId, OperationId};
+    use tidemark_core::id::{Actor, NodeId, OperationId};
     use tidemark_core::time::{Now, Timestamp};
 
     // These cases come from Almeida et al.'s own tests (`dvvset.erl`): join, update, sync, syn_update, event, less and ids_values. Their
     // tests of lww, reconcile, map and anonymous values have no counterpart here. Where they use an object without values (`X`, `W`), ours
     // holds a value written by another actor.
 
-    fn dotted() -> DottedVersionVectors {
-        DottedVersionVectors {
-            options: DottedOptions::default(),
-            seed: 1,
-        }
+    fn dotted() -> ClockedVersioning<DottedVersionVectors> {
+        build(DottedOptions::default(), 1)
     }
 
     fn actor(letter: char) -> Actor {
@@ -161,7 +88,7 @@ mod tests {
         Actor::new(NodeId::node(number), 1, 1)
     }
 
-    /// `update(new(seen, [value]), object, by)`.
+    /// Writes `value` with the context `seen` at the replica `by`. In dvvset.erl, this is `update(new(seen, [value]), object, by)`.
     fn update(seen: &[u8], value: &'static str, object: &Versions, by: char) -> Versions {
         let write = NewWrite {
             context: seen,
@@ -191,26 +118,27 @@ mod tests {
 
     /// Whether the history of `a` is a strict subset of the history of `b`.
     fn less(a: &Versions, b: &Versions) -> bool {
-        let (a, b) = (join(a), join(b));
-        a != b && dot_set::covers(&b, &a)
+        object::clock_of(a) < object::clock_of(b)
     }
 
     /// Compares an object with the result from dvvset.erl: each actor's counter and values, newest first.
     #[track_caller]
     fn check(object: &Versions, expected: &[(char, u64, &[&str])]) {
         let entries = dotted().describe(&join(object)).into_iter();
-        let entry = |(who, counter): (Actor, u64)| {
-            let of_actor = object.iter().filter(|v| object::dot_of(v).actor == who);
+        let entry = |(writer, counter): (Actor, u64)| {
+            let of_actor = object
+                .iter()
+                .filter(|version| object::dot_of(version).actor == writer);
             let values = of_actor.filter_map(|version| version.value.clone()).rev();
             let values: Vec<_> = values
                 .map(|value| String::from_utf8(value.to_vec()).unwrap())
                 .collect();
-            (who, counter, values)
+            (writer, counter, values)
         };
         let entries: Vec<_> = entries.map(entry).collect();
-        let expected = expected.iter().map(|(who, counter, values)| {
+        let expected = expected.iter().map(|(writer, counter, values)| {
             let values = values.iter().map(|value| (*value).to_owned()).collect();
-            (actor(*who), *counter, values)
+            (actor(*writer), *counter, values)
         });
         assert_eq!(entries, expected.collect::<Vec<_>>());
         assert!(dotted().accepts_versions(object));
@@ -254,7 +182,8 @@ mod tests {
     /// `sync_test`. If this fails, syncing replicas lose a sibling, or keep one that was superseded.
     #[test]
     fn replicas_that_meet_keep_what_neither_knows_to_be_superseded() {
-        let (a, y) = (new("v1", 'a'), new("v2", 'b'));
+        let a = new("v1", 'a');
+        let y = new("v2", 'b');
         let a1 = update(&join(&a), "v2", &a, 'a');
         let nothing = Versions::new();
         let [a3, a4] = ['b', 'c'].map(|by| update(&join(&a1), "v3", &nothing, by));
@@ -264,7 +193,8 @@ mod tests {
         check(&sync(&a, &y), &[('a', 1, &["v1"]), ('b', 1, &["v2"])]);
         assert_eq!(sync(&a4, &a4), a4);
         // W knows that v1 was superseded; Z still holds it as a sibling of v2.
-        let (w, z) = (update(&join(&a), "w", &a, 'x'), update(&[], "v2", &a, 'a'));
+        let w = update(&join(&a), "w", &a, 'x');
+        let z = update(&[], "v2", &a, 'a');
         check(&z, &[('a', 2, &["v2", "v1"])]);
         check(&sync(&w, &z), &[('a', 2, &["v2"]), ('x', 1, &["w"])]);
     }
@@ -279,9 +209,10 @@ mod tests {
         let b3 = update(&join(&a), "v2", &nothing, 'z');
         let c = update(&join(&b), "v3", &a, 'c');
         let d = update(&join(&c), "v4", &b2, 'd');
-        for (less_one, more) in [(&a, &b), (&a, &c), (&b, &c), (&b, &d), (&b2, &d), (&a, &d)] {
-            assert!(less(less_one, more));
-            assert_eq!(sync(less_one, more), *more);
+        for (ancestor, descendant) in [(&a, &b), (&a, &c), (&b, &c), (&b, &d), (&b2, &d), (&a, &d)]
+        {
+            assert!(less(ancestor, descendant));
+            assert_eq!(sync(ancestor, descendant), *descendant);
         }
         let others = [
             (&b2, &c),
@@ -302,7 +233,7 @@ mod tests {
     #[test]
     fn a_late_retry_of_what_is_still_held_is_the_same_write() {
         let mut dotted = dotted();
-        dotted.options.retries.most = 0;
+        dotted.retries.most = 0;
         let mut send = |held: &Versions, by| {
             let write = NewWrite {
                 context: &[],

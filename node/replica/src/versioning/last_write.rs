@@ -106,30 +106,35 @@ impl TieBreak {
 
     /// Orders two versions; the greater one wins.
     fn order(self, a: &StoredVersion, b: &StoredVersion) -> Ordering {
-        let first = match self {
+        let by_value = match self {
             Self::Node => Ordering::Equal,
             Self::Value => rank_by_value(a).cmp(&rank_by_value(b)),
         };
-        first.then_with(|| rank(a).cmp(&rank(b)))
+        by_value.then_with(|| rank(a).cmp(&rank(b)))
     }
 
-    /// Bytes that sort as the versions do, except that they do not tell long values with the same beginning apart.
+    /// A version's summary for a session token. Marks sort as their versions do, except that long values with the same beginning are equal.
     fn mark(self, version: &StoredVersion) -> Vec<u8> {
         match self {
             Self::Node => [&version.clock[..], &version.operation.to_be_bytes()].concat(),
             Self::Value => {
-                let (time, is_delete, value) = rank_by_value(version);
+                let ValueRank {
+                    reading,
+                    is_delete,
+                    value,
+                } = rank_by_value(version);
                 let beginning = value.get(..MARKED_BYTES).unwrap_or(value);
-                [time, &[u8::from(is_delete)], beginning].concat()
+                [reading, &[u8::from(is_delete)], beginning].concat()
             }
         }
     }
 }
 
+/// The strategy that keeps only the version with the latest timestamp.
 struct LastWriteWins {
     options: LastWriteOptions,
     node: NodeId,
-    /// The last reading of the clock.
+    /// The latest reading of this node's clock.
     last: Stamp,
 }
 
@@ -149,6 +154,7 @@ impl Versioning for LastWriteWins {
             value: write.value,
             operation: write.operation.bits(),
         }];
+        // With a hybrid clock, the write must get a later stamp than the version that its client had read.
         self.observe_clock(write.now.wall, write.context);
         // A retry must get the same stamp from every coordinator, or it could win a tie that its first attempt lost.
         let stamper = if write.may_repeat && self.takes_timestamps() {
@@ -176,15 +182,21 @@ impl Versioning for LastWriteWins {
         latest.cloned().into_iter().collect()
     }
 
-    fn receive(&mut self, now: Now, held: &Versions, came: &Versions, by: Method) -> Versions {
-        for version in came {
+    fn receive(
+        &mut self,
+        now: Now,
+        stored: &Versions,
+        incoming: &Versions,
+        method: Method,
+    ) -> Versions {
+        for version in incoming {
             self.observe_clock(now.wall, &version.clock);
         }
-        let stamped = self.stamped(now.wall, self.node, came);
-        if planted!("last-store-wins") && by == Method::Store {
+        let stamped = self.stamped(now.wall, self.node, incoming);
+        if planted!("last-store-wins") && method == Method::Store {
             return stamped;
         }
-        self.sync(held, &stamped)
+        self.sync(stored, &stamped)
     }
 
     fn resolve(&self, versions: &Versions) -> Bytes {
@@ -194,13 +206,15 @@ impl Versioning for LastWriteWins {
     }
 
     fn describe(&self, clock: &[u8]) -> Vec<(Actor, u64)> {
-        let read = Stamp::read(clock).into_iter();
-        read.map(|(stamp, node)| (Actor::new(node, 1, 1), stamp.time))
-            .collect()
+        // A timestamp is shown as a clock with one entry: the node that stamped it, with the time as its counter.
+        match Stamp::decode(clock) {
+            Some((stamp, node)) => vec![(Actor::new(node, 1, 1), stamp.time)],
+            None => Vec::new(),
+        }
     }
 
     fn open(&self, _: &[u8], given: &Bytes) -> Option<Bytes> {
-        is_clock_or_nothing(given).then(|| given.clone())
+        is_stamp_or_empty(given).then(|| given.clone())
     }
 
     fn takes_timestamps(&self) -> bool {
@@ -208,7 +222,9 @@ impl Versioning for LastWriteWins {
     }
 
     fn time_after(&self, versions: &Versions, wall: Timestamp) -> Timestamp {
-        let stamps = versions.iter().filter_map(|it| Stamp::read(&it.clock));
+        let stamps = versions
+            .iter()
+            .filter_map(|version| Stamp::decode(&version.clock));
         let times = stamps.map(|(stamp, _)| stamp.time.saturating_add(1));
         Timestamp(times.fold(wall.0, u64::max))
     }
@@ -220,7 +236,7 @@ impl Versioning for LastWriteWins {
     }
 
     fn mark(&self, versions: &Versions) -> Bytes {
-        let mark = |it| self.options.ties.mark(it);
+        let mark = |version| self.options.ties.mark(version);
         versions.first().map(mark).unwrap_or_default().into()
     }
 
@@ -233,7 +249,7 @@ impl Versioning for LastWriteWins {
         let may_come_unstamped = self.options.stamp == TimestampSource::Replica;
         versions.len() <= 1
             && versions.iter().all(|version| {
-                is_clock_or_nothing(&version.clock)
+                is_stamp_or_empty(&version.clock)
                     && (may_come_unstamped || !version.clock.is_empty())
             })
     }
@@ -254,12 +270,12 @@ impl LastWriteWins {
                 },
                 Clock::Hybrid => self.tick(wall, Stamp::default()),
             };
-            version.clock = stamp.write(stamper);
+            version.clock = stamp.encode(stamper);
         }
         stamped
     }
 
-    /// Counts the writes that a coordinator stamps while its wall clock shows one time, so that the later one wins.
+    /// The count for a stamp from the wall clock. It numbers the writes that a coordinator stamps in the same instant, so that the later one wins.
     fn count_at(&mut self, Timestamp(time): Timestamp) -> u32 {
         let is_tie = self.options.stamp == TimestampSource::Coordinator && self.last.time == time;
         let count = if is_tie {
@@ -273,38 +289,44 @@ impl LastWriteWins {
 
     /// Advances a hybrid clock past a received timestamp, unless that timestamp is too far ahead.
     fn observe_clock(&mut self, wall: Timestamp, clock: &[u8]) {
-        let follows = wall.0.saturating_add(nanoseconds(self.options.follow.0));
+        let latest_to_follow = wall.0.saturating_add(nanoseconds(self.options.follow.0));
         if self.options.clock == Clock::Hybrid
-            && let Some((heard, _)) = Stamp::read(clock)
-            && heard.time <= follows
+            && let Some((observed, _)) = Stamp::decode(clock)
+            && observed.time <= latest_to_follow
         {
-            self.tick(wall, heard);
+            self.tick(wall, observed);
         }
     }
 
-    fn tick(&mut self, wall: Timestamp, heard: Stamp) -> Stamp {
-        let Stamp { time, count } = self.last.max(heard);
-        self.last = match count.checked_add(1) {
-            _ if time < wall.0 => Stamp {
+    /// Advances the hybrid clock past its last reading and past `observed`, and returns the new reading (Kulkarni et al., Figure 5).
+    fn tick(&mut self, wall: Timestamp, observed: Stamp) -> Stamp {
+        let Stamp { time, count } = self.last.max(observed);
+        self.last = if time < wall.0 {
+            Stamp {
                 time: wall.0,
                 count: 0,
-            },
-            Some(count) => Stamp { time, count },
-            None => Stamp {
+            }
+        } else if let Some(count) = count.checked_add(1) {
+            Stamp { time, count }
+        } else {
+            // The count has overflowed, and carries into the time.
+            Stamp {
                 time: time.saturating_add(1),
                 count: 0,
-            },
+            }
         };
         self.last
     }
 }
 
 impl Stamp {
+    /// The length of an encoded stamp in bytes.
     const LENGTH: usize = 14;
-    /// The length without the node.
+    /// The length of an encoded stamp without its node.
     const READING: usize = 12;
 
-    fn write(self, node: NodeId) -> Bytes {
+    /// Encodes the stamp, with the node that made it.
+    fn encode(self, node: NodeId) -> Bytes {
         let mut bytes = BytesMut::with_capacity(Self::LENGTH);
         bytes.put_u64(self.time);
         bytes.put_u32(self.count);
@@ -312,32 +334,44 @@ impl Stamp {
         bytes.freeze()
     }
 
-    fn read(mut clock: &[u8]) -> Option<(Self, NodeId)> {
-        let (time, count) = (clock.try_get_u64().ok()?, clock.try_get_u32().ok()?);
+    /// Decodes a stamp and the node that made it; `None` if the clock is too short.
+    fn decode(mut clock: &[u8]) -> Option<(Self, NodeId)> {
+        let time = clock.try_get_u64().ok()?;
+        let count = clock.try_get_u32().ok()?;
         let node = NodeId::from_bits(clock.try_get_u16().ok()?);
         Some((Self { time, count }, node))
     }
 }
 
-/// The sort key that determines the latest version. Stamps can be compared without decoding.
+/// The sort key that determines the latest version: its stamp, then its operation, then its value. Stamps sort without being decoded.
 fn rank(version: &StoredVersion) -> (&[u8], u64, Option<&[u8]>) {
     (&version.clock, version.operation, version.value.as_deref())
 }
 
-/// The clock reading, whether the version is a tombstone, and its value.
+/// The sort key of a version if values break ties: the later reading wins, then a delete, then the greater value.
 ///
 /// Reference: Apache Cassandra, `Cells.resolveRegular`. Departs from it: a value that expires does not beat one that does not.
-fn rank_by_value(version: &StoredVersion) -> (&[u8], bool, &[u8]) {
-    let reading = version.clock.get(..Stamp::READING).unwrap_or_default();
-    let value = version.value.as_deref();
-    (reading, value.is_none(), value.unwrap_or_default())
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ValueRank<'a> {
+    /// The encoded stamp without its node.
+    reading: &'a [u8],
+    is_delete: bool,
+    value: &'a [u8],
 }
 
-fn is_clock_or_nothing(bytes: &[u8]) -> bool {
+fn rank_by_value(version: &StoredVersion) -> ValueRank<'_> {
+    ValueRank {
+        reading: version.clock.get(..Stamp::READING).unwrap_or_default(),
+        is_delete: version.value.is_none(),
+        value: version.value.as_deref().unwrap_or_default(),
+    }
+}
+
+fn is_stamp_or_empty(bytes: &[u8]) -> bool {
     bytes.is_empty() || bytes.len() == Stamp::LENGTH
 }
 
-/// How much of a value a session token holds if values break ties.
+/// How many bytes of a value a session token holds if values break ties.
 const MARKED_BYTES: usize = 32;
 
 #[cfg(test)]
@@ -394,11 +428,12 @@ mod tests {
     #[test]
     fn the_latest_wins_and_ties_are_decided_alike_everywhere() {
         use {Clock::Wall, TimestampSource::Coordinator};
-        let check = |first: (u16, u64), second: (u16, u64), winner: u64| {
-            let [mut a, mut b] = [first.0, second.0].map(|number| node(number, Coordinator, Wall));
+        let check = |(first_node, first_time), (second_node, second_time), winner: u64| {
+            let [mut a, mut b] =
+                [first_node, second_node].map(|number| node(number, Coordinator, Wall));
             let nothing = Versions::new();
-            let one = put(&mut a, &nothing, &[], 1, first.1).sent;
-            let two = put(&mut b, &nothing, &[], 2, second.1).sent;
+            let one = put(&mut a, &nothing, &[], 1, first_time).sent;
+            let two = put(&mut b, &nothing, &[], 2, second_time).sent;
             assert_eq!(held(&a.receive(at(0), &one, &two, Method::Store)), [winner]);
             assert_eq!(held(&b.receive(at(0), &two, &one, Method::Store)), [winner]);
         };
@@ -427,7 +462,7 @@ mod tests {
         let versions = ascending.into_iter().zip((1..=8).rev());
         let versions = versions.map(|((time, value), number)| {
             vec![StoredVersion {
-                clock: Stamp { time, count: 0 }.write(NodeId::node(number)),
+                clock: Stamp { time, count: 0 }.encode(NodeId::node(number)),
                 value: value.map(Bytes::from_static),
                 operation: number.into(),
             }]
@@ -454,8 +489,8 @@ mod tests {
             let joined = behind.sync(&second.held, &first.held);
             assert_eq!(held(&joined), [left], "{clock:?}");
             // A hybrid clock also advances when its node receives the first write.
-            let told = behind.receive(at(600), &Versions::new(), &first.sent, Method::Store);
-            let third = put(&mut behind, &told, &[], 2, 700);
+            let received = behind.receive(at(600), &Versions::new(), &first.sent, Method::Store);
+            let third = put(&mut behind, &received, &[], 2, 700);
             assert_eq!(held(&third.held), [left], "{clock:?}");
         }
     }
@@ -464,8 +499,8 @@ mod tests {
     #[test]
     fn the_hybrid_clock_counts_as_in_its_paper() {
         let mut clock = node(1, TimestampSource::Coordinator, Clock::Hybrid);
-        let mut check = |wall, heard: (u64, u32), expected: (u64, u32)| {
-            let (time, count) = heard;
+        let mut check = |wall, observed: (u64, u32), expected: (u64, u32)| {
+            let (time, count) = observed;
             let Stamp { time, count } = clock.tick(Timestamp(wall), Stamp { time, count });
             assert_eq!((time, count), expected);
         };
@@ -491,7 +526,7 @@ mod tests {
         let written = put(
             &mut clock,
             &Versions::new(),
-            &far.write(NodeId::node(2)),
+            &far.encode(NodeId::node(2)),
             1,
             5,
         );
@@ -510,10 +545,12 @@ mod tests {
         let one = put(&mut c, &nothing, &[], 1, 1).sent;
         let two = put(&mut c, &nothing, &[], 2, 2).sent;
         let arrive = |node: &mut LastWriteWins, orders: [(&Versions, u64); 2]| {
-            orders.iter().fold(Versions::new(), |held, (came, wall)| {
-                assert!(node.accepts_versions(came));
-                node.receive(at(*wall), &held, came, Method::Store)
-            })
+            orders
+                .iter()
+                .fold(Versions::new(), |held, (incoming, wall)| {
+                    assert!(node.accepts_versions(incoming));
+                    node.receive(at(*wall), &held, incoming, Method::Store)
+                })
         };
         let at_a = arrive(&mut a, [(&one, 10), (&two, 11)]);
         let at_b = arrive(&mut b, [(&two, 10), (&one, 12)]);

@@ -1,9 +1,14 @@
 //! The seam of versioning strategies, which decide whether one version is newer than another.
 //!
 //! Only the strategy that wrote a clock can read it; storage, messages and clients carry it as opaque bytes.
+//!
+//! Dynamo's vector clocks (§4.4) are built up in four files: `dot_set` encodes sets of writes, `clock` has the type `VectorClock`, `object`
+//! joins the siblings of a key, and `clocked` applies a write. `vector` and `dotted` then decide which siblings a write replaces.
+//! `last_write` and `vote` keep no siblings.
 
+mod clock;
+mod clocked;
 mod context_check;
-mod dated_set;
 pub mod dot_set;
 mod dotted;
 mod last_write;
@@ -34,12 +39,13 @@ pub trait Versioning: Send {
         self.update(stored, write)
     }
 
-    /// Whether these versions show that an operation has been applied to their key. `false` if they no longer remember it.
+    /// True if these versions show that an operation has been applied to their key. Old operations may have been forgotten.
     fn has_applied(&self, versions: &Versions, operation: OperationId) -> bool {
         is_written_by(versions, operation)
     }
 
-    /// Extends the context of an update, so that its key [remembers](Versioning::has_applied) the update even after later writes.
+    /// Adds a record of an update (a read-modify-write) to the context that it writes with. [`Versioning::has_applied`] then recognizes a
+    /// retry of the update, even after later writes.
     fn remember_update(&self, context: Bytes, update: OperationId, wall: Timestamp) -> Bytes {
         let _ = (update, wall);
         context
@@ -48,10 +54,16 @@ pub trait Versioning: Send {
     /// Joins the versions of two replicas. Commutative, associative, idempotent.
     fn sync(&self, a: &Versions, b: &Versions) -> Versions;
 
-    /// The versions that a replica holds after receiving `came` in a message of method `by`. By default, joins `held` and `came`.
-    fn receive(&mut self, now: Now, held: &Versions, came: &Versions, by: Method) -> Versions {
-        let _ = (now, by);
-        self.sync(held, came)
+    /// The versions that a replica stores after receiving `incoming` in a message of this method. By default, joins them with `stored`.
+    fn receive(
+        &mut self,
+        now: Now,
+        stored: &Versions,
+        incoming: &Versions,
+        method: Method,
+    ) -> Versions {
+        let _ = (now, method);
+        self.sync(stored, incoming)
     }
 
     /// Combines the replicas' answers into the result of a read. By default, joins them all.
@@ -71,7 +83,7 @@ pub trait Versioning: Send {
     /// The (actor, counter) pairs of a clock or context, for display, events and metrics.
     fn describe(&self, clock: &[u8]) -> Vec<(Actor, u64)>;
 
-    /// The pairs that distinguish a version from its siblings: the whole clock, unless siblings share one.
+    /// The (actor, counter) pairs that distinguish a version from its siblings: the whole clock, unless siblings share one.
     fn describe_sibling(&self, clock: &[u8]) -> Vec<(Actor, u64)> {
         self.describe(clock)
     }
@@ -91,8 +103,8 @@ pub trait Versioning: Send {
         true
     }
 
-    /// The actor that a replica uses for its next write to a key, given the stored versions. It belongs to the same life as `first`, the
-    /// default. `None` if the replica must allocate a new actor.
+    /// The actor under which a replica stamps its next write to a key. `first` is the first actor of the replica's current life, and the
+    /// default. `None` if the replica must allocate a new actor, because the stored clock has none from this life.
     fn actor(&self, stored: &Versions, first: Actor) -> Option<Actor> {
         let _ = stored;
         Some(first)
@@ -104,12 +116,12 @@ pub trait Versioning: Send {
         false
     }
 
-    /// Whether a write gets the time of its client's clock.
+    /// True if writes are stamped with the client's time instead of a node's.
     fn takes_timestamps(&self) -> bool {
         false
     }
 
-    /// The first time from `wall` on at which a write would come after these versions, if time decides that.
+    /// The earliest timestamp, not before `wall`, with which a write wins over these versions. Strategies without timestamps return `wall`.
     fn time_after(&self, versions: &Versions, wall: Timestamp) -> Timestamp {
         let _ = versions;
         wall
@@ -121,13 +133,15 @@ pub trait Versioning: Send {
         wall
     }
 
-    /// A summary of these versions for a session token. Empty if there are none.
+    /// The *mark* of these versions: a short summary that a session token keeps, to tell later whether a replica has caught up with them.
+    /// Empty if there are no versions.
     fn mark(&self, versions: &Versions) -> Bytes {
         let _ = versions;
         Bytes::new()
     }
 
-    /// The least mark that covers both. `None` if one is malformed, or if the strategy cannot tell which replica is ahead.
+    /// Combines two [marks](Versioning::mark) into the least mark that covers both. `None` if one is malformed, or if the strategy cannot
+    /// tell which replica is ahead.
     fn join_marks(&self, a: &[u8], b: &[u8]) -> Option<Bytes> {
         let _ = (a, b);
         None
@@ -190,7 +204,7 @@ pub(crate) enum ActorEpochs {
 /// Builds a strategy from its options.
 pub type Build = fn(&Options, NodeIdentity) -> Result<Box<dyn Versioning>, OptionError>;
 
-/// With those that the program has registered.
+/// All versioning strategies: the built-in ones, and any that the program has registered.
 pub static SEAM: OpenSeam<Build> = OpenSeam::new(|| ENTRIES.to_vec());
 
 /// Every built-in versioning strategy.

@@ -15,19 +15,17 @@
 //! Second, each version keeps its dot, so joining replicas is exact in any order. Pruning: Riak KV, `vclock.erl` and `riak_kv_vnode.erl`
 //! (which prunes on puts but not on repairs). An actor is never pruned while a version that it stamped is still held.
 
-use super::{ActorEpochs, Build, NewWrite, StampedWrite, Versioning, Versions, dot_set, object};
-use crate::versioning::context_check::ContextCheck;
-use crate::versioning::dated_set::{self, PruningLimits, RetryMemory, dots};
-use bytes::Bytes;
+use super::clock::{PruningLimits, RetryMemory, VectorClock};
+use super::clocked::{ClockRules, ClockedVersioning, Replaced};
+use super::context_check::ContextCheck;
+use super::{ActorEpochs, Build, Versions, object};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::registry::{Entry, Options, Promise, parse, resolve, schema};
 use tidemark_core::span::Span;
-use tidemark_core::time::{Now, Timestamp, nanoseconds};
-use tidemark_core::wire::StoredVersion;
+use tidemark_core::time::{Timestamp, nanoseconds};
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "vector",
@@ -35,13 +33,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     promises: &[Promise::KeepsConcurrent, Promise::AgreesInAnyOrder],
     resolve: resolve::<VectorOptions>,
     schema: schema::<VectorOptions>,
-    build: |options: &Options, identity| {
-        let options = parse(options)?;
-        Ok(Box::new(VectorClocks {
-            options,
-            seed: identity.seed,
-        }))
-    },
+    build: |options: &Options, identity| Ok(Box::new(build(parse(options)?, identity.seed))),
 };
 
 /// What clients may write with, and what clocks forget.
@@ -94,148 +86,93 @@ impl Default for VectorOptions {
     }
 }
 
-struct VectorClocks {
-    options: VectorOptions,
-    seed: u64,
+/// The rules of Dynamo's version vectors: a write replaces all stored versions or none, and clocks may be pruned.
+struct VersionVectors {
+    policy: PruningPolicy,
+    limits: PruningLimits,
 }
 
-impl Versioning for VectorClocks {
-    fn update(&mut self, stored: &Versions, write: NewWrite<'_>) -> StampedWrite {
-        let takes_over = planted!("stale-context-accepted")
-            || dot_set::covers(dots(write.context), dots(object::clock_of(stored)));
-        self.write_beside(stored, write, |_| !takes_over)
-    }
-
-    fn supersede(&mut self, stored: &Versions, write: NewWrite<'_>) -> StampedWrite {
-        if planted!("session-delete-keeps-siblings") {
-            return self.update(stored, write);
-        }
-        let seen = write.context;
-        self.write_beside(stored, write, |version| !object::covers(seen, version))
-    }
-
-    fn has_applied(&self, versions: &Versions, operation: OperationId) -> bool {
-        object::has_applied(versions, operation)
-    }
-
-    fn remember_update(&self, context: Bytes, update: OperationId, wall: Timestamp) -> Bytes {
-        object::remember_update(&context, update, wall, self.options.retries)
-    }
-
-    fn sync(&self, a: &Versions, b: &Versions) -> Versions {
-        object::sync(a, b, self.options.retries)
-    }
-
-    fn receive(&mut self, now: Now, held: &Versions, came: &Versions, by: Method) -> Versions {
-        self.pruned(self.sync(held, came), now.wall, by)
-    }
-
-    fn resolve(&self, versions: &Versions) -> Bytes {
-        object::context_of(versions)
-    }
-
-    fn describe(&self, clock: &[u8]) -> Vec<(Actor, u64)> {
-        object::describe(clock)
-    }
-
-    fn describe_sibling(&self, clock: &[u8]) -> Vec<(Actor, u64)> {
-        object::describe_dot(clock)
-    }
-
-    fn seal(&self, key: &[u8], context: Bytes) -> Bytes {
-        self.options.context_check.seal(self.seed, key, context)
-    }
-
-    fn open(&self, key: &[u8], given: &Bytes) -> Option<Bytes> {
-        let context = self.options.context_check.open(self.seed, key, given)?;
-        dated_set::is_valid(&context).then_some(context)
-    }
-
-    fn admits(&self, context: &[u8], stored: &Versions) -> bool {
-        let held = object::clock_of(stored);
-        self.options.context_check.admits(context, held)
-    }
-
-    fn actor(&self, stored: &Versions, first: Actor) -> Option<Actor> {
-        match self.options.epochs {
-            ActorEpochs::Life => Some(first),
-            ActorEpochs::Key => object::last_actor(stored, first),
-        }
-    }
-
-    fn mark(&self, versions: &Versions) -> Bytes {
-        object::mark(versions)
-    }
-
-    fn join_marks(&self, a: &[u8], b: &[u8]) -> Option<Bytes> {
-        // A clock that is pruned may never cover a mark again.
-        object::join_marks(a, b).filter(|_| self.options.prune == PruningPolicy::Off)
-    }
-
-    fn accepts_versions(&self, versions: &Versions) -> bool {
-        object::is_valid(versions)
-    }
-}
-
-impl VectorClocks {
-    /// Stamps a write. It becomes a sibling of the stored versions for which `stays` is true, and replaces the others.
-    fn write_beside(
+impl ClockRules for VersionVectors {
+    fn replaced_by_update(
         &self,
-        stored: &Versions,
-        write: NewWrite<'_>,
-        stays: impl FnMut(&&StoredVersion) -> bool,
-    ) -> StampedWrite {
-        if let Some(repeated) = object::repeated(stored, &write, self.options.retries) {
-            return repeated;
-        }
-        let (now, memory) = (write.now, self.options.retries);
-        let held = object::clock_of(stored);
-        let dot = object::next_dot(held, &write);
-        let date = (self.options.prune != PruningPolicy::Off).then_some(now.wall);
-        let context = object::context_with(dot, &write, date, memory);
-        let clock = dated_set::join(&context, held, memory);
-        let written = object::with_written(stored.iter().filter(stays), dot, write, &clock);
-        let versions = self.pruned(written, now.wall, Method::Put);
-        StampedWrite {
-            held: versions.clone(),
-            sent: versions,
-            context,
+        context: &VectorClock<'_>,
+        stored_clock: &VectorClock<'_>,
+    ) -> Replaced {
+        // The context is compared with the clock of the whole object, not with each sibling.
+        if planted!("stale-context-accepted") || context >= stored_clock {
+            Replaced::All
+        } else {
+            Replaced::Nothing
         }
     }
 
-    /// Prunes the clock of these versions, if pruning is enabled for messages of method `by`.
-    fn pruned(&self, versions: Versions, now: Timestamp, by: Method) -> Versions {
-        let is_write = matches!(by, Method::Put | Method::Delete | Method::Store);
-        match self.options.prune {
-            PruningPolicy::Writes if is_write => {}
-            PruningPolicy::Everywhere => {}
-            PruningPolicy::Off | PruningPolicy::Writes => return versions,
+    fn replaced_by_supersede(
+        &self,
+        context: &VectorClock<'_>,
+        stored_clock: &VectorClock<'_>,
+    ) -> Replaced {
+        if planted!("session-delete-keeps-siblings") {
+            return self.replaced_by_update(context, stored_clock);
         }
-        let bounds = PruningLimits {
-            small: self.options.small_vclock as usize,
-            big: self.options.big_vclock as usize,
-            young: nanoseconds(self.options.young_vclock.0),
-            old: nanoseconds(self.options.old_vclock.0),
+        Replaced::CoveredByContext
+    }
+
+    fn prunes(&self) -> bool {
+        self.policy != PruningPolicy::Off
+    }
+
+    fn prune(&self, versions: Versions, now: Timestamp, method: Method) -> Versions {
+        let should_prune = match self.policy {
+            PruningPolicy::Off => false,
+            PruningPolicy::Writes => matches!(method, Method::Put | Method::Delete | Method::Store),
+            PruningPolicy::Everywhere => true,
         };
-        let stamping: Vec<_> = versions
+        if !should_prune {
+            return versions;
+        }
+        // The shared clock must contain the dot of every version, or peers refuse the object as malformed.
+        let actors_in_use: Vec<_> = versions
             .iter()
             .map(|version| object::dot_of(version).actor)
             .collect();
-        match dated_set::prune(object::clock_of(&versions), bounds, now, &stamping) {
-            Some(clock) => object::under(&clock, &versions),
+        let pruned_clock = object::clock_of(&versions).pruned(self.limits, now, &actors_in_use);
+        match pruned_clock {
+            Some(clock) => object::with_clock(&versions, &clock),
             None => versions,
         }
     }
 }
 
+fn build(options: VectorOptions, seed: u64) -> ClockedVersioning<VersionVectors> {
+    let limits = PruningLimits {
+        small: options.small_vclock as usize,
+        big: options.big_vclock as usize,
+        young: nanoseconds(options.young_vclock.0),
+        old: nanoseconds(options.old_vclock.0),
+    };
+    ClockedVersioning {
+        rules: VersionVectors {
+            policy: options.prune,
+            limits,
+        },
+        context_check: options.context_check,
+        epochs: options.epochs,
+        retries: options.retries,
+        seed,
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::WriteActor;
     use super::*;
-    use tidemark_core::id::{NodeId, OperationId};
+    use crate::versioning::{NewWrite, Versioning, WriteActor, dot_set};
+    use bytes::Bytes;
+    use tidemark_core::id::{Actor, NodeId, OperationId};
+    use tidemark_core::time::Now;
+    use tidemark_core::wire::StoredVersion;
 
-    fn vector(options: VectorOptions) -> VectorClocks {
-        VectorClocks { options, seed: 1 }
+    fn vector(options: VectorOptions) -> ClockedVersioning<VersionVectors> {
+        build(options, 1)
     }
 
     fn write(sequence: u64, context: &[u8], stamp: WriteActor) -> NewWrite<'_> {
@@ -329,14 +266,15 @@ mod tests {
                 prune: PruningPolicy::Writes,
                 ..VectorOptions::default()
             });
-            let (mut held, mut all) = (Versions::new(), Versions::new());
+            let mut held = Versions::new();
+            let mut never_pruned = Versions::new();
             for number in 1..=4 {
-                let [seen, whole] = [&held, &all].map(|versions| vector.resolve(versions));
+                let [seen, whole] = [&held, &never_pruned].map(|versions| vector.resolve(versions));
                 held = vector
                     .update(&held, write(number.into(), &seen, node(number)))
                     .held;
-                all = unpruned
-                    .update(&all, write(number.into(), &whole, node(number)))
+                never_pruned = unpruned
+                    .update(&never_pruned, write(number.into(), &whole, node(number)))
                     .held;
             }
             let nodes = |versions: &Versions| -> Vec<u64> {
@@ -346,9 +284,9 @@ mod tests {
                     .collect()
             };
             assert_eq!(nodes(&held), written, "{prune:?}");
-            assert_eq!(nodes(&all), [1, 2, 3, 4]);
+            assert_eq!(nodes(&never_pruned), [1, 2, 3, 4]);
             let now = Now::at(Timestamp(0), Duration::from_secs(5));
-            let after = vector.receive(now, &held, &all, Method::Repair);
+            let after = vector.receive(now, &held, &never_pruned, Method::Repair);
             assert_eq!(nodes(&after), repaired, "{prune:?}");
             assert_eq!(sequences(&after), [4]);
             assert!(vector.accepts_versions(&after));

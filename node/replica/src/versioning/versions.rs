@@ -21,7 +21,8 @@ impl Tombstone {
     /// The tombstone for these versions; `None` if there are no versions or any of them has a value.
     #[must_use]
     pub fn of(key: &Bytes, versions: &Versions) -> Option<Self> {
-        let is_deleted = !versions.is_empty() && versions.iter().all(|one| one.value.is_none());
+        let is_deleted =
+            !versions.is_empty() && versions.iter().all(|version| version.value.is_none());
         is_deleted.then(|| Self {
             key: key.clone(),
             digest: digest(versions),

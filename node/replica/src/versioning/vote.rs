@@ -26,8 +26,8 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     schema: schema::<VoteOptions>,
     build: |options: &Options, identity| {
         let VoteOptions {} = parse(options)?;
-        let ties = random::stream(identity.seed, "vote", identity.id);
-        Ok(Box::new(MajorityVote { ties }))
+        let rng = random::stream(identity.seed, "vote", identity.id);
+        Ok(Box::new(MajorityVote { rng }))
     },
 };
 
@@ -36,8 +36,17 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[serde(deny_unknown_fields)]
 struct VoteOptions {}
 
+/// The strategy that keeps no clocks, and lets the replicas' answers vote on the result of a read.
 struct MajorityVote {
-    ties: Xoshiro256PlusPlus,
+    /// Breaks ties between values with equally many votes.
+    rng: Xoshiro256PlusPlus,
+}
+
+/// A value that replicas have answered a read with.
+struct Candidate<'a> {
+    /// The first answer with this value.
+    answer: &'a Versions,
+    votes: usize,
 }
 
 impl Versioning for MajorityVote {
@@ -54,33 +63,40 @@ impl Versioning for MajorityVote {
         }
     }
 
-    /// Two replicas cannot outvote each other, so the greater operation id wins.
+    /// Joins the versions of two replicas. Two replicas cannot outvote each other, so the greater operation id wins.
     fn sync(&self, a: &Versions, b: &Versions) -> Versions {
         let versions = a.iter().chain(b);
         let latest = versions.max_by_key(|version| (version.operation, &version.value));
         latest.cloned().into_iter().collect()
     }
 
-    fn receive(&mut self, _: Now, held: &Versions, came: &Versions, _: Method) -> Versions {
-        let latest = if came.is_empty() { held } else { came };
+    fn receive(&mut self, _: Now, stored: &Versions, incoming: &Versions, _: Method) -> Versions {
+        let latest = if incoming.is_empty() {
+            stored
+        } else {
+            incoming
+        };
         latest.clone()
     }
 
     fn merge(&mut self, answers: &mut dyn Iterator<Item = &Versions>) -> Versions {
-        let mut candidates: Vec<(&Versions, usize)> = Vec::new();
+        let mut candidates: Vec<Candidate<'_>> = Vec::new();
+        // An answer has at most one version. A replica without the key has no vote.
         for answer in answers.filter(|answer| !answer.is_empty()) {
-            let same = |(other, _): &&mut (&Versions, usize)| other[0].value == answer[0].value;
-            match candidates.iter_mut().find(same) {
-                Some((_, votes)) => *votes += 1,
-                None => candidates.push((answer, 1)),
+            let same_value = candidates
+                .iter_mut()
+                .find(|candidate| candidate.answer[0].value == answer[0].value);
+            match same_value {
+                Some(candidate) => candidate.votes += 1,
+                None => candidates.push(Candidate { answer, votes: 1 }),
             }
         }
-        let most = candidates.iter().map(|(_, votes)| *votes).max();
-        candidates.retain(|(_, votes)| Some(*votes) == most);
+        let max_votes = candidates.iter().map(|candidate| candidate.votes).max();
+        candidates.retain(|candidate| Some(candidate.votes) == max_votes);
         match candidates.len() {
             0 => Versions::new(),
-            1 => candidates[0].0.clone(),
-            tied => candidates[self.ties.random_range(..tied)].0.clone(),
+            1 => candidates[0].answer.clone(),
+            tied => candidates[self.rng.random_range(..tied)].answer.clone(),
         }
     }
 
@@ -108,8 +124,8 @@ mod tests {
     use tidemark_core::id::NodeId;
 
     fn vote(seed: u64) -> MajorityVote {
-        let ties = random::stream(seed, "vote", NodeId::node(1));
-        MajorityVote { ties }
+        let rng = random::stream(seed, "vote", NodeId::node(1));
+        MajorityVote { rng }
     }
 
     /// A replica's answer: nothing, a tombstone (`-`) or a value.
