@@ -1,9 +1,16 @@
-//! Hinted handoff: writes kept for an unreachable node are delivered once it can be reached, and forgotten once they are
-//! acknowledged. A replica whose copy of the key is damaged refuses them until another repair has replaced the copy.
+//! Hinted handoff (Dynamo §4.6): a write that could not reach one of its replicas is delivered later.
 //!
-//! Delivery yields to queued client requests. Hints for a node that is believed to be down wait; if the membership strategy never
-//! suspects a node, they are resent repeatedly. If a node no longer holds a key, its hint goes to the nodes that do.
-//! A node that leaves cannot wait: if a replica is down or does not answer, another member takes the hint over.
+//! 1. A fallback or a coordinator stores the write as a *hint* for that replica ([`Context::keep_hint`]).
+//! 2. Once the replica is believed to be up, this strategy sends it a batch of its hints, each in a `Handoff` message. If the membership
+//!    strategy never suspects a node, the hints are simply sent again and again.
+//! 3. The replica joins the versions with its own, and answers with a `HandoffReply` that has their digest. A replica whose copy of the key
+//!    is damaged refuses the hint until another repair has replaced the copy.
+//! 4. The sender forgets the hint, unless a later write has changed it in the meantime. Without a reply, it sends the hint again, until the
+//!    hint is older than `max_age`.
+//!
+//! Delivery is limited to `rate` hints a second, and yields to queued client requests. Membership changes add two cases. If a node no
+//! longer holds a key, its hint is readdressed to the nodes that do. A sender that leaves the cluster cannot wait: if a replica is down or
+//! does not answer, another member takes the hint over.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.6. Departs from it: hints for the same key are joined, so that a returning
 //! node receives each key only once.
@@ -82,36 +89,48 @@ impl Default for HintOptions {
     }
 }
 
+/// The delivery of this node's hints. The hints themselves are in the node's [`LocalStore`].
 struct HintedHandoff {
     options: HintOptions,
-    /// Hints in flight.
-    sent: BTreeMap<(NodeId, Bytes), HintDelivery>,
-    /// For each node, how many times in a row it did not acknowledge within `retry`.
-    late: BTreeMap<NodeId, u32>,
-    /// For each node that left hints unanswered: the key after which its next batch begins. A hint that the node keeps refusing must not
-    /// hold up those behind it.
+    /// The hints that were sent, and are not acknowledged yet.
+    in_flight: BTreeMap<HintId, HintDelivery>,
+    /// For each replica, how many times in a row its hints timed out. Each timeout lengthens the wait for the next acknowledgement.
+    timeouts_in_a_row: BTreeMap<NodeId, u32>,
+    /// For each replica that left hints unanswered: the key after which its next batch begins. A hint that the replica keeps refusing must
+    /// not hold up the hints behind it.
     resume_after: BTreeMap<NodeId, Bytes>,
-    /// The node that was served last.
-    last: Option<NodeId>,
+    /// The replica that the last batch was for. Replicas take turns.
+    last_served: Option<NodeId>,
     /// The earliest time for the next batch.
-    free: Duration,
-    due: Option<Duration>,
-    turn: BackgroundThrottle,
+    next_batch_at: Duration,
+    /// When a hint expires, a delivery times out or a batch can be sent, whichever comes first.
+    next_timeout: Option<Duration>,
+    /// Postpones batches while client requests are queued.
+    throttle: BackgroundThrottle,
 }
 
-/// When a hint was sent, and when it is sent again.
+/// Identifies a hint. A node keeps at most one hint per replica and key.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct HintId {
+    replica: NodeId,
+    key: Bytes,
+}
+
+/// One attempt to deliver a hint.
 struct HintDelivery {
-    at: Duration,
-    until: Duration,
+    sent_at: Duration,
+    /// When the attempt counts as lost, so that the hint can be sent again.
+    deadline: Duration,
 }
 
 impl Repair for HintedHandoff {
-    fn on_notification(&mut self, context: &mut Context<'_>, news: &Notification) {
-        match news {
+    fn on_notification(&mut self, context: &mut Context<'_>, notification: &Notification) {
+        match notification {
+            // A new hint, a peer that is up again and a new membership configuration can each make a hint deliverable.
             Notification::HintKept(_)
             | Notification::Believed(_, PeerStatus::Up)
             | Notification::Enrolled => {
-                self.set_alarm(context);
+                self.schedule_timeout(context);
             }
             Notification::Believed(..) | Notification::ReadFinished(_) => {}
         }
@@ -126,68 +145,31 @@ impl Repair for HintedHandoff {
         let Message::HandoffReply(reply) = message else {
             return Some(message);
         };
-        let wire::HandoffReply {
-            key,
-            digest,
-            hint_for,
-            ..
-        } = reply;
-        if let Some(bits) = hint_for {
-            let replica = NodeId::from_bits(u16::try_from(bits).ok()?);
-            self.sent.remove(&(replica, key.clone()));
-            acknowledged(
-                context,
-                replica,
-                &key,
-                digest,
-                MaintenanceKind::HintPassedOn,
-            );
-            self.set_alarm(context);
-            return None;
-        }
-        let retry = self.options.retry.0;
-        if let Some(sent) = self.sent.remove(&(from, key.clone()))
-            && context.now.elapsed <= sent.at + retry
-        {
-            self.late.remove(&from);
-        }
-        // Even a late acknowledgement proves that the node holds these versions.
-        acknowledged(context, from, &key, digest, MaintenanceKind::HintDelivered);
-        self.set_alarm(context);
+        self.on_acknowledgement(context, from, reply);
         None
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
         let now = context.now.elapsed;
-        while let Some((since, replica, key)) = context.local_store.hints.oldest()
-            && since + self.options.max_age.0 <= now
+        self.expire_old_hints(context);
+        self.end_overdue_deliveries(now);
+        if self.next_batch_at <= now
+            && let Some(replica) = self.next_ready_replica(context)
         {
-            let key = key.clone();
-            forget(context, replica, &key, MaintenanceKind::HintExpired);
-        }
-        let lost = self.sent.extract_if(.., |_, sent| sent.until <= now);
-        let silent: BTreeMap<_, _> = lost.map(|(hint, _)| hint).collect();
-        for (node, last_key) in silent {
-            *self.late.entry(node).or_default() += 1;
-            self.resume_after.insert(node, last_key);
-        }
-        if self.free <= now
-            && let Some(to) = self.next(context)
-        {
-            match self.turn.put_off(context.now.elapsed, context.admission) {
-                Some(later) => self.free = later,
-                None => self.deliver(context, to),
+            match self.throttle.put_off(now, context.admission) {
+                Some(later) => self.next_batch_at = later,
+                None => self.send_batch(context, replica),
             }
         }
-        self.set_alarm(context);
+        self.schedule_timeout(context);
     }
 
     fn next_timeout(&self, _local_store: &LocalStore) -> Option<Duration> {
-        self.due
+        self.next_timeout
     }
 
     fn hint_window(&self) -> Option<Duration> {
-        self.options.window.map(|window| window.0)
+        self.options.window.map(|Span(window)| window)
     }
 
     fn hint_limits(&self) -> Option<HintLimits> {
@@ -200,140 +182,242 @@ impl Repair for HintedHandoff {
 }
 
 impl HintedHandoff {
-    /// Sends a node's hints to it, or readdresses those for keys that it no longer holds.
-    fn deliver(&mut self, context: &mut Context<'_>, to: NodeId) {
-        let room = self.options.batch as usize - self.on_their_way(to);
-        let hints = &context.local_store.hints;
-        let is_backlog = hints.of(to).nth(self.options.batch as usize).is_some();
-        let after = self.resume_after.remove(&to).filter(|_| is_backlog);
-        let is_passed = |(key, _): &(&Bytes, &Hint)| Some(*key) <= after.as_ref();
-        let waiting = (hints.of(to).skip_while(is_passed))
-            .chain(hints.of(to).take_while(is_passed))
-            .filter(|(key, _)| !self.sent.contains_key(&(to, (*key).clone())))
-            .take(room);
-        let waiting: Vec<_> = waiting
-            .map(|(key, hint)| (key.clone(), hint.clone()))
-            .collect();
-        if let Some((key, _)) = waiting
-            .last()
-            .filter(|(key, _)| after.as_ref().is_some_and(|after| key > after))
-        {
-            self.resume_after.insert(to, key.clone());
+    /// Forgets a hint that its replica has stored, or that another member has taken over.
+    fn on_acknowledgement(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+        reply: wire::HandoffReply,
+    ) {
+        let wire::HandoffReply {
+            key,
+            digest,
+            hint_for,
+            ..
+        } = reply;
+        if let Some(bits) = hint_for {
+            // The reply is not from the hint's replica, but from a member that keeps the hint in place of this node.
+            let Ok(replica) = u16::try_from(bits).map(NodeId::from_bits) else {
+                return;
+            };
+            let id = HintId { replica, key };
+            self.in_flight.remove(&id);
+            forget_if_unchanged(context, &id, digest, MaintenanceKind::HintPassedOn);
+        } else {
+            let id = HintId { replica: from, key };
+            // Only a prompt acknowledgement ends the backoff: a slow replica would time out again with the shortest wait.
+            if let Some(delivery) = self.in_flight.remove(&id)
+                && context.now.elapsed <= delivery.sent_at + self.options.retry.0
+            {
+                self.timeouts_in_a_row.remove(&from);
+            }
+            // Even a late acknowledgement proves that the replica holds these versions.
+            forget_if_unchanged(context, &id, digest, MaintenanceKind::HintDelivered);
         }
+        self.schedule_timeout(context);
+    }
+
+    /// Drops the hints that are older than `max_age`. They could bring back a key that was deleted and collected long ago.
+    fn expire_old_hints(&self, context: &mut Context<'_>) {
+        while let Some((created_at, replica, key)) = context.local_store.hints.oldest()
+            && created_at + self.options.max_age.0 <= context.now.elapsed
+        {
+            let key = key.clone();
+            forget(context, replica, &key, MaintenanceKind::HintExpired);
+        }
+    }
+
+    /// Stops waiting for acknowledgements that are overdue, so that their hints can be sent again.
+    fn end_overdue_deliveries(&mut self, now: Duration) {
+        let overdue = self
+            .in_flight
+            .extract_if(.., |_, delivery| delivery.deadline <= now);
+        // A replica counts one timeout, however many of its hints are overdue. The map keeps the last of its keys.
+        let last_overdue_keys: BTreeMap<_, _> =
+            overdue.map(|(id, _)| (id.replica, id.key)).collect();
+        for (replica, last_key) in last_overdue_keys {
+            *self.timeouts_in_a_row.entry(replica).or_default() += 1;
+            self.resume_after.insert(replica, last_key);
+        }
+    }
+
+    /// Sends the next batch of a replica's hints. Hints for keys that the replica no longer holds are readdressed instead.
+    fn send_batch(&mut self, context: &mut Context<'_>, replica: NodeId) {
+        let batch = self.select_batch(context, replica);
         let now = context.now.elapsed;
-        self.last = Some(to);
-        self.free = now + Duration::from_secs(1) * waiting.len() as u32 / self.options.rate;
-        let tries = self.late.get(&to).copied().unwrap_or_default();
-        let until = now + backoff(self.options.retry.0, tries);
-        for (key, hint) in waiting {
-            if context.is_holder(to, &key) {
-                let taker = taker(context, to, &key, tries);
+        self.last_served = Some(replica);
+        self.next_batch_at = now + Duration::from_secs(1) * batch.len() as u32 / self.options.rate;
+
+        let timeouts = self
+            .timeouts_in_a_row
+            .get(&replica)
+            .copied()
+            .unwrap_or_default();
+        let deadline = now + backoff(self.options.retry.0, timeouts);
+        for (key, hint) in batch {
+            if context.is_holder(replica, &key) {
+                let recipient = recipient_of_hint(context, replica, &key, timeouts);
                 let handoff = wire::Handoff {
                     key: key.clone(),
                     versions: hint.versions,
                     operation: hint.operation.bits(),
-                    hint_for: (taker != to).then(|| to.bits().into()),
+                    hint_for: (recipient != replica).then(|| replica.bits().into()),
                 };
-                context.send(taker, Message::Handoff(handoff));
-            } else if readdress(context, to, &key, &hint) {
+                context.send(recipient, Message::Handoff(handoff));
+            } else if readdress(context, replica, &key, &hint) {
                 continue;
             }
-            self.sent.insert((to, key), HintDelivery { at: now, until });
+            // A hint that could not be readdressed also counts as in flight, so that it is tried again only after the deadline.
+            let delivery = HintDelivery {
+                sent_at: now,
+                deadline,
+            };
+            self.in_flight.insert(HintId { replica, key }, delivery);
         }
     }
 
-    /// The next node whose hints can be sent, in round-robin order.
-    fn next(&self, context: &Context<'_>) -> Option<NodeId> {
-        let (nodes, gateways) = (context.view.nodes(), context.view.gateways());
-        // Only members and gateways learn which nodes are up. Any other node has to try sending.
-        let tracks_peers = nodes.contains(&context.id) || gateways.contains(&context.id);
-        let may_wait = tracks_peers && !context.is_departing();
-        let is_ready = |(replica, hints): &(NodeId, usize)| {
-            let sent = self.on_their_way(*replica);
-            let must_wait = may_wait && nodes.contains(replica) && !context.view.is_up(*replica);
-            !must_wait && sent < *hints && sent < self.options.batch as usize
+    /// Picks the hints to send to a replica, by key, so that at most `batch` are in flight to it.
+    fn select_batch(&mut self, context: &Context<'_>, replica: NodeId) -> Vec<(Bytes, Hint)> {
+        let batch_size = self.options.batch as usize;
+        let free_slots = batch_size - self.count_in_flight(replica);
+        let hints = &context.local_store.hints;
+
+        // If the hints do not fit into one batch, start behind the last one that timed out, and wrap around. Otherwise, hints that the
+        // replica keeps refusing would fill every batch.
+        let has_backlog = hints.of(replica).nth(batch_size).is_some();
+        let cursor = self.resume_after.remove(&replica);
+        let cursor = if has_backlog { cursor } else { None };
+        let is_up_to_cursor =
+            |(key, _): &(&Bytes, &Hint)| cursor.as_ref().is_some_and(|cursor| *key <= cursor);
+        let after_cursor = hints.of(replica).skip_while(is_up_to_cursor);
+        let up_to_cursor = hints.of(replica).take_while(is_up_to_cursor);
+        let is_in_flight = |key: &Bytes| {
+            self.in_flight.contains_key(&HintId {
+                replica,
+                key: key.clone(),
+            })
         };
-        let ready = || {
-            context
-                .local_store
-                .hints
+        let batch: Vec<_> = after_cursor
+            .chain(up_to_cursor)
+            .filter(|(key, _)| !is_in_flight(key))
+            .take(free_slots)
+            .map(|(key, hint)| (key.clone(), hint.clone()))
+            .collect();
+
+        // The cursor moves on with each batch, until a batch wraps around.
+        if let Some(cursor) = &cursor
+            && let Some((last_key, _)) = batch.last()
+            && last_key > cursor
+        {
+            self.resume_after.insert(replica, last_key.clone());
+        }
+        batch
+    }
+
+    /// The next replica whose hints can be sent, in round-robin order.
+    fn next_ready_replica(&self, context: &Context<'_>) -> Option<NodeId> {
+        let members = context.view.nodes();
+        // Only members and gateways learn which nodes are up. Any other node has to try sending, and so has a node that is leaving.
+        let tracks_peers =
+            members.contains(&context.id) || context.view.gateways().contains(&context.id);
+        let may_wait = tracks_peers && !context.is_departing();
+        let is_ready = |(replica, hint_count): &(NodeId, usize)| {
+            let in_flight = self.count_in_flight(*replica);
+            let must_wait = may_wait && members.contains(replica) && !context.view.is_up(*replica);
+            !must_wait && in_flight < *hint_count && in_flight < self.options.batch as usize
+        };
+        let hints = &context.local_store.hints;
+        let ready_replicas = || {
+            hints
                 .replicas()
                 .filter(is_ready)
                 .map(|(replica, _)| replica)
         };
-        let behind = ready().find(|replica| Some(*replica) > self.last);
-        behind.or_else(|| ready().next())
+        let after_last_served = ready_replicas().find(|replica| Some(*replica) > self.last_served);
+        after_last_served.or_else(|| ready_replicas().next())
     }
 
-    fn on_their_way(&self, to: NodeId) -> usize {
-        self.sent
-            .range((to, Bytes::new())..)
-            .take_while(|((node, _), _)| *node == to)
+    /// How many hints for a replica await their acknowledgement.
+    fn count_in_flight(&self, replica: NodeId) -> usize {
+        let first = HintId {
+            replica,
+            key: Bytes::new(),
+        };
+        self.in_flight
+            .range(first..)
+            .take_while(|(id, _)| id.replica == replica)
             .count()
     }
 
-    fn set_alarm(&mut self, context: &Context<'_>) {
-        let expires = context
-            .local_store
-            .hints
-            .oldest()
-            .map(|(since, ..)| since + self.options.max_age.0);
-        let ready = self.next(context);
-        let ready = ready.map(|_| self.free.max(context.now.elapsed));
-        let lost = self.sent.values().map(|sent| sent.until).min();
-        let lost = lost.filter(|_| !planted!("hint-timer-lost"));
-        self.due = expires.into_iter().chain(ready).chain(lost).min();
+    /// Sets the next timeout to the earliest of three times: a hint expires, a batch can be sent, or a delivery is overdue.
+    fn schedule_timeout(&mut self, context: &Context<'_>) {
+        let oldest_hint = context.local_store.hints.oldest();
+        let expiry = oldest_hint.map(|(created_at, ..)| created_at + self.options.max_age.0);
+        let has_batch = self.next_ready_replica(context).is_some();
+        let next_batch = has_batch.then(|| self.next_batch_at.max(context.now.elapsed));
+        let deadline = self
+            .in_flight
+            .values()
+            .map(|delivery| delivery.deadline)
+            .min();
+        let deadline = planted!("hint-timer-lost", None, deadline);
+        self.next_timeout = [expiry, next_batch, deadline].into_iter().flatten().min();
     }
 }
 
-/// The node that a hint for `replica` is sent to. A node that leaves turns to the next member after each try without an answer.
-fn taker(context: &Context<'_>, replica: NodeId, key: &[u8], tries: u32) -> NodeId {
+/// The node that a hint for `replica` is sent to. This is the replica itself, unless this node is leaving the cluster. Then it turns to the
+/// next member after each timeout.
+fn recipient_of_hint(context: &Context<'_>, replica: NodeId, key: &[u8], timeouts: u32) -> NodeId {
     if !context.is_departing() {
         return replica;
     }
-    let takers = context.view.hint_takers(replica, key, context.replicas);
-    let turn = (tries as usize).checked_rem(takers.len());
-    turn.map_or(replica, |turn| takers[turn])
+    let candidates = context.view.hint_takers(replica, key, context.replicas);
+    if candidates.is_empty() {
+        return replica;
+    }
+    candidates[timeouts as usize % candidates.len()]
 }
 
-/// Readdresses a hint to the newest replicas of its key, as space allows. Returns `false` if no copy could be kept.
-fn readdress(context: &mut Context<'_>, former: NodeId, key: &Bytes, hint: &Hint) -> bool {
-    let mut is_kept = false;
+/// Replaces a hint for a node that no longer holds the key with hints for the key's newest replicas, as space allows. Returns `false`, and
+/// keeps the old hint, if no new one could be stored.
+fn readdress(context: &mut Context<'_>, former_replica: NodeId, key: &Bytes, hint: &Hint) -> bool {
+    // The old hint's space counts as free meanwhile. Otherwise, a hint that takes the last slot could never be readdressed.
     context.local_store.hints.leaving = Some(bytes_of(key, &hint.versions));
-    let (before, after) = context.view.holders(key, context.replicas);
-    for replica in after.unwrap_or(before) {
-        let kept = context.stand_in(replica, key, &hint.versions, hint.operation);
-        is_kept |= kept.is_ok();
+    let (old_holders, new_holders) = context.view.holders(key, context.replicas);
+    let mut is_any_stored = false;
+    for replica in new_holders.unwrap_or(old_holders) {
+        let store_result = context.stand_in(replica, key, &hint.versions, hint.operation);
+        is_any_stored |= store_result.is_ok();
     }
     context.local_store.hints.leaving = None;
-    if is_kept {
-        forget(context, former, key, MaintenanceKind::HintPassedOn);
+    if is_any_stored {
+        forget(context, former_replica, key, MaintenanceKind::HintPassedOn);
     }
-    is_kept
+    is_any_stored
 }
 
-/// Forgets an acknowledged hint, unless it has changed since it was sent.
-fn acknowledged(
+/// Forgets an acknowledged hint, unless a later write has changed it since it was sent.
+fn forget_if_unchanged(
     context: &mut Context<'_>,
-    to: NodeId,
-    key: &Bytes,
-    sent: u64,
-    end: MaintenanceKind,
+    id: &HintId,
+    acknowledged_digest: u64,
+    reason: MaintenanceKind,
 ) {
-    let hint = context.local_store.hints.get(to, key);
-    if hint.is_some_and(|hint| digest(&hint.versions) == sent) {
-        forget(context, to, key, end);
+    let hint = context.local_store.hints.get(id.replica, &id.key);
+    if hint.is_some_and(|hint| digest(&hint.versions) == acknowledged_digest) {
+        forget(context, id.replica, &id.key, reason);
     }
 }
 
-fn forget(context: &mut Context<'_>, replica: NodeId, key: &Bytes, why: MaintenanceKind) {
+/// Removes a hint, and records why in an event.
+fn forget(context: &mut Context<'_>, replica: NodeId, key: &Bytes, reason: MaintenanceKind) {
     if let Some(hint) = context.local_store.forget_hint(replica, key) {
-        let count = context.local_store.hints.len() as u64;
-        context.note_maintenance(why, replica, |note| {
-            note.operation = hint.operation;
-            note.key = key.clone();
-            note.count = count;
-            note.bytes = bytes_of(key, &hint.versions);
+        let remaining_hints = context.local_store.hints.len() as u64;
+        context.note_maintenance(reason, replica, |event| {
+            event.operation = hint.operation;
+            event.key = key.clone();
+            event.count = remaining_hints;
+            event.bytes = bytes_of(key, &hint.versions);
         });
     }
 }
@@ -348,12 +432,13 @@ fn build(options: &Options, _: NodeIdentity) -> Result<Box<dyn Repair>, OptionEr
     }
     Ok(Box::new(HintedHandoff {
         options,
-        sent: BTreeMap::new(),
-        late: BTreeMap::new(),
+        in_flight: BTreeMap::new(),
+        timeouts_in_a_row: BTreeMap::new(),
         resume_after: BTreeMap::new(),
-        last: None,
-        free: Duration::ZERO,
-        due: Some(Duration::ZERO),
-        turn: BackgroundThrottle::default(),
+        last_served: None,
+        next_batch_at: Duration::ZERO,
+        // The storage may have hints from before a restart.
+        next_timeout: Some(Duration::ZERO),
+        throttle: BackgroundThrottle::default(),
     }))
 }

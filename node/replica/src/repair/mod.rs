@@ -1,4 +1,8 @@
 //! How replicas are made equal again: the seam of repair strategies. A node may run several.
+//!
+//! Dynamo has three: hinted handoff (`hint`, §4.6) delivers writes that a replica missed while it was unreachable, read repair (`read`, §5)
+//! updates the stale replicas that a read finds, and anti-entropy (`anti_entropy`, §4.7) compares whole replicas in the background. With
+//! `pull`, a starting node fetches its keys from its peers.
 
 mod anti_entropy;
 mod hint;
@@ -21,10 +25,10 @@ use tidemark_core::registry::{Entry, OpenSeam, OptionError, Options};
 
 /// A way of finding replicas that are behind, and bringing them up to date.
 pub trait Repair: Send {
-    /// Called once, with the number that the strategy's custom messages must carry.
+    /// Called once, with the number that identifies this strategy. Its custom messages must carry that number.
     fn set_number(&mut self, _number: u32) {}
 
-    /// Whether the strategy wants [`Repair::on_change`].
+    /// True if [`Repair::on_change`] must be called for every change of a key.
     fn follows_changes(&self) -> bool {
         false
     }
@@ -32,7 +36,7 @@ pub trait Repair: Send {
     /// Called after this node's copy of a key has changed.
     fn on_change(&mut self, _context: &mut Context<'_>, _key: &Bytes) {}
 
-    /// Reacts to local news that may call for repair.
+    /// Reacts to an event in this node that may call for repair, such as a finished read or a peer that is up again.
     fn on_notification(&mut self, _context: &mut Context<'_>, _news: &Notification) {}
 
     /// Handles a repair message from a peer. Returns the message if it belongs to another strategy.
@@ -45,10 +49,10 @@ pub trait Repair: Send {
         Some(message)
     }
 
-    /// Called when the alarm is due.
+    /// Does the background work that is due. Called once the time from [`Repair::next_timeout`] has come.
     fn timeout(&mut self, _context: &mut Context<'_>) {}
 
-    /// When the alarm is due next. A strategy with background work returns zero at the start of a life.
+    /// When [`Repair::timeout`] must be called next. A strategy with background work returns zero when the node has just started.
     fn next_timeout(&self, _local_store: &LocalStore) -> Option<Duration> {
         None
     }
@@ -63,7 +67,7 @@ pub trait Repair: Send {
         None
     }
 
-    /// For how long an outage gets hints from coordinators; `None` if there is no limit.
+    /// For how long after a replica's first missed write coordinators keep hints for it; `None` if there is no limit.
     fn hint_window(&self) -> Option<Duration> {
         None
     }
@@ -74,10 +78,10 @@ pub trait Repair: Send {
     }
 }
 
-/// The constructor of an entry.
+/// Builds a repair strategy from its options.
 pub type Build = fn(&Options, NodeIdentity) -> Result<Box<dyn Repair>, OptionError>;
 
-/// With those that the program has registered.
+/// All repair strategies: the built-in ones, and any that the program has registered.
 pub static SEAM: OpenSeam<Build> = OpenSeam::new(|| ENTRIES.to_vec());
 
 /// Every built-in repair strategy.

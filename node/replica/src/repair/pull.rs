@@ -71,25 +71,27 @@ impl Default for PullOptions {
     }
 }
 
+/// Both sides of a pull: fetches this node's keys when it starts, and sends pages to peers that start.
 struct PullRepair {
     options: PullOptions,
     /// The peers that still have pages to send; `None` before the pull begins.
-    asked: Option<BTreeMap<NodeId, PullProgress>>,
+    pulls: Option<BTreeMap<NodeId, PullProgress>>,
     /// The number of the last request, unique across lives.
-    number: u64,
-    /// Postpones answers to other nodes' requests.
-    turn: BackgroundThrottle,
+    last_request: u64,
+    /// Postpones answers to other nodes while client requests are queued.
+    throttle: BackgroundThrottle,
 }
 
 /// The progress of the pull from one peer.
 #[derive(Default)]
 struct PullProgress {
+    /// The key after which the next page begins; `None` for the first page.
     after: Option<Bytes>,
     /// The number of the pending request, unchanged by retries; 0 if it has not been sent yet.
-    number: u64,
+    request: u64,
     /// How many times the request was sent.
     tries: u32,
-    /// When to send or resend it.
+    /// When to send or resend the request.
     due: Duration,
 }
 
@@ -101,12 +103,16 @@ impl Repair for PullRepair {
         message: Message,
     ) -> Option<Message> {
         match message {
-            Message::Bulk(_)
-                if self
-                    .turn
+            Message::Bulk(request) => {
+                // A busy node need not remember the request, because the peer repeats it.
+                let is_busy = self
+                    .throttle
                     .put_off(context.now.elapsed, context.admission)
-                    .is_some() => {}
-            Message::Bulk(bulk) => send_page(context, from, bulk, self.options.batch as usize),
+                    .is_some();
+                if !is_busy {
+                    send_page(context, from, request, self.options.batch as usize);
+                }
+            }
             Message::BulkReply(reply) => self.on_reply(context, from, reply),
             other => return Some(other),
         }
@@ -115,121 +121,131 @@ impl Repair for PullRepair {
 
     fn timeout(&mut self, context: &mut Context<'_>) {
         let now = context.now.elapsed;
-        let asked = self.asked.get_or_insert_with(|| {
-            let nodes = context.view.nodes();
-            let is_of_them = nodes.contains(&context.id);
-            let others = nodes
-                .iter()
-                .filter(|node| is_of_them && **node != context.id);
-            others
-                .map(|node| (*node, PullProgress::default()))
-                .collect()
-        });
-        for (node, asked) in asked.iter_mut().filter(|(_, asked)| asked.due <= now) {
-            if asked.number == 0 {
-                self.number += 1;
-                asked.number = self.number;
+        let pulls = self.pulls.get_or_insert_with(|| initial_pulls(context));
+        for (peer, pull) in pulls.iter_mut().filter(|(_, pull)| pull.due <= now) {
+            if pull.request == 0 {
+                self.last_request += 1;
+                pull.request = self.last_request;
             }
-            asked.due = now + backoff(self.options.retry.0, asked.tries);
-            asked.tries += 1;
-            let bulk = wire::Bulk {
-                request: asked.number,
-                after: asked.after.clone(),
+            pull.due = now + backoff(self.options.retry.0, pull.tries);
+            pull.tries += 1;
+            let request = wire::Bulk {
+                request: pull.request,
+                after: pull.after.clone(),
                 limit: self.options.batch,
                 successor: self.options.from == PullSource::Successor,
             };
-            context.send(*node, Message::Bulk(bulk));
+            context.send(*peer, Message::Bulk(request));
         }
     }
 
     fn next_timeout(&self, _local_store: &LocalStore) -> Option<Duration> {
-        match &self.asked {
+        match &self.pulls {
             None => Some(Duration::ZERO),
-            Some(asked) => asked.values().map(|asked| asked.due).min(),
+            Some(pulls) => pulls.values().map(|pull| pull.due).min(),
         }
     }
 }
 
 impl PullRepair {
-    /// Stores a requested page. Late and duplicate replies are ignored.
+    /// Stores a requested page, and schedules the request for the next one. Late and duplicate replies are ignored.
     fn on_reply(&mut self, context: &mut Context<'_>, from: NodeId, reply: wire::BulkReply) {
-        let Some(all) = &mut self.asked else { return };
-        let Some(asked) = all
-            .get_mut(&from)
-            .filter(|asked| asked.number == reply.request)
-        else {
+        let Some(pulls) = &mut self.pulls else { return };
+        let Some(pull) = pulls.get_mut(&from) else {
             return;
         };
-        let (mut count, mut bytes) = (0, 0);
+        if pull.request != reply.request {
+            return;
+        }
+
+        let mut key_count = 0;
+        let mut byte_count = 0;
         for wire::BulkKey { key, versions } in reply.keys {
             if !context.accepts(&versions, OperationId::NONE) {
                 continue;
             }
-            count += 1;
-            bytes += bytes_of(&key, &versions);
+            key_count += 1;
+            byte_count += bytes_of(&key, &versions);
             // `hold` records any failure.
             let _ = context.hold(&key, &versions, OperationId::NONE, Method::BulkReply);
         }
-        if count > 0 {
-            context.note_maintenance(MaintenanceKind::Pulled, from, |note| {
-                note.count = count;
-                note.bytes = bytes;
+        if key_count > 0 {
+            context.note_maintenance(MaintenanceKind::Pulled, from, |event| {
+                event.count = key_count;
+                event.bytes = byte_count;
             });
         }
-        if reply.through.is_none() {
-            all.remove(&from);
+
+        let is_last_page = reply.through.is_none();
+        if is_last_page {
+            pulls.remove(&from);
             return;
         }
-        let pace = Duration::from_secs(1) / self.options.rate;
-        let count = u32::try_from(count).unwrap_or(u32::MAX);
-        *asked = PullProgress {
+        let time_per_key = Duration::from_secs(1) / self.options.rate;
+        let pause = time_per_key.saturating_mul(u32::try_from(key_count).unwrap_or(u32::MAX));
+        *pull = PullProgress {
             after: reply.through,
-            number: 0,
+            request: 0,
             tries: 0,
-            due: context.now.elapsed + pace.saturating_mul(count),
+            due: context.now.elapsed + pause,
         };
     }
 }
 
+/// One pull from each other member. A node that is not a member holds no keys, and pulls nothing.
+fn initial_pulls(context: &Context<'_>) -> BTreeMap<NodeId, PullProgress> {
+    let members = context.view.nodes();
+    if !members.contains(&context.id) {
+        return BTreeMap::new();
+    }
+    let peers = members.iter().filter(|node| **node != context.id);
+    peers.map(|peer| (*peer, PullProgress::default())).collect()
+}
+
 /// Sends a page of the keys that `to` should hold.
-fn send_page(context: &mut Context<'_>, to: NodeId, bulk: wire::Bulk, most: usize) {
-    let limit = most.min(bulk.limit as usize).max(1);
-    let looked_at = limit * MOST_LOOKED_AT;
+fn send_page(context: &mut Context<'_>, to: NodeId, request: wire::Bulk, max_keys: usize) {
+    let page_size = max_keys.min(request.limit as usize).max(1);
+    let scan_limit = page_size * MAX_SCANNED_PER_KEY;
     let keys = context
         .local_store
         .storage
-        .keys(0..=u64::MAX, bulk.after.as_ref(), looked_at);
-    let is_end = keys.len() < looked_at;
-    let (mut page, mut through) = (Vec::new(), None);
+        .keys(0..=u64::MAX, request.after.as_ref(), scan_limit);
+    let is_end_of_storage = keys.len() < scan_limit;
+
+    let mut page = Vec::new();
+    let mut last_scanned = None;
     for key in keys {
-        if page.len() == limit {
+        if page.len() == page_size {
             break;
         }
-        if is_owed(context, to, &key, bulk.successor) {
-            let held = context.load(&key, OperationId::NONE).unwrap_or_default();
-            page.push((key.clone(), held));
+        if should_send(context, to, &key, request.successor) {
+            let versions = context.load(&key, OperationId::NONE).unwrap_or_default();
+            page.push(wire::BulkKey {
+                key: key.clone(),
+                versions,
+            });
         }
-        through = Some(key);
+        last_scanned = Some(key);
     }
-    let is_over = is_end && page.len() < limit;
-    let page = page.into_iter().filter(|(_, held)| !held.is_empty());
+    // A full page may have stopped before the end of the scanned keys.
+    let is_last_page = is_end_of_storage && page.len() < page_size;
+    // A damaged copy has no versions to send.
+    page.retain(|entry| !entry.versions.is_empty());
     let reply = wire::BulkReply {
-        request: bulk.request,
-        keys: page
-            .map(|(key, versions)| wire::BulkKey { key, versions })
-            .collect(),
-        through: through.filter(|_| !is_over),
+        request: request.request,
+        keys: page,
+        through: if is_last_page { None } else { last_scanned },
     };
     context.send(to, Message::BulkReply(reply));
 }
 
-/// Whether `to` should hold a key. With `successor`, this node must also follow `to` in the key's preference list.
-fn is_owed(context: &Context<'_>, to: NodeId, key: &[u8], successor: bool) -> bool {
-    let list = context.view.preference(key, context.replicas);
-    let Some(index) = list.iter().position(|node| *node == to) else {
+/// True if `to` is a replica of the key. With `only_as_successor`, this node must also follow `to` in the key's preference list.
+fn should_send(context: &Context<'_>, to: NodeId, key: &[u8], only_as_successor: bool) -> bool {
+    let replicas = context.view.preference(key, context.replicas);
+    let Some(index) = replicas.iter().position(|node| *node == to) else {
         return false;
     };
-    !successor || list[(index + 1) % list.len()] == context.id
+    !only_as_successor || replicas[(index + 1) % replicas.len()] == context.id
 }
 
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, OptionError> {
@@ -242,11 +258,11 @@ fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, O
     }
     Ok(Box::new(PullRepair {
         options,
-        asked: None,
-        number: identity.first_number(),
-        turn: BackgroundThrottle::default(),
+        pulls: None,
+        last_request: identity.first_number(),
+        throttle: BackgroundThrottle::default(),
     }))
 }
 
-/// The maximum number of keys scanned per slot in a page. Many scanned keys belong to other nodes.
-const MOST_LOOKED_AT: usize = 16;
+/// How many keys are scanned at most for each key that fits into a page. Many scanned keys belong to other nodes.
+const MAX_SCANNED_PER_KEY: usize = 16;

@@ -1,9 +1,15 @@
-//! Read repair: a replica that gave a stale answer is sent the merged versions, before or after the reply to the client.
+//! Read repair (Dynamo §5): a coordinator updates the replicas that answered a read with stale versions.
 //!
-//! With `mode = "blocking"`, the coordinator replies only once a read quorum of replicas holds the result. Replicas that answer
-//! later are still repaired.
+//! 1. The coordinator asks the replicas for a key, and replies to the client once R of them have answered.
+//! 2. It keeps collecting answers. When it expects no more, it passes them all to this strategy as a [`FinishedRead`].
+//! 3. The strategy merges the answers, and sends the result in a `Repair` message to each replica that answered with something else, or
+//!    reported a damaged copy.
+//! 4. The replica joins those versions with its own. It sends no acknowledgement: if the repair is lost, the next read tries again.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §5. Blocking: Cassandra. The chance: Cassandra's `read_repair_chance`.
+//! With `mode = "blocking"`, the coordinator replies only once a read quorum of replicas holds the result. That part is in
+//! `replication/quorum/read/`. Replicas that answer later are still repaired here.
+//!
+//! Reference: DeCandia et al., Dynamo, SOSP 2007, §5. Blocking: Cassandra. The option `chance`: Cassandra's `read_repair_chance`.
 
 use super::{Build, Notification, Repair};
 use crate::context::Context;
@@ -59,14 +65,15 @@ impl Default for ReadOptions {
 
 struct ReadRepair {
     options: ReadOptions,
-    draws: Xoshiro256PlusPlus,
+    /// Decides which reads are repaired.
+    rng: Xoshiro256PlusPlus,
 }
 
 impl Repair for ReadRepair {
-    fn on_notification(&mut self, context: &mut Context<'_>, news: &Notification) {
-        match news {
+    fn on_notification(&mut self, context: &mut Context<'_>, notification: &Notification) {
+        match notification {
             Notification::ReadFinished(read) if self.options.mode != Mode::Off => {
-                if self.draws.random_bool(self.options.chance) {
+                if self.rng.random_bool(self.options.chance) {
                     repair(context, read);
                 }
             }
@@ -84,25 +91,38 @@ impl Repair for ReadRepair {
 
 /// Sends the merged versions to stale and damaged replicas.
 fn repair(context: &mut Context<'_>, read: &FinishedRead) {
-    let Some((_, first)) = read.answers.first() else {
+    let Some((_, first_answer)) = read.answers.first() else {
         return;
     };
-    if read.damaged.is_empty() && read.answers.iter().all(|(_, held)| held == first) {
+    let all_agree = || {
+        read.answers
+            .iter()
+            .all(|(_, versions)| versions == first_answer)
+    };
+    if read.damaged.is_empty() && all_agree() {
         return;
     }
     let mut answers = read.answers.iter().map(|(_, versions)| versions);
     let merged = context.local_store.versioning.merge(&mut answers);
-    let merged = planted!("read-repair-backwards", first.clone(), merged);
-    // Fallbacks only keep hints, so they are not repaired.
+    let merged = planted!("read-repair-backwards", first_answer.clone(), merged);
+
     let replicas = context.view.preference(&read.key, context.replicas);
-    let behind = read.answers.iter().filter(|(_, held)| *held != merged);
-    let behind = behind.map(|(node, _)| node).chain(&read.damaged);
-    for node in behind.filter(|node| replicas.contains(node)) {
+    let stale_answers = read
+        .answers
+        .iter()
+        .filter(|(_, versions)| *versions != merged);
+    let stale_nodes = stale_answers.map(|(node, _)| node);
+    for node in stale_nodes.chain(&read.damaged) {
+        // Fallbacks only keep hints, so they are not repaired.
+        if !replicas.contains(node) {
+            continue;
+        }
         if *node == context.id {
             // `hold` records any failure, and the next read tries again.
             let _ = context.hold(&read.key, &merged, read.operation, Method::Repair);
         } else {
             let repair = wire::Repair {
+                // Request 0 asks for no acknowledgement.
                 request: 0,
                 key: read.key.clone(),
                 versions: merged.clone(),
@@ -115,16 +135,20 @@ fn repair(context: &mut Context<'_>, read: &FinishedRead) {
 
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, OptionError> {
     let options: ReadOptions = parse(options)?;
-    let ReadOptions { mode, chance } = options;
-    if !(0.0..=1.0).contains(&chance) {
-        let reason = format!("chance is {chance}, but must be from 0 to 1");
+    let ReadOptions {
+        mode,
+        chance: probability,
+    } = options;
+    if !(0.0..=1.0).contains(&probability) {
+        let reason = format!("chance is {probability}, but must be from 0 to 1");
         return Err(OptionError::of("chance", reason));
     }
-    if mode == Mode::Blocking && chance < 1.0 {
-        let reason =
-            format!("chance is {chance}, but blocking read repair applies to every read; choose 1");
+    if mode == Mode::Blocking && probability < 1.0 {
+        let reason = format!(
+            "chance is {probability}, but blocking read repair applies to every read; choose 1"
+        );
         return Err(OptionError::of("chance", reason));
     }
-    let draws = identity.chance("read repair");
-    Ok(Box::new(ReadRepair { options, draws }))
+    let rng = identity.chance("read repair");
+    Ok(Box::new(ReadRepair { options, rng }))
 }

@@ -1,8 +1,8 @@
-//! The responding side of a sweep: each step is answered independently, from the data stored at that moment.
+//! The responding side of anti-entropy: each request is answered independently, from the data stored at that moment.
 //!
-//! The requesting side is in `mod.rs`.
+//! `mod.rs` has the requesting side, and describes the whole exchange.
 
-use super::page::{page, replicas};
+use super::page::{StoredKey, read_page, replica_set_of};
 use crate::context::Context;
 use crate::local_store::forest::{MerkleForest, ReplicaSet, position_of};
 use crate::versioning::{Versions, bytes_of, digest};
@@ -14,76 +14,92 @@ use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
 use tidemark_core::wire::sweep::Body;
 
-/// Returns the tree nodes whose hashes differ, or `None` if the request is invalid.
-pub(crate) fn compare_hashes(
+/// Answers a request with hashes: lists the tree nodes whose hashes differ from this node's. `None` if the request is invalid.
+pub(super) fn compare_hashes(
     forest: &MerkleForest,
     set: &ReplicaSet,
-    asked: &wire::SweepHashes,
+    request: &wire::SweepHashes,
 ) -> Option<Body> {
-    let (level, shape) = (asked.level, forest.shape());
-    let is_ascending = asked.nodes.is_sorted_by(|one, next| one < next);
-    let exist = asked.nodes.iter().all(|node| shape.has(level, *node));
-    if !is_ascending || !exist || asked.nodes.len() != asked.hashes.len() {
+    let level = request.level;
+    let shape = forest.shape();
+    let is_ascending = request.nodes.is_sorted_by(|node, next| node < next);
+    let all_exist = request.nodes.iter().all(|node| shape.has(level, *node));
+    if !is_ascending || !all_exist || request.nodes.len() != request.hashes.len() {
         return None;
     }
-    let pairs = asked.nodes.iter().zip(&asked.hashes);
-    let differ = pairs.filter(|(node, hash)| forest.hash(set, level, **node) != **hash);
-    let nodes = differ.map(|(node, _)| *node).collect();
-    Some(Body::Differing(wire::SweepDiffering { nodes }))
+    let mut differing = Vec::new();
+    for (node, peer_hash) in request.nodes.iter().zip(&request.hashes) {
+        if forest.hash(set, level, *node) != *peer_hash {
+            differing.push(*node);
+        }
+    }
+    Some(Body::Differing(wire::SweepDiffering { nodes: differing }))
 }
 
-/// Compares up to `limit` keys. Sends the peer those that it lacks or that differ, and returns those that are missing here.
-/// Returns `None` if the request is invalid.
-pub(crate) fn compare_keys(
+/// Answers a request with key digests, for up to `limit` keys. Sends the peer each key that it lacks or has other versions of. Returns the
+/// list of keys that only the peer has, or `None` if the request is invalid.
+pub(super) fn compare_keys(
     context: &mut Context<'_>,
-    from: NodeId,
+    peer: NodeId,
     set: &ReplicaSet,
-    asked: wire::SweepKeys,
+    request: wire::SweepKeys,
     limit: usize,
 ) -> Option<Body> {
     let shape = context.local_store.forest().shape();
-    let is_ascending = asked.leaves.is_sorted_by(|one, next| one < next);
-    let exist = asked
+    let is_ascending = request.leaves.is_sorted_by(|leaf, next| leaf < next);
+    let all_exist = request
         .leaves
         .iter()
         .all(|leaf| shape.has(shape.leaf_level(), *leaf));
-    if !is_ascending || !exist || asked.leaves.len() > limit {
+    if !is_ascending || !all_exist || request.leaves.len() > limit {
         return None;
     }
-    let leaves = asked.leaves.into_iter();
-    let page = page(context, set, leaves, asked.after.as_ref(), limit);
-    let ends = page.through.into_iter().chain(asked.through);
-    let through = ends.min_by(|one, other| position_of(one).cmp(&position_of(other)));
-    let end = through.as_ref().map(position_of);
-    let is_within = |key: &Bytes| end.is_none_or(|end| position_of(key) <= end);
+    let page = read_page(
+        context,
+        set,
+        request.leaves.into_iter(),
+        request.after.as_ref(),
+        limit,
+    );
 
-    let theirs = asked
+    // Either node's page may end inside a leaf. Past the earlier end, keys would wrongly look missing, so they wait for the next request.
+    let page_ends = page.through.into_iter().chain(request.through);
+    let through = page_ends.min_by(|left, right| position_of(left).cmp(&position_of(right)));
+    let end = through.as_ref().map(position_of);
+    let is_in_both_pages = |key: &Bytes| end.is_none_or(|end| position_of(key) <= end);
+
+    let peer_keys = request
         .keys
         .into_iter()
-        .map(|theirs| (theirs.key, theirs.digest));
-    let mut theirs: BTreeMap<Bytes, u64> = theirs.filter(|(key, _)| is_within(key)).collect();
-    let (mut compared, mut sent) = (theirs.len() as u64, RepairTraffic::default());
-    for (key, held) in page.held.into_iter().filter(|(key, _)| is_within(key)) {
-        let digest_there = theirs.remove(&key);
-        compared += u64::from(digest_there.is_none());
-        if digest_there != Some(digest(&held)) {
-            sent.add(&key, &held);
-            let value = wire::SweepValue {
-                key,
-                versions: held,
-            };
-            let body = Some(Body::Value(value));
-            let value = wire::Sweep {
-                body,
+        .filter(|entry| is_in_both_pages(&entry.key));
+    let mut peer_digests: BTreeMap<Bytes, u64> =
+        peer_keys.map(|entry| (entry.key, entry.digest)).collect();
+    let mut compared = peer_digests.len() as u64;
+    let mut traffic = RepairTraffic::default();
+    for StoredKey { key, versions } in page.keys {
+        if !is_in_both_pages(&key) {
+            continue;
+        }
+        let peer_digest = peer_digests.remove(&key);
+        if peer_digest.is_none() {
+            // The count began with the peer's keys, and this key is not among them.
+            compared += 1;
+        }
+        if peer_digest != Some(digest(&versions)) {
+            traffic.add(&key, &versions);
+            let message = wire::Sweep {
+                body: Some(Body::Value(wire::SweepValue { key, versions })),
                 ..wire::Sweep::default()
             };
-            context.send(from, Message::Sweep(Box::new(value)));
+            context.send(peer, Message::Sweep(Box::new(message)));
         }
     }
-    sent.note(context, from);
-    let keys = theirs.into_keys().collect();
+    traffic.record(context, peer);
+
+    // The loop has removed every key that this node holds.
+    let missing_here = peer_digests.into_keys().collect();
     Some(Body::Missing(wire::SweepMissing {
-        keys,
+        keys: missing_here,
         compared,
         through,
     }))
@@ -102,65 +118,70 @@ impl RepairTraffic {
         self.bytes += bytes_of(key, versions);
     }
 
-    pub(crate) fn note(&self, context: &mut Context<'_>, to: NodeId) {
+    /// Records in an event what was sent to `peer`, unless that is nothing.
+    pub(crate) fn record(&self, context: &mut Context<'_>, peer: NodeId) {
         if self.keys > 0 {
-            context.note_maintenance(MaintenanceKind::SweepSent, to, |note| {
-                note.count = self.keys;
-                note.bytes = self.bytes;
+            context.note_maintenance(MaintenanceKind::SweepSent, peer, |event| {
+                event.count = self.keys;
+                event.bytes = self.bytes;
             });
         }
     }
 }
 
 /// Joins a peer's versions of a key with the local ones, and sends the result back if it differs from the peer's.
-pub(crate) fn join(context: &mut Context<'_>, from: NodeId, value: wire::SweepValue) {
-    let wire::SweepValue { key, versions } = value;
-    if !context.accepts(&versions, OperationId::NONE) {
+pub(super) fn join_peer_versions(context: &mut Context<'_>, peer: NodeId, value: wire::SweepValue) {
+    let wire::SweepValue {
+        key,
+        versions: peer_versions,
+    } = value;
+    if !context.accepts(&peer_versions, OperationId::NONE) {
         return;
     }
-    if !replicas(context, &key).contains(&context.id) {
+    if !replica_set_of(context, &key).contains(&context.id) {
         return;
     }
-    let held = context.load(&key, OperationId::NONE).unwrap_or_default();
-    let joined = context.local_store.versioning.sync(&held, &versions);
-    // `hold` records a full disk, and the next sweep finds the key again.
+    let stored = context.load(&key, OperationId::NONE).unwrap_or_default();
+    let joined = context.local_store.versioning.sync(&stored, &peer_versions);
+    // `hold` records a full disk, and the next exchange finds the key again.
     let _ = context.hold(&key, &joined, OperationId::NONE, Method::Repair);
-    if joined != versions {
-        let mut sent = RepairTraffic::default();
-        sent.add(&key, &joined);
-        sent.note(context, from);
-        repair(context, from, key, joined);
+    if joined != peer_versions {
+        let mut traffic = RepairTraffic::default();
+        traffic.add(&key, &joined);
+        traffic.record(context, peer);
+        // A `Repair` gets no answer, so the two nodes cannot send a key back and forth forever.
+        send_repair(context, peer, key, joined);
     }
 }
 
 /// Sends a node the versions of a key, without asking for an acknowledgement.
-pub(crate) fn repair(context: &mut Context<'_>, to: NodeId, key: Bytes, versions: Versions) {
-    let operation = OperationId::NONE.bits();
-    context.send(
-        to,
-        Message::Repair(wire::Repair {
-            request: 0,
-            key,
-            versions,
-            operation,
-        }),
-    );
+pub(super) fn send_repair(context: &mut Context<'_>, to: NodeId, key: Bytes, versions: Versions) {
+    let repair = wire::Repair {
+        request: 0,
+        key,
+        versions,
+        operation: OperationId::NONE.bits(),
+    };
+    context.send(to, Message::Repair(repair));
 }
 
-/// The replica set that a step refers to; `None` unless both nodes belong to it.
-pub(crate) fn set_of(
+/// The replica set that a peer's request is about. Records a refusal and returns `None` unless both nodes belong to that set.
+pub(super) fn requested_set(
     context: &mut Context<'_>,
-    from: NodeId,
-    sweep: &wire::Sweep,
+    peer: NodeId,
+    request: &wire::Sweep,
 ) -> Option<ReplicaSet> {
-    let bits = sweep.replicas.iter().map(|bits| u16::try_from(*bits));
-    let set: Option<ReplicaSet> = bits.map(|bits| bits.ok().map(NodeId::from_bits)).collect();
-    let set = set.filter(|set| set.contains(&from) && set.contains(&context.id));
-    if set.is_none() {
+    let nodes = request
+        .replicas
+        .iter()
+        .map(|bits| u16::try_from(*bits).ok().map(NodeId::from_bits));
+    let set: Option<ReplicaSet> = nodes.collect();
+    let shared_set = set.filter(|set| set.contains(&peer) && set.contains(&context.id));
+    if shared_set.is_none() {
         context.refuse(
             OperationId::NONE,
             "anti-entropy asks about keys that the two nodes do not share",
         );
     }
-    set
+    shared_set
 }

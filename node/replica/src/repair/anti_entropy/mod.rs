@@ -1,18 +1,26 @@
-//! Anti-entropy: nodes compare the hash trees of the keys that they have in common, level by level, and send each other
-//! what differs.
+//! Anti-entropy (Dynamo §4.7): two nodes compare Merkle trees of the keys that they share, and send each other what differs.
 //!
-//! Each node compares itself with one peer at a time, in round-robin order. It sends one request per step and retries if there is
-//! no answer. The peer answers each step from its current data, so lost, late or duplicate messages do no harm. Nodes with equal
-//! trees exchange only their root hashes. A value that differs goes to the requesting node, which joins it with its own and sends
-//! the result back if the peer lacks part of it. So the two cannot swap values forever.
+//! A node keeps one tree for each *replica set*: a group of nodes that hold the same keys. Every `period`, it starts an *exchange* with
+//! the next peer in round-robin order. For each set that the two share, it then sends one request at a time, in `Sweep` messages:
 //!
-//! A sweep yields to queued client requests, and pauses while more than `yield_above` requests are in flight at the node. That
-//! number is the request rate times the latency (Little, 1961), so rising latency also pauses the sweep.
+//! 1. It sends the root's hash (`Hashes`). The peer lists the tree nodes that differ from its own (`Differing`). Equal trees end here.
+//! 2. It sends the hashes of their children, level by level, until it knows which leaves differ.
+//! 3. It sends the keys under those leaves with their digests, a page at a time (`Keys`).
+//! 4. The peer sends its versions of each key that differs, or that only it has (`Value`). The requester joins them with its own, and
+//!    sends the result back in a `Repair` message if the peer lacks part of it.
+//! 5. The peer lists the keys that only the requester has (`Missing`). The requester sends each in a `Repair` message, and goes on with
+//!    the next page.
+//!
+//! A request without an answer is repeated. The peer keeps no state (`answers.rs`), so lost, late or duplicate messages do no harm.
+//!
+//! An exchange yields to queued client requests, and pauses while more than `yield_above` requests are in flight at the node. That
+//! number is the request rate times the latency (Little, 1961), so rising latency also pauses the exchange.
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.7; Demers et al., Epidemic algorithms for replicated database
 //! maintenance, PODC 1987, §1.3 (push-pull anti-entropy).
 
 mod answers;
+mod exchange;
 mod page;
 mod phase;
 
@@ -22,19 +30,21 @@ use crate::backoff::backoff;
 use crate::context::Context;
 use crate::identity::NodeIdentity;
 use crate::local_store::LocalStore;
-use crate::local_store::forest::{ReplicaSet, position_of};
+use crate::local_store::forest::ReplicaSet;
 use crate::local_store::merkle::{LeafHash, MOST_LEAVES, TreeShape};
 use crate::local_store::scrubber::Scrubber;
-use crate::versioning::{Versions, digest};
-use answers::{RepairTraffic, compare_hashes, compare_keys, join, repair, set_of};
-use bytes::Bytes;
-use page::{page, replicas};
+use answers::{
+    RepairTraffic, compare_hashes, compare_keys, join_peer_versions, requested_set, send_repair,
+};
+use exchange::{Exchange, HASHES_PER_REQUEST};
+use page::replica_set_of;
 use phase::ExchangePhase;
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::MaintenanceKind;
@@ -91,36 +101,22 @@ impl Default for AntiEntropyOptions {
     }
 }
 
+/// A node's part in anti-entropy: it starts exchanges with its peers, and answers their requests.
 struct AntiEntropy {
     options: AntiEntropyOptions,
     shape: TreeShape,
-    jitter: Xoshiro256PlusPlus,
+    /// Varies the time between exchanges, so that nodes do not all start theirs together.
+    rng: Xoshiro256PlusPlus,
     /// How many exchanges this node has started.
-    turns: u64,
+    exchanges_started: u64,
     /// When the next exchange starts.
-    due: Duration,
+    next_exchange_at: Duration,
+    /// The exchange that this node has started, until it ends.
     exchange: Option<Exchange>,
-    turn: BackgroundThrottle,
+    /// Postpones requests while client requests are queued.
+    throttle: BackgroundThrottle,
+    /// Reads the stored keys in turn, to find damaged copies that no client reads.
     scrubber: Scrubber,
-}
-
-/// A comparison with a peer, started by this node.
-struct Exchange {
-    number: u64,
-    peer: NodeId,
-    /// The replica sets that remain to be compared.
-    sets: Vec<ReplicaSet>,
-    /// The replica set that is being compared.
-    set: ReplicaSet,
-    phase: ExchangePhase,
-    /// The step's number. Retries keep it, so an answer to any attempt is accepted.
-    step: u32,
-    /// How many times the step was sent.
-    tries: u32,
-    /// When to send or resend it.
-    due: Duration,
-    /// Keys compared so far.
-    compared: u64,
 }
 
 impl Repair for AntiEntropy {
@@ -130,63 +126,31 @@ impl Repair for AntiEntropy {
         from: NodeId,
         message: Message,
     ) -> Option<Message> {
-        let Message::Sweep(mut sweep) = message else {
+        let Message::Sweep(envelope) = message else {
             return Some(message);
         };
         // Incomplete trees would differ everywhere. The peer will retry.
-        if context.local_store.is_scanning() {
-            return None;
-        }
-        let answer = match sweep.body.take()? {
-            Body::Hashes(hashes) => {
-                let set = set_of(context, from, &sweep)?;
-                compare_hashes(context.local_store.forest(), &set, &hashes)
-            }
-            Body::Keys(keys) => {
-                let set = set_of(context, from, &sweep)?;
-                let limit = self.options.batch as usize;
-                compare_keys(context, from, &set, keys, limit)
-            }
-            Body::Differing(answer) => {
-                self.differing(context, from, &sweep, answer);
-                return None;
-            }
-            Body::Missing(answer) => {
-                self.missing(context, from, &sweep, answer);
-                return None;
-            }
-            Body::Value(value) => {
-                join(context, from, value);
-                return None;
-            }
-        };
-        if answer.is_some() {
-            sweep.body = answer;
-            context.send(from, Message::Sweep(sweep));
-        } else {
-            context.refuse(
-                OperationId::NONE,
-                "anti-entropy asks about a range that this node does not share",
-            );
+        if !context.local_store.is_scanning() {
+            self.on_message(context, from, envelope);
         }
         None
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        if let Some(damaged) = context.local_store.scan(context.view, SCANNED_AT_ONCE) {
+        if let Some(damaged_keys) = context.local_store.scan(context.view, KEYS_PER_SCAN) {
+            // The trees are being built, a few keys at a time. An exchange that began with the old trees cannot go on.
             self.exchange = None;
-            for key in damaged {
+            for key in damaged_keys {
                 context.damaged(&key, OperationId::NONE);
             }
-            let share = self.jitter.random_range(0.0..1.0);
-            self.due = context.now.elapsed + self.options.period.0.mul_f64(share);
+            self.schedule_exchange(context, 0.0..1.0);
         } else if self.exchange.is_some() {
-            self.say(context);
+            self.send_request(context);
         } else {
             // A damaged key leaves the trees when it is read, and their next scan reports it.
             self.scrubber.step(context.local_store);
             if !context.local_store.is_scanning() {
-                self.begin(context);
+                self.start_exchange(context);
             }
         }
     }
@@ -195,69 +159,106 @@ impl Repair for AntiEntropy {
         if local_store.is_scanning() {
             return Some(Duration::ZERO);
         }
-        if planted!("timer-lost") && self.exchange.is_some() {
-            return None;
+        match &self.exchange {
+            Some(_) if planted!("timer-lost") => None,
+            Some(exchange) => Some(exchange.due),
+            None => Some(self.next_exchange_at),
         }
-        let exchange = self.exchange.as_ref();
-        Some(exchange.map_or(self.due, |exchange| exchange.due))
     }
 
     fn trees(&self) -> Option<(TreeShape, LeafHash)> {
-        let chosen = self.options.leaf_hash;
-        Some((
-            self.shape,
-            planted!("xor-hash-tree", LeafHash::XorWithoutKey, chosen),
-        ))
+        let leaf_hash = planted!(
+            "xor-hash-tree",
+            LeafHash::XorWithoutKey,
+            self.options.leaf_hash
+        );
+        Some((self.shape, leaf_hash))
     }
 }
 
 impl AntiEntropy {
-    /// Starts an exchange with the next node that is up.
-    fn begin(&mut self, context: &mut Context<'_>) {
-        let share = self.jitter.random_range(0.9..1.1);
-        self.due = context.now.elapsed + self.options.period.0.mul_f64(share);
-        let is_other = |node: &&NodeId| **node != context.id && context.view.is_up(**node);
-        let others: Vec<_> = context.view.nodes().iter().filter(is_other).collect();
-        let Some(turn) = self.turns.checked_rem(others.len() as u64) else {
+    /// Answers a peer's request, or handles its answer to this node's exchange.
+    fn on_message(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+        mut envelope: Box<wire::Sweep>,
+    ) {
+        let Some(body) = envelope.body.take() else {
             return;
         };
-        let peer = *others[turn as usize];
-        self.turns += 1;
+        match body {
+            Body::Hashes(request) => {
+                if let Some(set) = requested_set(context, from, &envelope) {
+                    let answer = compare_hashes(context.local_store.forest(), &set, &request);
+                    send_answer(context, from, envelope, answer);
+                }
+            }
+            Body::Keys(request) => {
+                if let Some(set) = requested_set(context, from, &envelope) {
+                    let answer =
+                        compare_keys(context, from, &set, request, self.options.batch as usize);
+                    send_answer(context, from, envelope, answer);
+                }
+            }
+            Body::Differing(answer) => self.on_differing_hashes(context, from, &envelope, answer),
+            Body::Missing(answer) => self.on_missing_keys(context, from, &envelope, answer),
+            Body::Value(value) => join_peer_versions(context, from, value),
+        }
+    }
+
+    /// Schedules the next exchange after a random number of periods from this range.
+    fn schedule_exchange(&mut self, context: &Context<'_>, periods: Range<f64>) {
+        let factor = self.rng.random_range(periods);
+        self.next_exchange_at = context.now.elapsed + self.options.period.0.mul_f64(factor);
+    }
+
+    /// Starts an exchange with the next peer that is up.
+    fn start_exchange(&mut self, context: &mut Context<'_>) {
+        self.schedule_exchange(context, 0.9..1.1);
+        let is_live_peer = |node: &&NodeId| **node != context.id && context.view.is_up(**node);
+        let peers: Vec<_> = context.view.nodes().iter().filter(is_live_peer).collect();
+        if peers.is_empty() {
+            return;
+        }
+        let peer = *peers[(self.exchanges_started % peers.len() as u64) as usize];
+        self.exchanges_started += 1;
         self.exchange = Some(Exchange {
-            number: u64::from(context.life) << 32 | self.turns,
+            number: u64::from(context.life) << 32 | self.exchanges_started,
             peer,
-            sets: context
+            remaining_sets: context
                 .local_store
                 .forest()
                 .shared_with(peer)
                 .cloned()
                 .collect(),
+            // `advance` moves on from this finished phase to the first replica set.
             set: ReplicaSet::new(),
-            phase: ExchangePhase::over(),
+            phase: ExchangePhase::finished(),
             step: 0,
             tries: 0,
-            due: self.due,
-            compared: 0,
+            due: self.next_exchange_at,
+            compared_keys: 0,
         });
         self.advance(context);
     }
 
-    /// Advances the exchange: to the children of differing tree nodes, then the keys of leaves, then the next set, until none is left.
+    /// Sends the next request of the exchange: for the children of differing tree nodes, then the keys of leaves, then the next replica
+    /// set. Ends the exchange if no set is left.
     fn advance(&mut self, context: &mut Context<'_>) {
         let Some(exchange) = &mut self.exchange else {
             return;
         };
-        while exchange.phase.is_over() {
-            let phase = std::mem::replace(&mut exchange.phase, ExchangePhase::over());
-            if let Some(next) = phase.next(self.shape) {
-                exchange.phase = next;
-            } else if let Some(set) = exchange.sets.pop() {
+        while exchange.phase.is_finished() {
+            let finished_phase = std::mem::replace(&mut exchange.phase, ExchangePhase::finished());
+            if let Some(next_phase) = finished_phase.next(self.shape) {
+                exchange.phase = next_phase;
+            } else if let Some(set) = exchange.remaining_sets.pop() {
                 exchange.set = set;
-                exchange.phase = ExchangePhase::of_root();
+                exchange.phase = ExchangePhase::at_root();
             } else {
-                let compared = exchange.compared;
-                context.note_maintenance(MaintenanceKind::Swept, exchange.peer, |note| {
-                    note.count = compared
+                context.note_maintenance(MaintenanceKind::Swept, exchange.peer, |event| {
+                    event.count = exchange.compared_keys;
                 });
                 self.exchange = None;
                 return;
@@ -265,167 +266,136 @@ impl AntiEntropy {
         }
         exchange.tries = 0;
         exchange.step = exchange.step.wrapping_add(1);
-        self.say(context);
+        self.send_request(context);
     }
 
-    /// Sends the current step, unless the sweep must yield to clients or has run out of tries.
-    fn say(&mut self, context: &mut Context<'_>) {
+    /// Sends or resends the pending request, unless the exchange must yield to clients or has run out of tries.
+    fn send_request(&mut self, context: &mut Context<'_>) {
         let Some(exchange) = &mut self.exchange else {
             return;
         };
         let now = context.now.elapsed;
-        let is_busy = context.in_flight > self.options.yield_above as usize;
-        let later = is_busy.then(|| now + PUT_OFF);
-        if let Some(later) = later.or_else(|| self.turn.put_off(now, context.admission)) {
+        if context.in_flight > self.options.yield_above as usize {
+            exchange.due = now + PUT_OFF;
+            return;
+        }
+        if let Some(later) = self.throttle.put_off(now, context.admission) {
             exchange.due = later;
             return;
         }
-        if exchange.tries == MOST_TRIES {
+        if exchange.tries == MAX_TRIES {
             self.exchange = None;
             return;
         }
+
         exchange.due = now + backoff(self.options.timeout.0, exchange.tries);
         exchange.tries += 1;
-        let set = &exchange.set;
-        let body = match &mut exchange.phase {
-            ExchangePhase::Hashes { level, nodes, .. } => {
-                let nodes: Vec<_> = nodes.iter().take(HASHES_AT_ONCE).copied().collect();
-                let hash = |node: &u32| context.local_store.forest().hash(set, *level, *node);
-                let hashes = nodes.iter().map(hash).collect();
-                let level = *level;
-                Body::Hashes(wire::SweepHashes {
-                    level,
-                    nodes,
-                    hashes,
-                })
-            }
-            ExchangePhase::Keys {
-                leaves,
-                after,
-                asked,
-            } => {
-                let limit = self.options.batch as usize;
-                let all = leaves.iter().copied();
-                let page = page(context, set, all, after.as_ref(), limit);
-                // The answer may be to an earlier attempt, which covered different keys.
-                let before = (exchange.tries > 1).then_some(*asked);
-                *asked = page.leaves.len().min(before.unwrap_or(usize::MAX));
-                let key = |(key, held): (Bytes, Versions)| wire::SweepKey {
-                    digest: digest(&held),
-                    key,
-                };
-                Body::Keys(wire::SweepKeys {
-                    leaves: page.leaves,
-                    after: after.clone(),
-                    through: page.through,
-                    keys: page.held.into_iter().map(key).collect(),
-                })
-            }
-        };
-        let sweep = wire::Sweep {
+        let body = exchange.request_body(context, self.options.batch as usize);
+        let request = wire::Sweep {
             exchange: exchange.number,
             step: exchange.step,
-            replicas: set.iter().map(|node| node.bits().into()).collect(),
+            replicas: exchange.set.iter().map(|node| node.bits().into()).collect(),
             body: Some(body),
         };
-        context.send(exchange.peer, Message::Sweep(Box::new(sweep)));
+        context.send(exchange.peer, Message::Sweep(Box::new(request)));
     }
 
     /// Handles the peer's list of tree nodes whose hashes differ.
-    fn differing(
+    fn on_differing_hashes(
         &mut self,
         context: &mut Context<'_>,
         from: NodeId,
-        sweep: &wire::Sweep,
+        envelope: &wire::Sweep,
         answer: wire::SweepDiffering,
     ) {
-        let exchange = self.exchange.as_mut();
-        let Some(ExchangePhase::Hashes {
-            nodes, differing, ..
-        }) = exchange
-            .filter(|exchange| exchange.waits_for(from, sweep))
-            .map(|exchange| &mut exchange.phase)
-        else {
+        let Some(exchange) = &mut self.exchange else {
             return;
         };
-        let answer: BTreeSet<u32> = answer.nodes.into_iter().collect();
-        let asked = nodes.drain(..nodes.len().min(HASHES_AT_ONCE));
-        differing.extend(asked.filter(|node| answer.contains(node)));
+        if !exchange.awaits(from, envelope) {
+            return;
+        }
+        let ExchangePhase::Hashes(comparison) = &mut exchange.phase else {
+            return;
+        };
+
+        // The answer may name any tree nodes. Only those that the request was about count.
+        let reported: BTreeSet<u32> = answer.nodes.into_iter().collect();
+        let requested_count = comparison.remaining.len().min(HASHES_PER_REQUEST);
+        let requested = comparison.remaining.drain(..requested_count);
+        comparison
+            .differing
+            .extend(requested.filter(|node| reported.contains(node)));
         self.advance(context);
     }
 
-    /// Handles the peer's list of keys that it lacks. The peer sends other differences separately.
-    fn missing(
+    /// Handles the peer's list of keys that it lacks, and sends it those keys. The peer sends other differences separately.
+    fn on_missing_keys(
         &mut self,
         context: &mut Context<'_>,
         from: NodeId,
-        sweep: &wire::Sweep,
+        envelope: &wire::Sweep,
         answer: wire::SweepMissing,
     ) {
-        let shape = self.shape;
-        let exchange = self.exchange.as_mut();
-        let Some(exchange) = exchange.filter(|exchange| exchange.waits_for(from, sweep)) else {
+        let Some(exchange) = &mut self.exchange else {
             return;
         };
-        let ExchangePhase::Keys {
-            leaves,
-            after,
-            asked,
-        } = &mut exchange.phase
-        else {
+        if !exchange.awaits(from, envelope) {
             return;
-        };
-        match answer.through {
-            None => {
-                leaves.drain(..*asked);
-                *after = None;
-            }
-            Some(key) => {
-                let done = leaves.iter().position(|leaf| *leaf == shape.leaf(&key));
-                let is_further = after
-                    .as_ref()
-                    .is_none_or(|after| position_of(after) < position_of(&key));
-                let Some(done) = done.filter(|done| is_further && done < asked) else {
-                    return;
-                };
-                leaves.drain(..done);
-                *after = Some(key);
-            }
         }
-        exchange.compared = exchange.compared.saturating_add(answer.compared);
-        let mut sent = RepairTraffic::default();
+        let ExchangePhase::Keys(comparison) = &mut exchange.phase else {
+            return;
+        };
+        if !comparison.advance(answer.through, self.shape) {
+            return;
+        }
+
+        exchange.compared_keys = exchange.compared_keys.saturating_add(answer.compared);
+        let mut traffic = RepairTraffic::default();
+        // The answer may name any keys. The peer gets at most one page of them, and only keys of the set that the two nodes share.
         for key in answer.keys.into_iter().take(self.options.batch as usize) {
-            let held = context.load(&key, OperationId::NONE).unwrap_or_default();
-            if !held.is_empty() && replicas(context, &key) == exchange.set {
-                sent.add(&key, &held);
-                repair(context, from, key, held);
+            let versions = context.load(&key, OperationId::NONE).unwrap_or_default();
+            if !versions.is_empty() && replica_set_of(context, &key) == exchange.set {
+                traffic.add(&key, &versions);
+                send_repair(context, from, key, versions);
             }
         }
-        sent.note(context, from);
+        traffic.record(context, from);
         self.advance(context);
     }
 }
 
-impl Exchange {
-    fn waits_for(&self, from: NodeId, sweep: &wire::Sweep) -> bool {
-        self.peer == from && (self.number, self.step) == (sweep.exchange, sweep.step)
+/// Sends an answer in the envelope of its request, which names the exchange and the step. `None` means that the request was invalid.
+fn send_answer(
+    context: &mut Context<'_>,
+    to: NodeId,
+    mut envelope: Box<wire::Sweep>,
+    answer: Option<Body>,
+) {
+    if answer.is_some() {
+        envelope.body = answer;
+        context.send(to, Message::Sweep(envelope));
+    } else {
+        context.refuse(
+            OperationId::NONE,
+            "anti-entropy asks about a range that this node does not share",
+        );
     }
 }
 
-/// How long a step with this `timeout` waits for an answer to any of its tries.
+/// How long an anti-entropy request with this `timeout` waits for an answer, over all its tries, before the exchange is abandoned.
 #[must_use]
 pub fn exchange_patience(timeout: Duration) -> Duration {
-    (0..MOST_TRIES)
+    (0..MAX_TRIES)
         .map(|tries| backoff(timeout, tries))
         .fold(Duration::ZERO, Duration::saturating_add)
 }
 
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, OptionError> {
     let options: AntiEntropyOptions = parse(options)?;
-    let (leaves, fanout) = (options.leaves, options.fanout);
+    let AntiEntropyOptions { leaves, fanout, .. } = options;
     let Some(shape) = TreeShape::new(leaves, fanout) else {
-        let is_fanout = leaves.is_power_of_two() && leaves <= MOST_LEAVES;
-        let (name, number) = if is_fanout {
+        let are_leaves_valid = leaves.is_power_of_two() && leaves <= MOST_LEAVES;
+        let (name, number) = if are_leaves_valid {
             ("fanout", fanout)
         } else {
             ("leaves", leaves)
@@ -444,18 +414,16 @@ fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, O
     Ok(Box::new(AntiEntropy {
         shape,
         options,
-        jitter: identity.chance("sweep"),
-        turns: 0,
-        due: Duration::ZERO,
+        rng: identity.chance("sweep"),
+        exchanges_started: 0,
+        next_exchange_at: Duration::ZERO,
         exchange: None,
         scrubber: Scrubber::default(),
-        turn: BackgroundThrottle::default(),
+        throttle: BackgroundThrottle::default(),
     }))
 }
 
-/// Keys scanned per alarm while the trees are being built.
-const SCANNED_AT_ONCE: usize = 1_000;
-/// Hashes in one step.
-const HASHES_AT_ONCE: usize = 1_024;
-/// How many times a step is sent before the exchange is abandoned. A later exchange covers its set again.
-const MOST_TRIES: u32 = 6;
+/// How many keys are added to the trees per timeout while the trees are being built.
+const KEYS_PER_SCAN: usize = 1_000;
+/// How many times a request is sent before the exchange is abandoned. A later exchange covers its replica set again.
+const MAX_TRIES: u32 = 6;

@@ -6,20 +6,27 @@ use crate::versioning::Versions;
 use bytes::Bytes;
 use tidemark_core::id::OperationId;
 
-/// The stored keys of some leaves, in order of place.
+/// The stored keys under some leaves of a hash tree, in the order of their hashes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyPage {
-    /// The leaves, in order.
+    /// The leaves that the page covers, in order. The last one may be covered only in part.
     pub leaves: Vec<u32>,
-    /// Their keys, each with its versions.
-    pub held: Vec<(Bytes, Versions)>,
-    /// The last key that was scanned, if more follow.
+    /// The keys under those leaves.
+    pub keys: Vec<StoredKey>,
+    /// The last key that was scanned, if the page ends inside a leaf.
     pub through: Option<Bytes>,
 }
 
-/// A set's stored keys in these leaves, starting after `after`. A page has at most `limit` leaves and `limit` keys.
+/// A key with this node's versions of it.
+#[derive(Clone, Debug)]
+pub(super) struct StoredKey {
+    pub key: Bytes,
+    pub versions: Versions,
+}
+
+/// Reads the stored keys of a replica set under these leaves, starting after `after`. A page has at most `limit` leaves and `limit` keys.
 #[must_use]
-pub(super) fn page(
+pub(super) fn read_page(
     context: &mut Context<'_>,
     set: &ReplicaSet,
     leaves: impl Iterator<Item = u32>,
@@ -27,32 +34,36 @@ pub(super) fn page(
     limit: usize,
 ) -> KeyPage {
     let mut page = KeyPage::default();
-    let mut after = after.cloned();
-    let mut left = limit * MOST_LOOKED_AT;
+    let mut cursor = after.cloned();
+    let mut scan_budget = limit * MAX_SCANNED_PER_KEY;
     for leaf in leaves.take(limit) {
         page.leaves.push(leaf);
-        let places = context.local_store.forest().shape().places(leaf);
+        let hash_range = context.local_store.forest().shape().places(leaf);
         loop {
             let keys = context
                 .local_store
                 .storage
-                .keys(places.clone(), after.as_ref(), limit);
-            let is_end = keys.len() < limit;
+                .keys(hash_range.clone(), cursor.as_ref(), limit);
+            let is_end_of_leaf = keys.len() < limit;
             for key in keys {
-                if left == 0 || page.held.len() == limit {
-                    page.through = after;
+                if scan_budget == 0 || page.keys.len() == limit {
+                    page.through = cursor;
                     return page;
                 }
-                left -= 1;
-                if replicas(context, &key) == *set {
-                    let held = context.load(&key, OperationId::NONE).unwrap_or_default();
-                    if !held.is_empty() {
-                        page.held.push((key.clone(), held));
+                scan_budget -= 1;
+                if replica_set_of(context, &key) == *set {
+                    // A damaged copy is left out. The key then counts as missing, and the peer sends its copy.
+                    let versions = context.load(&key, OperationId::NONE).unwrap_or_default();
+                    if !versions.is_empty() {
+                        page.keys.push(StoredKey {
+                            key: key.clone(),
+                            versions,
+                        });
                     }
                 }
-                after = Some(key);
+                cursor = Some(key);
             }
-            if is_end {
+            if is_end_of_leaf {
                 break;
             }
         }
@@ -61,9 +72,9 @@ pub(super) fn page(
 }
 
 /// The nodes that should hold a key.
-pub(super) fn replicas(context: &Context<'_>, key: &[u8]) -> ReplicaSet {
+pub(super) fn replica_set_of(context: &Context<'_>, key: &[u8]) -> ReplicaSet {
     context.local_store.forest().replicas(context.view, key)
 }
 
-/// The maximum number of keys scanned per slot in a page. A leaf's range also contains keys of other sets.
-const MOST_LOOKED_AT: usize = 16;
+/// How many keys are scanned at most for each key that fits into a page. A leaf's range also contains keys of other replica sets.
+const MAX_SCANNED_PER_KEY: usize = 16;
