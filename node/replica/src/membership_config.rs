@@ -7,7 +7,7 @@
 //!
 //! A change does not wait for nodes that are believed to be down, have left or have yet to join, although any of them may
 //! coordinate. A replica refuses requests whose configuration is more than one step behind its own, so such a request only takes effect
-//! while other nodes are at most two steps ahead. For any two rolls that are two steps apart, either their quorums overlap or the
+//! while other nodes are at most two steps ahead. For any two configurations that are two steps apart, either their quorums overlap or the
 //! later configuration's keys have yet to move. So the change never makes a read miss a write.
 //!
 //! An operator can *override* a change: cancel it, or let it go on without members that block it. A change can be cancelled in any step,
@@ -51,16 +51,16 @@ pub struct PendingChange {
 pub enum ChangePhase {
     /// Writes go to the old and new holders; reads go to the old ones.
     Announced,
-    /// As `Announced`, and keys move.
+    /// Reads and writes go where they do in `Announced`, and the old holders send their keys to the new ones.
     Moving,
     /// Writes go to the old and new holders; reads go to the new ones.
     Settling,
-    /// As `Settling`, but coordinators that still read from the old holders are now refused.
+    /// Reads and writes go where they do in `Settling`, and replicas refuse coordinators that still read from the old holders.
     Closing,
 }
 
 impl ChangePhase {
-    /// Its name in answers and results.
+    /// The step's name in replies to operators and in results.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -77,7 +77,7 @@ impl ChangePhase {
         matches!(self, Self::Settling | Self::Closing)
     }
 
-    /// Whether the step lasts until nodes have handed over their data.
+    /// True if the step lasts until the nodes have handed over their keys or hints.
     pub(crate) const fn moves_data(self) -> bool {
         matches!(self, Self::Moving | Self::Closing)
     }
@@ -95,21 +95,21 @@ impl ChangePhase {
 impl MembershipConfig {
     /// The configuration of a cluster's initial members.
     #[must_use]
-    pub fn of(roster: MemberList) -> Self {
+    pub fn of(members: MemberList) -> Self {
         Self {
             number: 0,
-            roster,
+            roster: members,
             under_way: None,
         }
     }
 
-    /// The node that is in the last step of its leave or its replacement. No coordinator uses it as a fallback any more.
+    /// The node that is in the last step of leaving or of being replaced, if any. No coordinator uses that node as a fallback any more.
     pub(crate) fn departing(&self) -> Option<NodeId> {
-        match self
-            .under_way
-            .filter(|it| it.step == ChangePhase::Closing)?
-            .change
-        {
+        let pending = self.under_way?;
+        if pending.step != ChangePhase::Closing {
+            return None;
+        }
+        match pending.change {
             MembershipChange::Leave(old) | MembershipChange::Replace { old, .. } => Some(old),
             MembershipChange::Join(_) => None,
         }
@@ -128,14 +128,15 @@ impl MembershipConfig {
         &self.roster.overrides.without
     }
 
-    /// Whether the change under way is being taken back.
+    /// True if an operator has cancelled the change under way, and it still needs one more step to end.
     pub(crate) fn is_cancelling(&self) -> bool {
         let cancelled = &self.roster.overrides.cancelled;
         self.under_way
             .is_some_and(|pending| cancelled.contains(&pending.change))
     }
 
-    /// The same step under a later number, in which the change does not wait for these nodes either.
+    /// The configuration after an operator's override: the same step under a higher number, and the change no longer waits for the nodes
+    /// in `without`.
     pub(crate) fn overridden(&self, without: &BTreeSet<NodeId>) -> Self {
         let mut next = self.clone();
         next.number = self.number.saturating_add(OVERRIDE_LEAD);
@@ -144,7 +145,7 @@ impl MembershipConfig {
         next
     }
 
-    /// The configuration that takes back the change under way.
+    /// The configuration that cancels the change under way, without waiting for the nodes in `without`.
     pub(crate) fn cancelled(&self, without: &BTreeSet<NodeId>) -> Self {
         let mut next = self.overridden(without);
         let Some(PendingChange { change, step }) = self.under_way else {
@@ -169,11 +170,12 @@ impl MembershipConfig {
     /// The configuration that announces `change`.
     #[must_use]
     pub fn begin(&self, change: MembershipChange) -> Self {
-        let mut roster = self.roster.clone();
-        roster.overrides.cancelled.remove(&change);
+        let mut members = self.roster.clone();
+        // An earlier attempt at the same change may have been cancelled. This attempt must not count as cancelled too.
+        members.overrides.cancelled.remove(&change);
         Self {
             number: self.number + 1,
-            roster,
+            roster: members,
             under_way: Some(PendingChange {
                 change,
                 step: ChangePhase::Announced,
@@ -200,14 +202,14 @@ impl MembershipConfig {
         next
     }
 
-    /// The configuration that replaces this one and a different one of the same number, as two registrars may make them. Whichever node
-    /// meets both finds the same. `None` if there is no such conflict.
+    /// Resolves a conflict between two different configurations with the same number, which two registrars may have made. Returns the
+    /// configuration that replaces both, which is the same on every node; `None` if there is no such conflict.
     pub(crate) fn resolve(&self, other: &Self) -> Option<Self> {
         if self.number != other.number || self == other {
             return None;
         }
         let mut winner = std::cmp::max_by_key(self, other, |config| config.to_bytes()).clone();
-        // Coordinators that use either are then too far behind.
+        // Replicas refuse requests that are two numbers behind, so coordinators that still use either configuration cannot do harm.
         winner.number = self.number.saturating_add(2);
         // An override that loses may have left writes on nodes that do not own them.
         winner.roster.overrides.offers_strays =
@@ -240,8 +242,8 @@ impl MembershipConfig {
 /// The name of the storage record that holds the configuration.
 pub(crate) const ROLL: &[u8] = b"roll";
 
-/// By how much an override raises the number. A registrar that died may have taken one step that no other node knows of. If it returns,
-/// it must be two steps behind, so that replicas refuse its requests.
+/// By how much an operator's override raises the configuration's number. A registrar that died may have taken one step that no other node
+/// knows of. If it returns, it must still be two numbers behind, so that replicas refuse its requests.
 const OVERRIDE_LEAD: u64 = 3;
 
 #[cfg(test)]
@@ -252,10 +254,8 @@ mod tests {
     #[test]
     fn a_stored_eviction_is_read() {
         let text = r#"{"number":5,"roster":["+n1","+n2","-n2",{"evicted":"n2"}],"under_way":null}"#;
-        let (stored, n2) = (
-            MembershipConfig::from_bytes(text.as_bytes()).unwrap(),
-            NodeId::node(2),
-        );
+        let stored = MembershipConfig::from_bytes(text.as_bytes()).unwrap();
+        let n2 = NodeId::node(2);
         assert_eq!(*stored.roster.evicted(), [n2].into());
         assert_eq!(stored.to_bytes(), text.as_bytes());
         assert!(
@@ -284,7 +284,8 @@ mod tests {
     #[test]
     fn a_change_is_cancelled_in_any_step() {
         let first = MembershipConfig::of(MemberList::of((1..=3).map(NodeId::node)));
-        let (join, none) = (MembershipChange::Join(NodeId::node(4)), BTreeSet::new());
+        let join = MembershipChange::Join(NodeId::node(4));
+        let none = BTreeSet::new();
         let mut config = first.begin(join);
         while let Some(PendingChange { step, .. }) = config.under_way {
             let cancelled = config.cancelled(&none);
@@ -304,7 +305,10 @@ mod tests {
     fn both_sides_resolve_a_conflict_alike() {
         let first = MembershipConfig::of(MemberList::of((1..=3).map(NodeId::node)));
         let [a, b] = [1, 2].map(|node| first.begin(MembershipChange::Leave(NodeId::node(node))));
-        assert!(a.resolve(&b).is_some_and(|it| it.number > a.number + 1));
+        assert!(
+            a.resolve(&b)
+                .is_some_and(|winner| winner.number > a.number + 1)
+        );
         assert_eq!(a.resolve(&b), b.resolve(&a));
         assert_eq!((a.resolve(&a), a.resolve(&b.next())), (None, None));
     }

@@ -7,7 +7,7 @@ use tidemark_core::id::NodeId;
 /// An operator's request to begin, cancel or unblock a membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MembershipOrder {
-    /// What to do.
+    /// Whether to begin, cancel or continue a change.
     pub action: OrderAction,
     /// The members and gateways that the change must not wait for, even if quorums then fail to overlap.
     pub without: BTreeSet<NodeId>,

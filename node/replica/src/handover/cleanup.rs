@@ -3,7 +3,6 @@
 
 use super::HandoverOptions;
 use crate::context::Context;
-use crate::partitioner::PreferenceList;
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_core::id::OperationId;
@@ -12,61 +11,74 @@ use tidemark_core::message::Method;
 
 /// A node's progress in dropping the keys that it no longer owns.
 pub(super) struct KeyCleanup {
-    due: Duration,
-    behind: Option<Bytes>,
+    /// When the next page is scanned.
+    next_page_at: Duration,
+    /// The last key that was scanned.
+    cursor: Option<Bytes>,
+    /// How many keys have been dropped so far.
     dropped: u64,
 }
 
 impl KeyCleanup {
-    pub(super) fn new(due: Duration) -> Self {
+    pub(super) fn new(start_at: Duration) -> Self {
         Self {
-            due,
-            behind: None,
+            next_page_at: start_at,
+            cursor: None,
             dropped: 0,
         }
     }
 
     pub(super) fn next_timeout(&self) -> Duration {
-        self.due
+        self.next_page_at
     }
 
     /// Restarts the scan, because a key has arrived that the cursor may have passed.
-    pub(super) fn start_again(&mut self) {
-        self.behind = None;
+    pub(super) fn restart_scan(&mut self) {
+        self.cursor = None;
     }
 
-    /// Processes the next page if it is due. Returns `true` after the last page.
+    /// Processes the next page of keys if it is due. Returns `true` after the last page.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) -> bool {
-        if self.due > context.now.elapsed {
+        if self.next_page_at > context.now.elapsed {
             return false;
         }
-        let batch = options.batch.max(1) as usize;
+        let page_size = options.batch.max(1) as usize;
         let keys = context
             .local_store
             .storage
-            .keys(0..=u64::MAX, self.behind.as_ref(), batch);
+            .keys(0..=u64::MAX, self.cursor.as_ref(), page_size);
         for key in &keys {
-            let holders = context.view.preference(key, context.replicas);
+            self.keep_or_drop(context, key);
+        }
+        if let Some(last_key) = keys.last() {
+            self.cursor = Some(last_key.clone());
+        }
+        let pause_seconds = keys.len() as f64 / f64::from(options.rate.max(1));
+        self.next_page_at = context.now.elapsed + Duration::from_secs(1).mul_f64(pause_seconds);
+
+        let is_last_page = keys.len() < page_size;
+        if is_last_page && self.dropped > 0 {
+            context.note_maintenance(MaintenanceKind::GaveUp, context.id, |event| {
+                event.count = self.dropped
+            });
+        }
+        is_last_page
+    }
+
+    /// Records the holders of a key if this node is one of them. Otherwise, drops the key.
+    fn keep_or_drop(&mut self, context: &mut Context<'_>, key: &Bytes) {
+        let holders = context.view.preference(key, context.replicas);
+        if holders.contains(&context.id) {
             // Every holder records the placement, because the first one may not have received the key yet.
-            if holders.contains(&context.id) {
-                context.place(key, &holders);
-            }
-            // Also keep the key if the next change returns it to this node.
-            let there = context.view.other_side(key, context.replicas);
-            let is_own = |list: &PreferenceList| list.contains(&context.id);
-            if !is_own(&holders) && !there.as_ref().is_some_and(is_own) {
-                let gone = context.replace(key, Vec::new(), OperationId::NONE, Method::Move);
-                self.dropped += u64::from(gone.is_ok());
-            }
+            context.place(key, &holders);
+            return;
         }
-        self.behind = keys.last().cloned().or(self.behind.take());
-        let pause = keys.len() as f64 / f64::from(options.rate.max(1));
-        self.due = context.now.elapsed + Duration::from_secs(1).mul_f64(pause);
-        let is_over = keys.len() < batch;
-        if is_over && self.dropped > 0 {
-            let (id, dropped) = (context.id, self.dropped);
-            context.note_maintenance(MaintenanceKind::GaveUp, id, |upkeep| upkeep.count = dropped);
+        // The next change may have begun already. If it returns the key to this node, the key stays.
+        let other_holders = context.view.other_side(key, context.replicas);
+        if other_holders.is_some_and(|holders| holders.contains(&context.id)) {
+            return;
         }
-        is_over
+        let drop_result = context.replace(key, Vec::new(), OperationId::NONE, Method::Move);
+        self.dropped += u64::from(drop_result.is_ok());
     }
 }

@@ -8,8 +8,8 @@
 //! If more nodes are down, or a node stops answering and no failure detector says so, the change is *blocked*. The registrar then names
 //! those nodes, and waits until they return or an operator overrides the change.
 //!
-//! A ring that heals itself needs a majority of its members. It goes on without a quorum or more, if one of them is dead. If it waited
-//! for the others too, it would never heal while nodes keep dying.
+//! A ring that heals itself always needs a majority of its members. But once a member counts as dead, it no longer waits for the others
+//! that are down, even if they are a quorum or more. Otherwise, it would never heal while nodes keep dying.
 
 use super::{ChangeRefusal, HandoverOptions, send_progress};
 use crate::context::Context;
@@ -23,195 +23,240 @@ use tidemark_core::wire;
 
 /// The registrar's record of the other nodes' progress. Other nodes use it only to announce a configuration.
 pub(super) struct ChangeCoordinator {
-    /// The latest report of each node that has confirmed the current step.
-    taken: BTreeMap<NodeId, ProgressReport>,
+    /// The latest report of each node that has confirmed the current configuration.
+    reports: BTreeMap<NodeId, ProgressReport>,
     /// When this node began to ask for these reports.
     asking_since: Duration,
-    /// When to resend the configuration to nodes that have not confirmed it; `None` if there is nothing to send.
-    due: Option<Duration>,
-    /// Whether a node that leaves is awaited even if it is believed to be down.
+    /// When to send the configuration to the nodes that have not confirmed it; `None` if this node is not announcing it.
+    announce_at: Option<Duration>,
+    /// True if a node that leaves is awaited even while it is believed to be down. This is needed if one fallback can be a write quorum by
+    /// itself, because the leaving node's hints may then be the only copies of a write.
     awaits_leaver: bool,
 }
 
-/// What a node has said about the current step.
+/// What a node has reported about the current step.
 struct ProgressReport {
-    at: Duration,
-    /// Whether it has handed over all its keys.
-    moved: bool,
-    /// A node that does not take the keys that it offers.
+    received_at: Duration,
+    /// True if the node has handed over all its keys.
+    has_moved_keys: bool,
+    /// A new holder that does not take the keys that the node offers.
     blocked_by: Option<NodeId>,
 }
 
 impl ChangeCoordinator {
     pub(super) fn new(awaits_leaver: bool) -> Self {
         Self {
-            taken: BTreeMap::new(),
+            reports: BTreeMap::new(),
             asking_since: Duration::ZERO,
-            due: None,
+            announce_at: None,
             awaits_leaver,
         }
     }
 
-    /// Clears the confirmations for a new step. The configuration is then announced by the node that took the step first, by the registrar,
-    /// and by any node that has restarted.
-    pub(super) fn restart(&mut self, context: &Context<'_>, took_it_first: bool) {
-        self.taken.clear();
+    /// Clears the confirmations for a new step. If this node is the registrar, it then announces the configuration.
+    pub(super) fn reset(&mut self, context: &Context<'_>) {
+        self.reports.clear();
         self.asking_since = context.now.elapsed;
-        let must_announce =
-            took_it_first || context.view.members_config().number > 0 && is_registrar(context);
-        self.due = must_announce.then_some(context.now.elapsed);
+        self.announce_at = must_announce_as_registrar(context).then_some(context.now.elapsed);
     }
 
-    /// Continues the previous registrar's work if a change of belief has made this node the registrar.
-    pub(super) fn take_over(&mut self, context: &Context<'_>) {
-        if self.due.is_none() && context.view.members_config().number > 0 && is_registrar(context) {
-            self.due = Some(context.now.elapsed);
+    /// Clears the confirmations, and announces the configuration even if this node is not the registrar. A node does this after it has made
+    /// a configuration itself, and after a restart.
+    pub(super) fn reset_and_announce(&mut self, context: &Context<'_>) {
+        self.reports.clear();
+        self.asking_since = context.now.elapsed;
+        self.announce_at = Some(context.now.elapsed);
+    }
+
+    /// Continues the previous registrar's work, if this node has just become the registrar because the previous one seems to be down.
+    pub(super) fn take_over_if_registrar(&mut self, context: &Context<'_>) {
+        if !self.is_announcing() && must_announce_as_registrar(context) {
+            self.announce_at = Some(context.now.elapsed);
             self.asking_since = context.now.elapsed;
         }
     }
 
-    /// Sends the configuration to the nodes that have not confirmed it, at the next alarm.
-    pub(super) fn announce(&mut self) {
-        self.due = Some(Duration::ZERO);
+    /// Makes the next timeout due at once, so that the configuration is sent to the nodes that have not confirmed it.
+    pub(super) fn announce_now(&mut self) {
+        self.announce_at = Some(Duration::ZERO);
     }
 
-    /// Whether a node has handed over all its keys; `None` if it has not confirmed the configuration.
-    pub(super) fn progress(&self, node: NodeId) -> Option<bool> {
-        self.taken.get(&node).map(|report| report.moved)
+    /// True if a node has confirmed the current configuration.
+    pub(super) fn has_confirmed(&self, node: NodeId) -> bool {
+        self.reports.contains_key(&node)
     }
 
-    /// The members and gateways that are sent the configuration again and again, because they have not confirmed it.
-    pub(super) fn unconfirmed(&self, context: &Context<'_>) -> Vec<NodeId> {
-        let all = context.view.nodes().iter().chain(context.view.gateways());
-        let is_asking = self.due.is_some() && is_registrar(context);
-        all.filter(|node| is_asking && **node != context.id && !self.taken.contains_key(node))
-            .copied()
+    /// True if a node has confirmed the current configuration, and has reported that it has no keys left to move.
+    pub(super) fn has_moved_keys(&self, node: NodeId) -> bool {
+        self.reports
+            .get(&node)
+            .is_some_and(|report| report.has_moved_keys)
+    }
+
+    /// The members and gateways that this node, as their registrar, keeps sending the configuration to, because they have not confirmed it.
+    pub(super) fn unconfirmed_peers(&self, context: &Context<'_>) -> Vec<NodeId> {
+        if !self.is_announcing() || !is_registrar(context) {
+            return Vec::new();
+        }
+        let peers = context
+            .view
+            .nodes()
+            .iter()
+            .chain(context.view.gateways())
+            .copied();
+        peers
+            .filter(|node| *node != context.id && !self.has_confirmed(*node))
             .collect()
     }
 
-    /// Records a node's progress.
-    pub(super) fn on_progress(
+    /// Records a node's progress. A report about any configuration but the current one is ignored.
+    pub(super) fn on_progress_report(
         &mut self,
         context: &Context<'_>,
         from: NodeId,
         reply: &wire::MembersReply,
     ) {
-        if reply.number == context.view.members_config().number {
-            let mut members = context.view.nodes().iter().copied();
-            let is_named = |node: &NodeId| reply.blocked_by == Some(node.bits().into());
-            let report = ProgressReport {
-                at: context.now.elapsed,
-                moved: reply.moved,
-                blocked_by: reply.blocked_by.and_then(|_| members.find(is_named)),
-            };
-            self.taken.insert(from, report);
+        if reply.number != context.view.members_config().number {
+            return;
         }
+        let blocked_by = reply.blocked_by.and_then(|bits| {
+            let mut members = context.view.nodes().iter().copied();
+            members.find(|member| bits == u32::from(member.bits()))
+        });
+        let report = ProgressReport {
+            received_at: context.now.elapsed,
+            has_moved_keys: reply.moved,
+            blocked_by,
+        };
+        self.reports.insert(from, report);
     }
 
     /// Sends the configuration to nodes that have not confirmed it or are still moving keys.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
-        if self.due.is_none_or(|due| due > context.now.elapsed) {
+        if self.announce_at.is_none_or(|due| due > context.now.elapsed) {
             return;
         }
-        let behind: Vec<_> = participants(context)
-            .into_iter()
-            .filter(|node| self.progress(*node) != Some(true))
-            .collect();
-        let is_over = context.view.members_config().under_way.is_none();
-        self.due = (!behind.is_empty() || !is_over).then(|| context.now.elapsed + options.retry.0);
-        for node in behind {
+        let mut unfinished = all_peers(context);
+        unfinished.retain(|node| !self.has_moved_keys(*node));
+        let is_change_over = context.view.members_config().under_way.is_none();
+        self.announce_at = if is_change_over && unfinished.is_empty() {
+            None
+        } else {
+            Some(context.now.elapsed + options.retry.0)
+        };
+        for node in unfinished {
             send_progress(context, node);
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Duration> {
-        self.due
+        self.announce_at
     }
 
-    /// Whether the change can advance to its next step.
-    pub(super) fn is_ready(&self, context: &Context<'_>, is_moved: bool) -> bool {
-        let under_way = context.view.members_config().under_way;
-        let must_move = under_way.is_some_and(|it| it.step.moves_data());
-        let is_known = self.due.is_some() && under_way.is_some();
-        is_known
-            && leaver(context) != Some(context.id)
-            && (is_moved || !must_move)
-            && may_go_on(context)
-            && self.have_taken(context, must_move)
-    }
-
-    /// Whether all awaited nodes have confirmed the current step and, if `must_move`, moved all their keys.
-    pub(super) fn have_taken(&self, context: &Context<'_>, must_move: bool) -> bool {
-        awaited(context, self.awaits_leaver).all(|node| self.has_taken(node, must_move))
-    }
-
-    fn has_taken(&self, node: NodeId, must_move: bool) -> bool {
-        self.progress(node).is_some_and(|moved| moved || !must_move)
-    }
-
-    /// The nodes that the next step is still waiting for.
-    pub(super) fn lacks(&self, context: &Context<'_>) -> Vec<NodeId> {
-        let Some(under_way) = context
-            .view
-            .members_config()
-            .under_way
-            .filter(|_| self.due.is_some())
-        else {
-            return Vec::new();
+    /// True if this node may advance the change to its next step.
+    pub(super) fn can_advance(&self, context: &Context<'_>, has_moved_own_keys: bool) -> bool {
+        let Some(pending) = context.view.members_config().under_way else {
+            return false;
         };
-        self.lacking(context, under_way.step.moves_data())
+        let must_move_keys = pending.step.moves_data();
+        self.is_announcing()
+            && leaver(context) != Some(context.id)
+            && (has_moved_own_keys || !must_move_keys)
+            && may_skip_absent_members(context)
+            && self.pending_nodes(context, must_move_keys).next().is_none()
     }
 
-    /// The awaited nodes that have not confirmed the configuration or, if `must_move`, not moved all their keys.
-    pub(super) fn lacking(&self, context: &Context<'_>, must_move: bool) -> Vec<NodeId> {
-        awaited(context, self.awaits_leaver)
-            .filter(|node| !self.has_taken(*node, must_move))
-            .collect()
+    /// The nodes that the next step is still waiting for. Empty unless this node is announcing a change.
+    pub(super) fn pending_for_next_step(&self, context: &Context<'_>) -> Vec<NodeId> {
+        match context.view.members_config().under_way {
+            Some(pending) if self.is_announcing() => self
+                .pending_nodes(context, pending.step.moves_data())
+                .collect(),
+            Some(_) | None => Vec::new(),
+        }
     }
 
-    /// Whether this node has asked another for its progress again and again, and had no answer for `patience`.
+    /// The nodes that a change must wait for, and that have not confirmed the current configuration.
+    pub(super) fn unconfirmed_awaited_nodes(&self, context: &Context<'_>) -> Vec<NodeId> {
+        self.pending_nodes(context, false).collect()
+    }
+
+    /// True if this node keeps asking `node` for its progress, and has had no answer for the time `patience`.
     pub(super) fn is_silent(
         &self,
         context: &Context<'_>,
         node: NodeId,
         patience: Duration,
     ) -> bool {
-        let is_asked =
-            self.due.is_some() && node != context.id && self.progress(node) != Some(true);
-        let heard_at = self
-            .taken
+        let is_being_asked =
+            self.is_announcing() && node != context.id && !self.has_moved_keys(node);
+        let silent_since = self
+            .reports
             .get(&node)
-            .map_or(self.asking_since, |report| report.at);
-        is_asked && heard_at + patience <= context.now.elapsed
+            .map_or(self.asking_since, |report| report.received_at);
+        is_being_asked && silent_since + patience <= context.now.elapsed
     }
 
-    /// The nodes that keep the change from its next step because they are down, or have not answered for `patience`.
+    /// The nodes that keep the change from its next step because they are down, or have not answered for the time `patience`.
     pub(super) fn blockers(&self, context: &Context<'_>, patience: Duration) -> BTreeSet<NodeId> {
         let mut blockers = BTreeSet::new();
         if context.view.members_config().under_way.is_none() {
             return blockers;
         }
-        if first(context).is_none() {
-            blockers.extend(left_behind(context));
-        } else if self.due.is_some() && !may_go_on(context) {
-            blockers.extend(indispensable(context));
+        if registrar(context).is_none() {
+            // No member is left to lead the change.
+            blockers.extend(absent_members(context));
+        } else if self.is_announcing() && !may_skip_absent_members(context) {
+            blockers.extend(indispensable_members(context));
         }
-        for node in self.lacks(context) {
-            let report = self.taken.get(&node);
+        for node in self.pending_for_next_step(context) {
             let is_missing = !context.view.is_up(node) || self.is_silent(context, node, patience);
             if is_missing || planted!("status-blames-the-living") {
                 blockers.insert(node);
-            } else {
+            } else if let Some(recipient) =
+                self.reports.get(&node).and_then(|report| report.blocked_by)
+            {
                 // A node that answers is not at fault, but it may be waiting for another.
-                blockers.extend(report.and_then(|report| report.blocked_by));
+                blockers.insert(recipient);
             }
         }
         blockers
     }
+
+    /// Records an event for each absent member that the next step goes on without, although that may lose writes.
+    pub(super) fn record_skipped_members(&self, context: &mut Context<'_>) {
+        let mut skipped = absent_members(context);
+        // Skipping so few members is safe, unless one of them is a leaving node that had to be awaited.
+        if skipped.len() <= context.may_leave_behind {
+            skipped.retain(|node| self.awaits_leaver && Some(*node) == leaver(context));
+        }
+        for node in skipped {
+            context.note_maintenance(MaintenanceKind::PeerSkipped, node, |_| {});
+        }
+    }
+
+    fn is_announcing(&self) -> bool {
+        self.announce_at.is_some()
+    }
+
+    /// The awaited nodes that have not confirmed the configuration or, if `must_move_keys`, have not moved all their keys.
+    fn pending_nodes(
+        &self,
+        context: &Context<'_>,
+        must_move_keys: bool,
+    ) -> impl Iterator<Item = NodeId> {
+        awaited_nodes(context, self.awaits_leaver).filter(move |node| {
+            if must_move_keys {
+                !self.has_moved_keys(*node)
+            } else {
+                !self.has_confirmed(*node)
+            }
+        })
+    }
 }
 
 /// Validates `change` and returns the configuration that announces it.
-pub(super) fn announcement(
+pub(super) fn first_step_config(
     context: &Context<'_>,
     change: MembershipChange,
 ) -> Result<MembershipConfig, ChangeRefusal> {
@@ -220,30 +265,32 @@ pub(super) fn announcement(
         return Err(ChangeRefusal::UnderWay(under_way.change));
     }
     let members = members_config.roster.nodes();
-    let listed = list(members);
+    let member_names = join_names(members);
     let refuse = |reason: String| Err(ChangeRefusal::Senseless(reason));
-    let (comes, goes) = match change {
+    let (joining, leaving) = match change {
         MembershipChange::Join(node) => (Some(node), None),
         MembershipChange::Leave(node) => (None, Some(node)),
         MembershipChange::Replace { old, new } => (Some(new), Some(old)),
     };
-    if let Some(node) = comes.filter(|node| members.contains(node)) {
+    if let Some(node) = joining.filter(|node| members.contains(node)) {
         return refuse(format!(
-            "{node} is already a member; the members are {listed}"
+            "{node} is already a member; the members are {member_names}"
         ));
     }
-    if let Some(node) = comes.filter(|node| !context.view.known().contains(node)) {
-        let known = list(context.view.known());
+    if let Some(node) = joining.filter(|node| !context.view.known().contains(node)) {
+        let known = join_names(context.view.known());
         return refuse(format!("there is no node {node}; the nodes are {known}"));
     }
-    if let Some(node) = goes.filter(|node| !members.contains(node)) {
-        return refuse(format!("{node} is not a member; the members are {listed}"));
+    if let Some(node) = leaving.filter(|node| !members.contains(node)) {
+        return refuse(format!(
+            "{node} is not a member; the members are {member_names}"
+        ));
     }
-    let least = context.replicas;
-    if comes.is_none() && members.len() <= least {
+    let replicas = context.replicas;
+    if joining.is_none() && members.len() <= replicas {
         let count = members.len();
         return refuse(format!(
-            "each key needs {least} replicas, and there are {count} members: none can leave until \
+            "each key needs {replicas} replicas, and there are {count} members: none can leave until \
              another joins"
         ));
     }
@@ -254,108 +301,114 @@ pub(super) fn announcement(
     }
 }
 
-/// Like `n1, n2`.
-pub(super) fn list<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
+/// The names of these nodes for a message, such as `n1, n2`.
+pub(super) fn join_names<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
     let names: Vec<_> = nodes.into_iter().map(NodeId::to_string).collect();
     names.join(", ")
 }
 
 pub(super) fn is_registrar(context: &Context<'_>) -> bool {
-    first(context) == Some(context.id)
+    registrar(context) == Some(context.id)
 }
 
-/// The member that this node believes to be the registrar.
-pub(super) fn first(context: &Context<'_>) -> Option<NodeId> {
-    let members_config = context.view.members_config();
-    let up = |node: &&NodeId| **node == context.id || context.view.is_up(**node);
-    let nodes = members_config.roster.nodes();
-    nodes
-        .iter()
-        .filter(up)
-        .filter(|node| !members_config.without().contains(node))
-        .find(|node| !is_gone(context, **node) && Some(**node) != leaver(context))
-        .copied()
+/// The member that this node believes to be the registrar: the first one that is up, and that the change under way can rely on.
+pub(super) fn registrar(context: &Context<'_>) -> Option<NodeId> {
+    let config = context.view.members_config();
+    config.roster.nodes().iter().copied().find(|node| {
+        let is_up = *node == context.id || context.view.is_up(*node);
+        is_up
+            && !config.without().contains(node)
+            && !is_gone_for_good(context, *node)
+            && Some(*node) != leaver(context)
+    })
 }
 
-/// The node that is in the last step of its leave. Another member ends the change, because this one may be switched off before it has
-/// told the others.
+/// True if this node is the registrar, and the configuration is no longer the initial one, which every node has from the plan.
+fn must_announce_as_registrar(context: &Context<'_>) -> bool {
+    context.view.members_config().number > 0 && is_registrar(context)
+}
+
+/// The node that is in the last step of its leave. Another member must end the change, because the leaving node may be switched off before
+/// it has told the others.
 fn leaver(context: &Context<'_>) -> Option<NodeId> {
-    let members_config = context.view.members_config();
-    let is_leave = matches!(members_config.under_way?.change, MembershipChange::Leave(_));
-    members_config.departing().filter(|_| is_leave)
+    let config = context.view.members_config();
+    match config.under_way?.change {
+        MembershipChange::Leave(_) => config.departing(),
+        MembershipChange::Join(_) | MembershipChange::Replace { .. } => None,
+    }
 }
 
-/// Whether a node counts as gone for good because it is being replaced. A sole member is exempt while it is up, because no other
+/// True if a node counts as gone for good because it is being replaced. A sole member is exempt while it is up, because no other
 /// member could complete the change.
-fn is_gone(context: &Context<'_>, node: NodeId) -> bool {
-    let members_config = context.view.members_config();
-    let change = members_config.under_way.map(|it| it.change);
+fn is_gone_for_good(context: &Context<'_>, node: NodeId) -> bool {
+    let config = context.view.members_config();
+    let change = config.under_way.map(|pending| pending.change);
     let is_replaced = matches!(change, Some(MembershipChange::Replace { old, .. }) if old == node);
-    is_replaced && (members_config.roster.nodes().len() > 1 || context.view.is_absent(node))
+    is_replaced && (config.roster.nodes().len() > 1 || context.view.is_absent(node))
 }
 
-/// The members that are skipped because they are absent. A node that is being replaced does not count.
-fn left_behind(context: &Context<'_>) -> Vec<NodeId> {
+/// The members that are believed to be down, or that an operator has said to go on without. A node that is being replaced does not count.
+fn absent_members(context: &Context<'_>) -> Vec<NodeId> {
     let members = context.view.nodes().iter().copied();
-    let others = members.filter(|node| *node != context.id);
-    others
-        .filter(|node| context.view.is_absent(*node) && !is_gone(context, *node))
+    members
+        .filter(|node| {
+            *node != context.id
+                && context.view.is_absent(*node)
+                && !is_gone_for_good(context, *node)
+        })
         .collect()
 }
 
-/// The absent members that must return, or be given up by an operator, if the change may not go on.
-fn indispensable(context: &Context<'_>) -> Vec<NodeId> {
+/// If too many members are absent for a change to go on: the ones that must return, or that an operator must say to go on without.
+fn indispensable_members(context: &Context<'_>) -> Vec<NodeId> {
     let config = context.view.members_config();
-    let mut behind = left_behind(context);
-    let is_one_too_many = behind.len() == context.may_leave_behind.saturating_add(1);
-    behind.retain(|node| !config.without().contains(node));
+    let mut absent = absent_members(context);
+    let is_one_too_many = absent.len() == context.may_leave_behind.saturating_add(1);
+    absent.retain(|node| !config.without().contains(node));
     // The node that joins is needed in any case. If its return is enough, the others block nothing.
     match config.newcomer() {
-        Some(newcomer) if is_one_too_many && behind.contains(&newcomer) => vec![newcomer],
-        Some(_) | None => behind,
+        Some(newcomer) if is_one_too_many && absent.contains(&newcomer) => vec![newcomer],
+        Some(_) | None => absent,
     }
 }
 
-/// Whether a change may take a step without the members that are absent.
-pub(super) fn may_go_on(context: &Context<'_>) -> bool {
-    let (behind, view) = (left_behind(context), &context.view);
-    let without = view.members_config().without();
-    if !without.is_empty() && behind.iter().all(|node| without.contains(node)) {
+/// True if a change may take a step without the members that are absent.
+pub(super) fn may_skip_absent_members(context: &Context<'_>) -> bool {
+    let view = &context.view;
+    let absent = absent_members(context);
+    let excluded_by_operator = view.members_config().without();
+    if !excluded_by_operator.is_empty()
+        && absent
+            .iter()
+            .all(|node| excluded_by_operator.contains(node))
+    {
         return true;
     }
-    let may_skip = behind.len() <= context.may_leave_behind || !view.dead.is_empty();
-    may_skip && (!view.heals || view.has_majority())
-}
-
-/// Records the members without which the next step is not safe.
-pub(super) fn note_skipped(context: &mut Context<'_>, coordinator: &ChangeCoordinator) {
-    let mut skipped = left_behind(context);
-    if skipped.len() <= context.may_leave_behind {
-        skipped.retain(|node| coordinator.awaits_leaver && Some(*node) == leaver(context));
-    }
-    for node in skipped {
-        context.note_maintenance(MaintenanceKind::PeerSkipped, node, |_| {});
-    }
+    let are_fewer_than_a_quorum = absent.len() <= context.may_leave_behind;
+    // A ring that heals itself would never remove a dead member if it waited while more nodes keep dying.
+    let has_dead_member = !view.dead.is_empty();
+    // Such a ring needs a majority instead, or both sides of a partition would remove each other.
+    (are_fewer_than_a_quorum || has_dead_member) && (!view.heals || view.has_majority())
 }
 
 /// All other nodes and gateways, members or not.
-fn participants(context: &Context<'_>) -> Vec<NodeId> {
-    let mut all: Vec<NodeId> = context.view.known().to_vec();
-    all.extend(context.view.gateways());
-    all.retain(|node| *node != context.id);
-    all
+fn all_peers(context: &Context<'_>) -> Vec<NodeId> {
+    let mut peers: Vec<NodeId> = context.view.known().to_vec();
+    peers.extend(context.view.gateways());
+    peers.retain(|node| *node != context.id);
+    peers
 }
 
-/// The nodes that must confirm before the next step. This excludes nodes believed to be down, which get the configuration when they return,
-/// a node that is being replaced, and those that an operator has said to go on without.
-fn awaited(context: &Context<'_>, awaits_leaver: bool) -> impl Iterator<Item = NodeId> {
-    let needed = leaver(context).filter(|node| awaits_leaver && !context.view.dead.contains(node));
-    let members = context.view.nodes();
-    participants(context)
-        .into_iter()
-        .filter(|node| members.contains(node) || context.view.gateways().contains(node))
-        .filter(|node| !context.view.members_config().without().contains(node))
-        .filter(move |node| {
-            Some(*node) == needed || context.view.is_up(*node) && !is_gone(context, *node)
-        })
+/// The members and gateways that must confirm before the next step. Three kinds are excluded: nodes that are believed to be down, which get
+/// the configuration when they return, a node that is being replaced, and nodes that an operator has said to go on without.
+fn awaited_nodes(context: &Context<'_>, awaits_leaver: bool) -> impl Iterator<Item = NodeId> {
+    let view = &context.view;
+    let awaited_even_if_down =
+        leaver(context).filter(|node| awaits_leaver && !view.dead.contains(node));
+    all_peers(context).into_iter().filter(move |node| {
+        let takes_part = view.nodes().contains(node) || view.gateways().contains(node);
+        let is_excluded = view.members_config().without().contains(node);
+        let is_available = view.is_up(*node) && !is_gone_for_good(context, *node);
+        takes_part && !is_excluded && (is_available || Some(*node) == awaited_even_if_down)
+    })
 }

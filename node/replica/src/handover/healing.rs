@@ -8,28 +8,30 @@
 //! Reference: dht-node's stabilisation, which moves keys when SWIM declares a node dead. Departs from it: there, every node changes its
 //! own ring at once. The delay is that of Ceph's `mon_osd_down_out_interval`.
 
-use super::RETRIES_A_REMINDER;
+use super::RETRIES_PER_REMINDER;
 use super::coordinator::{self, ChangeCoordinator};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
 use crate::notification::Notification;
 use crate::partitioner::MembershipChange;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 
-/// A node's record of the members that are down.
+/// A node's record of the members that are down, from which it decides when to remove them.
 pub(super) struct HealingState {
+    /// How long a member must be believed to be down before it counts as dead.
     remove_after: Duration,
+    /// How long a node has to answer the announcement of a configuration.
     retry: Duration,
-    /// When each member that is believed to be down counts as dead.
+    /// For each member that is believed to be down, the time from which it counts as dead.
     deadlines: BTreeMap<NodeId, Duration>,
-    /// Since when each node has been asked without an answer.
-    silent: BTreeMap<NodeId, Duration>,
-    /// When the current poll began.
-    poll: Option<Duration>,
-    due: Option<Duration>,
+    /// For each node that has not confirmed the configuration, since when it has been asked without an answer.
+    silent_since: BTreeMap<NodeId, Duration>,
+    /// When the current poll began; `None` if there is none.
+    poll_started_at: Option<Duration>,
+    next_timeout: Option<Duration>,
 }
 
 impl HealingState {
@@ -38,129 +40,187 @@ impl HealingState {
             remove_after,
             retry,
             deadlines: BTreeMap::new(),
-            silent: BTreeMap::new(),
-            poll: None,
-            due: None,
+            silent_since: BTreeMap::new(),
+            poll_started_at: None,
+            next_timeout: None,
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Duration> {
-        self.due
+        self.next_timeout
     }
 
-    /// Follows a change of the members or of a belief.
-    pub(super) fn watch(&mut self, context: &Context<'_>) {
-        let (view, now) = (&context.view, context.now.elapsed);
-        let deadline = |node| self.deadlines.get(node).copied();
-        let down = view.nodes().iter().filter(|node| !view.is_up(**node));
-        let later = now.saturating_add(self.remove_after);
-        self.deadlines = down
-            .map(|node| (*node, deadline(node).unwrap_or(later)))
-            .collect();
-        self.due = Some(now);
-    }
-
-    /// Called when a node answers the announcement of a configuration.
-    pub(super) fn on_answer(&mut self, context: &mut Context<'_>, node: NodeId) {
-        self.silent.remove(&node);
-        if context.view.unreachable.remove(&node) {
-            self.on_reachable(context, node);
-        }
-    }
-
-    /// Hints, among others, wait for this news.
-    fn on_reachable(&mut self, context: &mut Context<'_>, node: NodeId) {
-        let belief = context.view.belief(node);
-        context.news.push_back(Notification::Believed(node, belief));
-        self.watch(context);
-    }
-
-    fn find_unreachable(&mut self, context: &mut Context<'_>, registrar: &ChangeCoordinator) {
+    /// Gives each member that has gone down a deadline for its removal, and drops the deadlines of the members that are up again or gone.
+    pub(super) fn update_deadlines(&mut self, context: &Context<'_>) {
+        let view = &context.view;
         let now = context.now.elapsed;
-        let since = |node| (node, self.silent.get(&node).copied().unwrap_or(now));
-        self.silent = registrar
-            .unconfirmed(context)
-            .into_iter()
-            .map(since)
-            .collect();
-        let patience = self.remove_after.max(self.retry * RETRIES_A_REMINDER);
-        let overdue = self.silent.iter().filter(|(_, at)| now - **at >= patience);
-        let unreachable = overdue.map(|(node, _)| *node).collect();
-        if context.view.unreachable != unreachable {
-            for node in std::mem::replace(&mut context.view.unreachable, unreachable) {
-                if !context.view.unreachable.contains(&node) {
-                    self.on_reachable(context, node);
-                }
-            }
-            self.watch(context);
+        let new_deadline = now.saturating_add(self.remove_after);
+        let deadline_of = |node| self.deadlines.get(node).copied().unwrap_or(new_deadline);
+        let down = view.nodes().iter().filter(|node| !view.is_up(**node));
+        self.deadlines = down.map(|node| (*node, deadline_of(node))).collect();
+        self.next_timeout = Some(now);
+    }
+
+    /// Called when a node answers the announcement of a configuration, which proves that it is reachable.
+    pub(super) fn on_answer(&mut self, context: &mut Context<'_>, node: NodeId) {
+        self.silent_since.remove(&node);
+        if context.view.unreachable.remove(&node) {
+            self.on_reachable_again(context, node);
         }
     }
 
-    /// Finds out which members are dead. Returns the configuration that announces a removal or a return, once a poll allows it.
-    pub(super) fn propose(
+    /// Finds out which members are dead. Returns the configuration that announces the removal of a dead member or the return of a removed
+    /// one, once a poll of the other members allows that.
+    pub(super) fn propose_change(
         &mut self,
         context: &mut Context<'_>,
         registrar: &mut ChangeCoordinator,
     ) -> Option<MembershipConfig> {
-        self.find_unreachable(context, registrar);
         let now = context.now.elapsed;
-        let dead = self.deadlines.iter().filter(|(_, at)| **at <= now);
-        context.view.dead = dead.map(|(node, _)| *node).collect();
-        let is_idle = context.view.members_config().under_way.is_none();
-        // Old answers prove nothing.
-        let longest = self.retry * RETRIES_A_REMINDER;
-        self.poll = self.poll.filter(|began| is_idle && now < *began + longest);
-        let may_begin =
-            is_idle && coordinator::is_registrar(context) && coordinator::may_go_on(context);
-        let mut next = may_begin.then(|| wanted(context, registrar)).flatten();
-        if self.poll.is_none() && (next.is_some() || may_begin && is_doubtful(context, registrar)) {
-            self.poll = Some(now);
-            registrar.restart(context, true);
+        self.update_unreachable(context, registrar);
+        let past_deadline = self
+            .deadlines
+            .iter()
+            .filter(|(_, deadline)| **deadline <= now);
+        context.view.dead = past_deadline.map(|(node, _)| *node).collect();
+
+        // The answers to an old poll do not prove that their senders are still up.
+        let is_between_changes = context.view.members_config().under_way.is_none();
+        let max_poll_age = self.max_poll_age();
+        self.poll_started_at = self
+            .poll_started_at
+            .filter(|started_at| is_between_changes && now < *started_at + max_poll_age);
+
+        let may_begin_change = is_between_changes
+            && coordinator::is_registrar(context)
+            && coordinator::may_skip_absent_members(context);
+        let mut proposal = None;
+        if may_begin_change {
+            proposal = most_urgent_change(context, registrar);
+            // A dead member's confirmation may be from before it died. Only a new poll can tell.
+            let needs_poll = proposal.is_some() || has_dead_member_confirmed(context, registrar);
+            if needs_poll && self.poll_started_at.is_none() {
+                self.poll_started_at = Some(now);
+                registrar.reset_and_announce(context);
+            }
         }
-        // A member that is only thought to be dead gets this long to answer.
-        let is_over = self.poll.is_some_and(|began| began + self.retry <= now);
-        next = next.filter(|_| is_over && registrar.have_taken(context, false));
-        let poll = self.poll.into_iter();
-        let alarms = poll.flat_map(|began| [began + self.retry, began + longest]);
-        let alarms = alarms.chain(self.deadlines.values().copied());
-        self.due = alarms.filter(|at| *at > now).min();
-        self.poll = self.poll.filter(|_| next.is_none());
-        next
+        self.schedule_timeout(now);
+
+        // A poll lasts at least `retry`, so that a member that is wrongly believed to be dead has time to answer.
+        let proposal = proposal?;
+        let has_poll_run = self
+            .poll_started_at
+            .is_some_and(|started_at| started_at + self.retry <= now);
+        if !has_poll_run || !registrar.unconfirmed_awaited_nodes(context).is_empty() {
+            return None;
+        }
+        self.poll_started_at = None;
+        Some(proposal)
+    }
+
+    /// Sets the next timeout to the first of these times that is still ahead: the poll has lasted long enough, the poll expires, or a
+    /// member counts as dead.
+    fn schedule_timeout(&mut self, now: Duration) {
+        let poll_times = self
+            .poll_started_at
+            .map(|started_at| [started_at + self.retry, started_at + self.max_poll_age()]);
+        let times = poll_times
+            .into_iter()
+            .flatten()
+            .chain(self.deadlines.values().copied());
+        self.next_timeout = times.filter(|time| *time > now).min();
+    }
+
+    /// For how long the answers to a poll count.
+    fn max_poll_age(&self) -> Duration {
+        self.retry * RETRIES_PER_REMINDER
+    }
+
+    /// Marks the nodes that have long not answered this registrar as unreachable. They count as down, whatever the failure detector says.
+    /// Otherwise, one broken link at the registrar would keep every poll from ending.
+    fn update_unreachable(&mut self, context: &mut Context<'_>, registrar: &ChangeCoordinator) {
+        let now = context.now.elapsed;
+        let unconfirmed = registrar.unconfirmed_peers(context).into_iter();
+        let first_asked_at = |node| self.silent_since.get(&node).copied().unwrap_or(now);
+        self.silent_since = unconfirmed
+            .map(|node| (node, first_asked_at(node)))
+            .collect();
+
+        let patience = self.remove_after.max(self.retry * RETRIES_PER_REMINDER);
+        let overdue = self
+            .silent_since
+            .iter()
+            .filter(|(_, since)| now - **since >= patience);
+        let unreachable: BTreeSet<NodeId> = overdue.map(|(node, _)| *node).collect();
+        if context.view.unreachable == unreachable {
+            return;
+        }
+        let previously_unreachable = std::mem::replace(&mut context.view.unreachable, unreachable);
+        for node in previously_unreachable {
+            if !context.view.unreachable.contains(&node) {
+                self.on_reachable_again(context, node);
+            }
+        }
+        self.update_deadlines(context);
+    }
+
+    /// Notifies the strategies that a node no longer counts as unreachable. Hinted handoff, for example, waits for this notification.
+    fn on_reachable_again(&mut self, context: &mut Context<'_>, node: NodeId) {
+        let belief = context.view.belief(node);
+        context.news.push_back(Notification::Believed(node, belief));
+        self.update_deadlines(context);
     }
 }
 
-/// Records the change that the current configuration announces.
-pub(super) fn note_change(context: &mut Context<'_>) {
-    let members_config = context.view.members_config();
-    let number = members_config.number;
-    let (kind, node) = match members_config.under_way.map(|it| it.change) {
+/// Records in an event that the removal or the return of a member has begun.
+pub(super) fn record_change(context: &mut Context<'_>) {
+    let config = context.view.members_config();
+    let number = config.number;
+    let (kind, node) = match config.under_way.map(|pending| pending.change) {
         Some(MembershipChange::Leave(node)) => (MaintenanceKind::RemovalBegan, node),
         Some(MembershipChange::Join(node)) => (MaintenanceKind::RejoinBegan, node),
         Some(MembershipChange::Replace { .. }) | None => return,
     };
-    context.note_maintenance(kind, node, |upkeep| upkeep.count = number);
+    context.note_maintenance(kind, node, |event| event.count = number);
 }
 
-/// The configuration that announces the most urgent change: the removal of a dead member that has not answered, or else a return.
-fn wanted(context: &Context<'_>, registrar: &ChangeCoordinator) -> Option<MembershipConfig> {
+/// The configuration that announces the most urgent change: the removal of a dead member that has not answered, or else the return of a
+/// removed member that has answered.
+fn most_urgent_change(
+    context: &Context<'_>,
+    registrar: &ChangeCoordinator,
+) -> Option<MembershipConfig> {
     let view = &context.view;
-    let silent = (view.dead.iter()).filter(|node| registrar.progress(**node).is_none());
-    let removal = silent.copied().find_map(|node| {
-        let mut next = coordinator::announcement(context, MembershipChange::Leave(node)).ok()?;
-        next.roster.evict(node);
-        Some(next)
-    });
-    // A node cannot hand over its keys to a dead member that is needed to make up N.
-    let is_ready = |moved| moved || !view.dead.is_empty();
-    let evicted = view.members_config().roster.evicted().iter();
-    let mut back = evicted.filter(|node| registrar.progress(**node).is_some_and(is_ready));
-    let join =
-        |node: &NodeId| coordinator::announcement(context, MembershipChange::Join(*node)).ok();
-    removal.or_else(|| back.find_map(join))
+    for node in &view.dead {
+        if !registrar.has_confirmed(*node)
+            && let Ok(mut config) =
+                coordinator::first_step_config(context, MembershipChange::Leave(*node))
+        {
+            // Unlike a node that was told to leave, an evicted node joins again when it returns.
+            config.roster.evict(*node);
+            return Some(config);
+        }
+    }
+    for node in view.members_config().roster.evicted() {
+        // A node normally hands over its old keys before it joins again. That cannot finish if a dead member remains because it is needed
+        // to make up N.
+        let is_ready = registrar.has_moved_keys(*node)
+            || registrar.has_confirmed(*node) && !view.dead.is_empty();
+        if is_ready
+            && let Ok(config) =
+                coordinator::first_step_config(context, MembershipChange::Join(*node))
+        {
+            return Some(config);
+        }
+    }
+    None
 }
 
-/// Whether a dead member has confirmed the configuration, which may have been before it died.
-fn is_doubtful(context: &Context<'_>, registrar: &ChangeCoordinator) -> bool {
-    let mut dead = context.view.dead.iter();
-    dead.any(|node| registrar.progress(*node).is_some())
+/// True if a member that counts as dead has confirmed the current configuration.
+fn has_dead_member_confirmed(context: &Context<'_>, registrar: &ChangeCoordinator) -> bool {
+    context
+        .view
+        .dead
+        .iter()
+        .any(|node| registrar.has_confirmed(*node))
 }

@@ -1,67 +1,77 @@
-//! Elasticity: members come and go while clients read and write, and keys move with ownership.
+//! Membership changes (Dynamo §4.9): members come and go while clients read and write, and keys move to their new holders.
 //!
-//! The [`MembershipConfig`] holds the current step of a change. One member, the *registrar*, begins changes and advances to the next step once
-//! the others have confirmed the current one (`coordinator`). Nodes send keys to their new holders (`transfer`), and drop the keys that
-//! they no longer own when the change is over (`cleanup`). A node that leaves confirms the last step once it has no hints left.
-//! With `remove_after`, the registrar also begins changes by itself (`healing`). An operator begins, cancels and unblocks them (`orders`).
+//! The [`MembershipConfig`] holds the current step of a change. One member, the *registrar*, leads the change (`coordinator`):
+//!
+//! 1. An operator sends the registrar an order (`orders`). With `remove_after`, the registrar also begins changes by itself (`healing`).
+//! 2. The registrar sends the configuration of the first step to all other nodes, in `Members` messages.
+//! 3. Each node stores the configuration and does the step's work, such as sending keys to their new holders (`transfer`). It reports its
+//!    progress in a `MembersReply`. A node that leaves confirms the last step only once it has no hints left.
+//! 4. When the nodes have confirmed the step, the registrar sends the configuration of the next one.
+//! 5. After the last step, each node drops the keys that it no longer owns (`cleanup`).
 //!
 //! Reference: see [`crate::membership_config`].
 
 mod cleanup;
 mod coordinator;
+mod cursor;
 mod healing;
+mod messages;
 mod options;
 mod orders;
+mod receiver;
 mod recipients;
+mod refusal;
 mod transfer;
 
 pub use options::HandoverOptions;
+pub use refusal::ChangeRefusal;
 
 use crate::context::Context;
 use crate::membership_config::{ChangePhase, MembershipConfig};
 use crate::membership_order::MembershipOrder;
-use crate::partitioner::MembershipChange;
 use crate::request::MembershipStatus;
 use cleanup::KeyCleanup;
 use coordinator::ChangeCoordinator;
 use healing::HealingState;
 use std::time::Duration;
-use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
 use tidemark_core::wire;
 use transfer::KeyTransfer;
 
-/// A node's role in membership changes.
+/// A node's part in membership changes: it follows their steps, moves its keys, and leads the change if it is the registrar.
 pub struct Handover {
     options: HandoverOptions,
-    mover: TransferOwner,
-    registrar: ChangeCoordinator,
-    /// Set if the ring heals itself.
+    transfer_owner: TransferOwner,
+    /// Announces the configuration, and tracks which nodes have confirmed it.
+    coordinator: ChangeCoordinator,
+    /// Set if dead members are removed automatically.
     healing: Option<HealingState>,
-    /// Set while keys move. In a ring that heals itself, also after a change.
-    moving: Option<KeyTransfer>,
+    /// Set while keys move. If strays (keys that this node holds but does not own) are handed over, also after a change.
+    transfer: Option<KeyTransfer>,
     /// Set during the cleanup after a change.
-    giving_up: Option<KeyCleanup>,
-    /// The registrar that sent the current configuration.
-    answer_to: Option<NodeId>,
-    /// The last reply to it: this node's configuration number, and whether it has moved all keys.
-    answered: Option<wire::MembersReply>,
+    cleanup: Option<KeyCleanup>,
+    /// The node that last sent the current configuration, and so gets this node's progress reports. Normally the registrar.
+    report_to: Option<NodeId>,
+    /// The last progress report to that node, so that the same report is not sent twice.
+    last_report: Option<wire::MembersReply>,
     /// While a change stays at one step: when to send the configuration to the registrar.
     remind_at: Option<Duration>,
-    /// Whether this life has checked for unfinished work from an earlier one.
-    begun: bool,
-    /// Whether the registrar may have heard, in this life or an earlier one, that this node has moved its keys.
+    /// False until a node that has restarted has resumed its unfinished work and announced its configuration.
+    has_recovered: bool,
+    /// True if the registrar may have heard, before or since this node's last restart, that this node has moved its keys.
     may_have_reported: bool,
-    /// Whether keys are offered again in the last step. A write that timed out may have reached only old holders, after they had moved
-    /// its key. A session that read it there needs it on the new holders.
+    /// True if keys are offered again in the last step. A write that timed out may have reached only old holders, after they had moved
+    /// its key. A session that read the write there needs to find it on the new holders.
     moves_twice: bool,
     /// How long a node may stay silent before it counts as blocking a change.
     patience: Duration,
 }
 
-/// The options of replication that demand more of a membership change.
+/// The settings of the replication strategy that a membership change must allow for.
 #[derive(Clone, Copy)]
 pub(crate) struct QuorumFeatures {
+    /// True if clients have session guarantees, so that a write that was once read must stay readable.
     pub(crate) has_sessions: bool,
     /// Whether one node may stand in for several replicas, and so be a write quorum by itself.
     pub(crate) shares_fallbacks: bool,
@@ -72,407 +82,398 @@ pub(crate) struct QuorumFeatures {
 /// The component that moves keys to their new holders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TransferOwner {
+    /// This module.
     Handover,
     /// The replication strategy, which also removes the old copies.
     Strategy,
-    /// The members are fixed, so a node that restarts has nothing to ask its peers.
+    /// No component, because the members are fixed. A node that restarts then has nothing to ask its peers.
     Nobody,
 }
 
-/// Why a change cannot begin.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ChangeRefusal {
-    /// Another node is the registrar.
-    #[error("{0} manages membership; send the request to it")]
-    AskRegistrar(NodeId),
-    /// Another change is in progress.
-    #[error("a membership change is in progress: {0}; wait until it completes")]
-    UnderWay(MembershipChange),
-    /// Some nodes have not confirmed that the last change is over.
-    #[error("not every member knows yet that the last change is over; try again soon")]
-    NotEverywhere,
-    /// The change is invalid.
-    #[error("{0}")]
-    Senseless(String),
-    /// The registrar cannot store the new configuration.
-    #[error("{0} cannot store the new membership view: its disk refuses writes")]
-    NotKept(NodeId),
-}
-
 impl Handover {
-    /// The state of a node that starts its `life` with `roll`.
+    /// The state of a node that starts with this stored configuration. `life` counts the node's starts, from 1.
     pub(crate) fn new(
         options: HandoverOptions,
         features: QuorumFeatures,
         members_config: &MembershipConfig,
         life: u32,
-        mover: TransferOwner,
+        transfer_owner: TransferOwner,
         remove_after: Option<Duration>,
     ) -> Self {
+        let retry = options.retry.0;
+        let is_first_start = members_config.number == 0 && life == 1;
         Self {
-            healing: remove_after.map(|after| HealingState::new(after, options.retry.0)),
-            patience: features.request_timeout + options.retry.0 * RETRIES_UNTIL_BLOCKED,
             options,
+            transfer_owner,
+            coordinator: ChangeCoordinator::new(features.shares_fallbacks),
+            healing: remove_after.map(|remove_after| HealingState::new(remove_after, retry)),
+            transfer: None,
+            cleanup: None,
+            report_to: None,
+            last_report: None,
+            remind_at: None,
+            has_recovered: transfer_owner == TransferOwner::Nobody || is_first_start,
+            // Reports are not stored, so the node must assume that it sent one before it restarted.
             may_have_reported: true,
             moves_twice: features.has_sessions,
-            mover,
-            registrar: ChangeCoordinator::new(features.shares_fallbacks),
-            moving: None,
-            giving_up: None,
-            answer_to: None,
-            answered: None,
-            remind_at: None,
-            begun: mover == TransferOwner::Nobody || members_config.number == 0 && life == 1,
+            patience: features.request_timeout + retry * RETRIES_UNTIL_BLOCKED,
         }
     }
 
-    /// Carries out an operator's order.
+    /// Carries out an operator's order to begin, cancel or unblock a membership change.
     pub(crate) fn carry_out(
         &mut self,
         context: &mut Context<'_>,
         order: &MembershipOrder,
     ) -> Result<(), ChangeRefusal> {
-        let next = orders::next_config(context, &self.registrar, order)?;
-        if !self.adopt(context, next) {
+        let next_config = orders::next_config(context, &self.coordinator, order)?;
+        if !self.adopt_and_announce(context, next_config) {
             return Err(ChangeRefusal::NotKept(context.id));
         }
-        self.registrar.restart(context, true);
         Ok(())
     }
 
-    /// The members as this node knows them.
+    /// The members and the progress of the current change, as this node knows them.
     pub(crate) fn status(&self, context: &Context<'_>) -> MembershipStatus {
         let view = &context.view;
         let down = view.nodes().iter().filter(|node| !view.is_up(**node));
-        let mut blocked_by = self.registrar.blockers(context, self.patience);
-        blocked_by.extend(self.blocking_recipient(context));
+        let mut blocked_by = self.coordinator.blockers(context, self.patience);
+        if let Some(recipient) = self.blocking_recipient(context) {
+            blocked_by.insert(recipient);
+        }
         MembershipStatus {
             blocked_by,
             roll: view.members_config().clone(),
             down: down.copied().collect(),
-            registrar: coordinator::first(context),
-            awaited: self.registrar.lacks(context),
-            moved_percent: (view.members_config().under_way)
-                .and(self.moving.as_ref().map(KeyTransfer::percent)),
+            registrar: coordinator::registrar(context),
+            awaited: self.coordinator.pending_for_next_step(context),
+            moved_percent: self
+                .transfer_of_change(context)
+                .map(KeyTransfer::percent_done),
         }
     }
 
-    /// The members that are absent, or that have long not answered this node as their registrar.
+    /// The members that are believed to be down, that an operator has excluded from the change, or that have long not answered this node
+    /// as their registrar.
     pub(crate) fn missing_members(&self, context: &Context<'_>) -> Vec<NodeId> {
-        let is_silent = |node| self.registrar.is_silent(context, node, self.patience);
+        let is_silent = |node| self.coordinator.is_silent(context, node, self.patience);
         let members = context.view.nodes().iter().copied();
         members
             .filter(|node| context.view.is_absent(*node) || is_silent(*node))
             .collect()
     }
 
-    /// A node that keeps this one from handing over its keys for the change under way.
-    fn blocking_recipient(&self, context: &Context<'_>) -> Option<NodeId> {
-        context.view.members_config().under_way?;
-        self.moving.as_ref()?.blocker(context, self.patience)
-    }
-
-    /// Handles a peer's message about the configuration or about moving keys.
-    pub(crate) fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
-        match message {
-            Message::Members(members) => match MembershipConfig::from_bytes(&members.roll) {
-                Some(theirs)
-                    if let Some(winner) = context.view.members_config().resolve(&theirs) =>
-                {
-                    if self.adopt(context, winner) {
-                        self.registrar.restart(context, true);
-                    }
-                }
-                Some(members_config)
-                    if members_config.number >= context.view.members_config().number =>
-                {
-                    if members_config.number > context.view.members_config().number {
-                        self.adopt(context, members_config);
-                    }
-                    // Always reply, even to a repeat: the earlier reply may have been lost.
-                    (self.answer_to, self.answered) = (Some(from), None);
-                    self.answer(context);
-                }
-                Some(_) => send_progress(context, from),
-                None => context.refuse(OperationId::NONE, "a membership view cannot be read"),
-            },
-            Message::MembersReply(reply) => {
-                self.registrar.on_progress(context, from, &reply);
-                if let Some(healing) = &mut self.healing {
-                    healing.on_answer(context, from);
-                }
-                self.step(context);
-                self.heal(context);
-            }
-            // The sender drops a key once it is acknowledged, so both must agree on where it belongs.
-            Message::Move(part)
-                if context.view.offers_strays
-                    && transfer::members_config_of(&part)
-                        != context.view.members_config().number =>
-            {
-                send_progress(context, from);
-            }
-            Message::Move(part) => {
-                for moved in &part.keys {
-                    self.came(context, &moved.key, transfer::members_config_of(&part));
-                }
-                transfer::receive(context, from, part);
-            }
-            Message::MoveReply(reply) => {
-                if let Some(moving) = &mut self.moving {
-                    moving.answered(context, from, &reply);
-                }
-                self.moved(context);
-            }
-            other => context.ignore(&other),
-        }
-    }
-
-    /// Offers a key again after a hint for it was stored, because the hint's sender did not send it to the new holders.
+    /// Called after a hint for `key` was delivered to this node. Offers the key to its new holders again, because the hint's sender did
+    /// not send it to them.
     pub(crate) fn missed(&mut self, context: &mut Context<'_>, key: &bytes::Bytes) {
-        if let Some(moving) = &mut self.moving {
-            moving.again(context, key);
+        if let Some(transfer) = &mut self.transfer {
+            transfer.offer_again(context, key);
         }
     }
 
-    /// Whether this node gives up a key in the current change, and can no longer be sure to pass a new version on.
+    /// True if this node loses `key` in the current change, and may already have reported that its keys have moved. A version that it
+    /// accepted now might never reach the new holders.
     pub(crate) fn has_handed_over(&self, context: &Context<'_>, key: &[u8]) -> bool {
-        let step = context.view.members_config().under_way.map(|it| it.step);
-        let after = || context.view.other_side(key, context.replicas);
-        self.may_have_reported
-            && step == Some(ChangePhase::Moving)
-            && after().is_some_and(|after| !after.contains(&context.id))
+        if !self.may_have_reported || current_step(context) != Some(ChangePhase::Moving) {
+            return false;
+        }
+        let new_holders = context.view.other_side(key, context.replicas);
+        new_holders.is_some_and(|holders| !holders.contains(&context.id))
     }
 
-    /// Called when a peer that uses `roll` has sent a key. If the message is so late that this node no longer owns the key, the
-    /// cleanup runs again.
+    /// Called when a peer has sent a key under the configuration numbered `sender_config`. If the message is so late that this node no
+    /// longer owns the key, the node gets rid of the key again. A forgotten copy could later bring back deleted versions.
     pub(crate) fn came(
         &mut self,
         context: &mut Context<'_>,
         key: &bytes::Bytes,
-        members_version: u64,
+        sender_config: u64,
     ) {
-        let (view, now) = (&context.view, context.now.elapsed);
-        let is_late = members_version < view.members_config().number
-            && view.members_config().under_way.is_none();
-        if is_late
-            && self.mover == TransferOwner::Handover
-            && !view.preference(key, context.replicas).contains(&context.id)
+        let view = &context.view;
+        let config = view.members_config();
+        let is_from_finished_change = sender_config < config.number && config.under_way.is_none();
+        if !is_from_finished_change || self.transfer_owner != TransferOwner::Handover {
+            return;
+        }
+        if view.preference(key, context.replicas).contains(&context.id) {
+            return;
+        }
+
+        if view.offers_strays
+            && let Some(transfer) = &mut self.transfer
         {
-            if view.offers_strays && self.moving.is_some() {
-                return self.missed(context, key);
-            }
-            let giving_up = KeyCleanup::new(now + self.options.keep.0);
-            self.giving_up.get_or_insert(giving_up).start_again();
+            // This may be the only copy of a write, so it goes to the key's holders before it is dropped.
+            transfer.offer_again(context, key);
+        } else {
+            let due = context.now.elapsed + self.options.keep.0;
+            self.cleanup
+                .get_or_insert(KeyCleanup::new(due))
+                .restart_scan();
         }
     }
 
-    /// Called when this node changes its belief about another.
+    /// Called when this node starts to believe that another node is up, suspected or down.
     pub(crate) fn believed(&mut self, context: &Context<'_>) {
-        self.registrar.take_over(context);
+        self.coordinator.take_over_if_registrar(context);
         if let Some(healing) = &mut self.healing {
-            healing.watch(context);
+            healing.update_deadlines(context);
         }
     }
 
-    /// Called when this node learns of another, which may have an older or a newer configuration.
+    /// Called when this node learns of a node that the plan does not list. That node may have an older or a newer configuration.
     pub(crate) fn on_introduction(&mut self) {
-        if self.mover != TransferOwner::Nobody {
-            self.registrar.announce();
+        if self.transfer_owner != TransferOwner::Nobody {
+            self.coordinator.announce_now();
         }
     }
 
-    /// Begins the removal of a dead member, or its return, if one is due.
-    fn heal(&mut self, context: &mut Context<'_>) {
-        let healing = self.healing.as_mut();
-        if let Some(next) = healing.and_then(|it| it.propose(context, &mut self.registrar))
-            && self.adopt(context, next)
-        {
-            healing::note_change(context);
-            self.registrar.restart(context, true);
-        }
-    }
-
-    /// Called when the alarm is due.
+    /// Does the work that is due: announces the configuration, advances the change, moves keys and cleans up.
     pub(crate) fn timeout(&mut self, context: &mut Context<'_>) {
-        if !self.begun {
-            self.begun = true;
-            if context.view.members_config().number > 0 {
-                self.resume(context);
-            }
-            // Peers may have missed this node's configuration, or may have a newer one that its storage lost.
-            self.registrar.restart(context, true);
+        if !self.has_recovered {
+            self.recover(context);
         }
         self.heal(context);
-        self.registrar.timeout(context, &self.options);
-        self.remind(context);
-        self.step(context);
-        if let Some(moving) = &mut self.moving {
-            moving.timeout(context, &self.options);
+        self.coordinator.timeout(context, &self.options);
+        self.remind_registrar(context);
+        self.advance_if_confirmed(context);
+        if let Some(transfer) = &mut self.transfer {
+            transfer.timeout(context, &self.options);
         }
-        self.moved(context);
-        self.answer(context);
-        if let Some(giving_up) = &mut self.giving_up
-            && giving_up.timeout(context, &self.options)
-        {
-            self.giving_up = None;
+        self.report_if_transfer_finished(context);
+        self.report_progress(context);
+        if let Some(cleanup) = &mut self.cleanup {
+            let is_finished = cleanup.timeout(context, &self.options);
+            if is_finished {
+                self.cleanup = None;
+            }
         }
     }
 
-    /// When the alarm is due next.
+    /// When [`Handover::timeout`] must be called next.
     pub(crate) fn next_timeout(&self) -> Option<Duration> {
-        if !self.begun {
+        if !self.has_recovered {
             return Some(Duration::ZERO);
         }
-        let moving = self.moving.as_ref().and_then(KeyTransfer::next_timeout);
-        let giving_up = self.giving_up.as_ref().map(KeyCleanup::next_timeout);
-        [
-            self.registrar.next_timeout(),
-            moving,
-            giving_up,
+        let timeouts = [
+            self.coordinator.next_timeout(),
+            self.transfer.as_ref().and_then(KeyTransfer::next_timeout),
+            self.cleanup.as_ref().map(KeyCleanup::next_timeout),
             self.remind_at,
             self.healing.as_ref().and_then(HealingState::next_timeout),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+        ];
+        timeouts.into_iter().flatten().min()
+    }
+
+    /// After a restart, resumes the step or the cleanup that the node may have left unfinished.
+    fn recover(&mut self, context: &mut Context<'_>) {
+        self.has_recovered = true;
+        let has_membership_changed = context.view.members_config().number > 0;
+        if has_membership_changed {
+            self.start_step(context);
+        }
+        // Peers may have missed this node's configuration, or may have a newer one that its storage lost.
+        self.coordinator.reset_and_announce(context);
+    }
+
+    /// Begins the removal of a dead member, or the return of a removed one, if either is due.
+    fn heal(&mut self, context: &mut Context<'_>) {
+        let Some(healing) = &mut self.healing else {
+            return;
+        };
+        if let Some(next_config) = healing.propose_change(context, &mut self.coordinator)
+            && self.adopt_and_announce(context, next_config)
+        {
+            healing::record_change(context);
+        }
+    }
+
+    /// Adopts a configuration that this node has made, and sends it to the others. Returns `false` if the configuration is refused.
+    fn adopt_and_announce(&mut self, context: &mut Context<'_>, config: MembershipConfig) -> bool {
+        let is_adopted = self.adopt(context, config);
+        if is_adopted {
+            self.coordinator.reset_and_announce(context);
+        }
+        is_adopted
     }
 
     /// Adopts and persists a configuration, and starts its step. Returns `false` if the configuration is refused.
-    fn adopt(&mut self, context: &mut Context<'_>, members_config: MembershipConfig) -> bool {
-        let is_taken = context.request_members(members_config);
-        if is_taken {
+    fn adopt(&mut self, context: &mut Context<'_>, config: MembershipConfig) -> bool {
+        let is_adopted = context.request_members(config);
+        if is_adopted {
             self.may_have_reported = false;
-            self.resume(context);
+            self.start_step(context);
         }
-        is_taken
+        is_adopted
     }
 
-    /// Starts this node's work for the current step.
-    fn resume(&mut self, context: &mut Context<'_>) {
-        self.registrar.restart(context, false);
+    /// Starts this node's work for the current configuration: a transfer of keys, or the cleanup if the change is over.
+    fn start_step(&mut self, context: &mut Context<'_>) {
+        self.coordinator.reset(context);
         self.remind_at = self.next_reminder(context);
         if let Some(healing) = &mut self.healing {
-            healing.watch(context);
+            healing.update_deadlines(context);
         }
-        if self.mover == TransferOwner::Strategy {
+        if self.transfer_owner == TransferOwner::Strategy {
             return;
         }
+
         let config = context.view.members_config();
         // A member that the change goes on without may have died with keys that it had just received.
         let moves_twice = self.moves_twice || !config.without().is_empty();
         if config.roster.overrides.offers_strays {
-            // The cleanup after an earlier change would drop keys unseen.
-            self.giving_up = None;
+            // The cleanup after an earlier change would drop keys without offering them to their holders.
+            self.cleanup = None;
         }
-        self.moving = match config.under_way.map(|pending| pending.step) {
+        self.transfer = match current_step(context) {
             Some(ChangePhase::Moving) => Some(KeyTransfer::new(context)),
             Some(ChangePhase::Closing) if moves_twice => Some(KeyTransfer::new(context)),
             Some(_) | None => None,
         };
-        if context.view.members_config().under_way.is_none() {
+        if config.under_way.is_none() {
+            // The old keys stay for a while, because late reads may still ask for them.
             let due = context.now.elapsed + self.options.keep.0;
             if context.view.offers_strays {
-                self.moving = Some(KeyTransfer::of_strays(context, due));
+                self.transfer = Some(KeyTransfer::of_strays(context, due));
             } else {
-                self.giving_up = Some(KeyCleanup::new(due));
+                self.cleanup = Some(KeyCleanup::new(due));
             }
         }
     }
 
     /// Sends the configuration to the registrar if a step takes long. A registrar that has lost its disk may not know of the change, or may
     /// have ended it without telling this node.
-    fn remind(&mut self, context: &mut Context<'_>) {
-        if self.remind_at.is_none_or(|at| at > context.now.elapsed) {
+    fn remind_registrar(&mut self, context: &mut Context<'_>) {
+        if self.remind_at.is_none_or(|due| due > context.now.elapsed) {
             return;
         }
         self.remind_at = self.next_reminder(context);
-        if let Some(registrar) = coordinator::first(context).filter(|node| *node != context.id) {
+        if let Some(registrar) = coordinator::registrar(context)
+            && registrar != context.id
+        {
             send_progress(context, registrar);
         }
     }
 
+    /// When to remind the registrar next; `None` if no change is under way.
     fn next_reminder(&self, context: &Context<'_>) -> Option<Duration> {
-        let under_way = context.view.members_config().under_way;
-        under_way.map(|_| context.now.elapsed + self.options.retry.0 * RETRIES_A_REMINDER)
+        let is_changing = context.view.members_config().under_way.is_some();
+        is_changing.then(|| context.now.elapsed + self.options.retry.0 * RETRIES_PER_REMINDER)
     }
 
-    /// Whether this node has no keys or hints left to move in the current step.
-    fn is_moved(&self, context: &Context<'_>) -> bool {
-        let hints = &context.local_store.hints;
-        if context.is_departing() && hints.limits().is_some() && !hints.is_empty() {
-            return false;
-        }
-        let step = context.view.members_config().under_way.map(|it| it.step);
-        match self.mover {
-            TransferOwner::Nobody => true,
-            TransferOwner::Handover => self.moving.as_ref().is_none_or(KeyTransfer::is_over),
-            TransferOwner::Strategy => step != Some(ChangePhase::Moving) || context.has_moved,
+    /// Advances the change to its next step, if this node leads it and all awaited nodes have confirmed the current step.
+    fn advance_if_confirmed(&mut self, context: &mut Context<'_>) {
+        let has_moved_everything = self.has_moved_everything(context);
+        if older_writes_have_ended(context)
+            && self.coordinator.can_advance(context, has_moved_everything)
+        {
+            self.coordinator.record_skipped_members(context);
+            let next_config = context.view.members_config().next();
+            self.adopt_and_announce(context, next_config);
         }
     }
 
-    /// Advances to the next step if all awaited nodes have confirmed this one.
-    fn step(&mut self, context: &mut Context<'_>) {
-        let is_moved = self.is_moved(context);
-        if is_drained(context) && self.registrar.is_ready(context, is_moved) {
-            coordinator::note_skipped(context, &self.registrar);
-            let next = context.view.members_config().next();
-            if self.adopt(context, next) {
-                self.registrar.restart(context, true);
-            }
-        }
-    }
-
-    /// Tells the registrar once the last key has moved.
-    fn moved(&mut self, context: &mut Context<'_>) {
-        let moving = self.moving.as_mut();
-        if moving.is_some_and(|moving| moving.is_newly_over(context)) {
+    /// Tells the registrar if the last key has just moved. If this node is the registrar, it may then advance the change.
+    fn report_if_transfer_finished(&mut self, context: &mut Context<'_>) {
+        let Some(transfer) = &mut self.transfer else {
+            return;
+        };
+        if transfer.take_completion(context) {
             self.may_have_reported = true;
-            self.answer(context);
-            self.step(context);
+            self.report_progress(context);
+            self.advance_if_confirmed(context);
         }
     }
 
     /// Reports this node's progress to the registrar, if it has changed.
-    fn answer(&mut self, context: &mut Context<'_>) {
-        let Some(registrar) = self.answer_to.filter(|_| is_drained(context)) else {
+    fn report_progress(&mut self, context: &mut Context<'_>) {
+        let Some(registrar) = self.report_to else {
             return;
         };
-        let reply = wire::MembersReply {
+        // Any report confirms the step, and the registrar may then begin the next one.
+        if !older_writes_have_ended(context) {
+            return;
+        }
+        let report = wire::MembersReply {
             number: context.view.members_config().number,
-            moved: self.is_moved(context),
+            moved: self.has_moved_everything(context),
             blocked_by: self
                 .blocking_recipient(context)
                 .map(|node| node.bits().into()),
         };
-        // A blocker alone is no news: the registrar keeps asking until the keys have moved.
-        let is_known =
-            |last: wire::MembersReply| last.number == reply.number && last.moved == reply.moved;
-        if !self.answered.is_some_and(is_known) {
-            self.answered = Some(reply);
-            context.send(registrar, Message::MembersReply(reply));
+        // A new blocker alone needs no report of its own: the registrar keeps asking until the keys have moved.
+        let is_repeat = self
+            .last_report
+            .is_some_and(|last| last.number == report.number && last.moved == report.moved);
+        if !is_repeat {
+            self.last_report = Some(report);
+            context.send(registrar, Message::MembersReply(report));
+        }
+    }
+
+    /// True if this node has no keys or hints left to move in the current step.
+    fn has_moved_everything(&self, context: &Context<'_>) -> bool {
+        let hints = &context.local_store.hints;
+        let has_hints_to_deliver = hints.limits().is_some() && !hints.is_empty();
+        // The hints of a node that leaves would be lost with it.
+        if context.is_departing() && has_hints_to_deliver {
+            return false;
+        }
+        match self.transfer_owner {
+            TransferOwner::Nobody => true,
+            TransferOwner::Handover => self.transfer.as_ref().is_none_or(KeyTransfer::is_finished),
+            TransferOwner::Strategy => {
+                current_step(context) != Some(ChangePhase::Moving) || context.has_moved
+            }
+        }
+    }
+
+    /// A node that keeps this one from handing over its keys for the change under way.
+    fn blocking_recipient(&self, context: &Context<'_>) -> Option<NodeId> {
+        self.transfer_of_change(context)?
+            .blocking_recipient(context, self.patience)
+    }
+
+    /// The transfer for the change under way. A transfer of strays, which runs between changes, does not count.
+    fn transfer_of_change(&self, context: &Context<'_>) -> Option<&KeyTransfer> {
+        let is_changing = context.view.members_config().under_way.is_some();
+        if is_changing {
+            self.transfer.as_ref()
+        } else {
+            None
         }
     }
 }
 
-/// Whether all of this node's writes in flight began under the current configuration. An older write could soon be two steps behind.
-fn is_drained(context: &Context<'_>) -> bool {
-    (context.oldest_write)
-        .is_none_or(|members_version| members_version >= context.view.members_config().number)
+/// The step of the change under way; `None` between changes.
+fn current_step(context: &Context<'_>) -> Option<ChangePhase> {
+    context
+        .view
+        .members_config()
+        .under_way
+        .map(|pending| pending.step)
 }
 
-/// Sends the configuration to a node.
+/// True if all of this node's writes in flight began under the current configuration. Until then, the node must not confirm the step: an
+/// older write would be two steps behind in the next one.
+fn older_writes_have_ended(context: &Context<'_>) -> bool {
+    let current_config = context.view.members_config().number;
+    context
+        .oldest_write
+        .is_none_or(|write_config| write_config >= current_config)
+}
+
+/// Sends this node's membership configuration to another node. That node answers with its progress, or with a newer configuration.
 pub(crate) fn send_progress(context: &mut Context<'_>, to: NodeId) {
-    let members_config = context.view.members_config().to_bytes().into();
+    let encoded_config = context.view.members_config().to_bytes().into();
     context.send(
         to,
         Message::Members(wire::Members {
-            roll: members_config,
+            roll: encoded_config,
         }),
     );
 }
 
-/// How many times `retry` a step may take before nodes remind the registrar of it.
-const RETRIES_A_REMINDER: u32 = 10;
-/// How many times `retry` a node may leave a message unanswered before the status names it.
+/// How long a step may take before nodes remind the registrar of it, in multiples of the option `retry`.
+const RETRIES_PER_REMINDER: u32 = 10;
+/// How long a node may leave a message unanswered before the status names it as blocking, in multiples of the option `retry`.
 const RETRIES_UNTIL_BLOCKED: u32 = 5;

@@ -4,7 +4,7 @@
 //! order that replaces the registrar or goes on without it.
 
 use super::ChangeRefusal;
-use super::coordinator::{self, ChangeCoordinator, list};
+use super::coordinator::{self, ChangeCoordinator, join_names};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
 use crate::membership_order::{MembershipOrder, OrderAction};
@@ -14,22 +14,25 @@ use tidemark_core::id::NodeId;
 /// The configuration that this node must adopt and announce for `order`.
 pub(super) fn next_config(
     context: &Context<'_>,
-    registrar: &ChangeCoordinator,
+    change_coordinator: &ChangeCoordinator,
     order: &MembershipOrder,
 ) -> Result<MembershipConfig, ChangeRefusal> {
-    let other_registrar = coordinator::first(context).filter(|first| *first != context.id);
-    if let Some(first) = other_registrar.filter(|first| !order.excludes(*first)) {
-        return Err(ChangeRefusal::AskRegistrar(first));
+    let other_registrar = coordinator::registrar(context).filter(|node| *node != context.id);
+    if let Some(node) = other_registrar
+        && !order.excludes(node)
+    {
+        return Err(ChangeRefusal::AskRegistrar(node));
     }
-    check_without(context, order)?;
+    check_excluded_nodes(context, order)?;
     let config = context.view.members_config();
     match order.action {
         OrderAction::Begin(change) if other_registrar.is_some() || !order.without.is_empty() => {
-            // An override need not wait until the last change is over everywhere: its number outdates all coordinators that are behind.
-            let next = coordinator::announcement(context, change)?;
+            // An override need not wait until every node knows that the last change is over. It raises the configuration's number so
+            // far that replicas refuse the requests of all nodes that are behind.
+            let next = coordinator::first_step_config(context, change)?;
             Ok(next.overridden(&order.without))
         }
-        OrderAction::Begin(change) => begin(context, registrar, order, change),
+        OrderAction::Begin(change) => begin(context, change_coordinator, order, change),
         OrderAction::Cancel | OrderAction::Proceed if config.under_way.is_none() => {
             refuse("no membership change is under way".to_owned())
         }
@@ -39,37 +42,41 @@ pub(super) fn next_config(
         }
         OrderAction::Proceed if order.without.is_subset(config.without()) => refuse(format!(
             "the change already goes on without {}; if it is still blocked, cancel it",
-            list(&order.without)
+            join_names(&order.without)
         )),
         OrderAction::Proceed => Ok(config.overridden(&order.without)),
     }
 }
 
-/// The configuration that announces `change`, once all members know that the last one is over.
+/// The configuration that announces `change`. Refuses the order until all members know that the last change is over.
 fn begin(
     context: &Context<'_>,
-    registrar: &ChangeCoordinator,
+    change_coordinator: &ChangeCoordinator,
     order: &MembershipOrder,
     change: MembershipChange,
 ) -> Result<MembershipConfig, ChangeRefusal> {
-    let next = coordinator::announcement(context, change)?;
+    let next = coordinator::first_step_config(context, change)?;
     // A node that has restarted may have forgotten a change.
     let may_follow_another = context.view.members_config().number > 0 || context.life > 1;
-    let mut behind = registrar.lacking(context, false);
-    behind.retain(|node| !order.excludes(*node));
-    if may_follow_another && !behind.is_empty() {
+    let mut unconfirmed = change_coordinator.unconfirmed_awaited_nodes(context);
+    unconfirmed.retain(|node| !order.excludes(*node));
+    if may_follow_another && !unconfirmed.is_empty() {
         return refuse(format!(
             "{}, or go on without a member that is gone for good; no answer has come from {}",
             ChangeRefusal::NotEverywhere,
-            list(&behind)
+            join_names(&unconfirmed)
         ));
     }
     Ok(next)
 }
 
-/// Refuses to go on without this node, or without one that no change would wait for.
-fn check_without(context: &Context<'_>, order: &MembershipOrder) -> Result<(), ChangeRefusal> {
-    let (id, view) = (context.id, &context.view);
+/// Checks the nodes that an order says to go on without. Each must be a member or a gateway, and none may be this node.
+fn check_excluded_nodes(
+    context: &Context<'_>,
+    order: &MembershipOrder,
+) -> Result<(), ChangeRefusal> {
+    let id = context.id;
+    let view = &context.view;
     if order.without.contains(&id) {
         return refuse(format!(
             "{id} cannot go on without itself; send the request to another member"
@@ -79,7 +86,7 @@ fn check_without(context: &Context<'_>, order: &MembershipOrder) -> Result<(), C
     match order.without.iter().find(|node| !takes_part(node)) {
         Some(node) => refuse(format!(
             "no change waits for {node}, because it is not a member; the members are {}",
-            list(view.nodes())
+            join_names(view.nodes())
         )),
         None => Ok(()),
     }

@@ -8,72 +8,79 @@ use crate::context::Context;
 use std::collections::BTreeSet;
 use tidemark_core::id::NodeId;
 
-/// The new holders that the change under way need not wait for.
-pub(super) fn skippable(context: &Context<'_>) -> BTreeSet<NodeId> {
+/// The new holders that are absent, and that the change under way need not wait for.
+pub(super) fn skippable_holders(context: &Context<'_>) -> BTreeSet<NodeId> {
     let view = &context.view;
-    let others = view.coming().iter().filter(|node| **node != context.id);
-    let mut absent: BTreeSet<_> = others
-        .copied()
-        .filter(|node| view.is_dispensable(*node))
+    let new_members = view.coming().iter().copied();
+    let mut skippable: BTreeSet<_> = new_members
+        .filter(|node| *node != context.id && view.is_dispensable(*node))
         .collect();
-    // A ring that heals itself removes a dead member anyway, and has its own rule until then.
-    if view.heals || absent.len() > most_skipped(context) {
-        absent.retain(|node| view.members_config().without().contains(node));
+    // In two cases, only the nodes that an operator has named are skipped: if too many are absent for reads to be safe, and in a ring
+    // that heals itself. Such a ring removes a dead member anyway, and has its own rule until then (`abandon_dead_recipients`).
+    if view.heals || skippable.len() > max_skipped(context) {
+        skippable.retain(|node| view.members_config().without().contains(node));
     }
-    absent
+    skippable
 }
 
-/// The nodes that this one must offer a key to, if it does not wait for those in `skipped`.
+/// The nodes that this node must offer a key to, if it does not wait for the nodes in `skipped`.
 pub(super) fn recipients(
     context: &Context<'_>,
     key: &[u8],
     skipped: &BTreeSet<NodeId>,
 ) -> Vec<NodeId> {
-    let (id, view) = (context.id, &context.view);
-    let (before, after) = view.holders(key, context.replicas);
-    let is_holder = before.contains(&id);
+    let own_id = context.id;
+    let view = &context.view;
+    let (old_holders, new_holders) = view.holders(key, context.replicas);
+    let is_old_holder = old_holders.contains(&own_id);
     if view.members_config().under_way.is_none() {
-        // Between changes, only strays are handed over.
-        return before.into_iter().filter(|_| !is_holder).collect();
+        // Between changes, only strays are handed over: the keys that this node holds but does not own.
+        return if is_old_holder {
+            Vec::new()
+        } else {
+            old_holders.to_vec()
+        };
     }
 
-    let after = after.unwrap_or_else(|| before.clone());
-    let needy: Vec<NodeId> = if is_holder {
-        let gainers = after.iter().filter(|node| !before.contains(node));
+    let new_holders = new_holders.unwrap_or_else(|| old_holders.clone());
+    let mut usual_recipients: Vec<NodeId> = if is_old_holder {
+        let gainers = new_holders
+            .iter()
+            .filter(|node| !old_holders.contains(node));
         gainers.copied().collect()
-    } else if view.offers_strays && !view.heals && view.is_leaving(id) {
+    } else if view.offers_strays && !view.heals && view.is_leaving(own_id) {
         // This node may be erased after its leave, so its strays cannot wait until then.
-        after.to_vec()
+        new_holders.to_vec()
     } else {
         Vec::new()
     };
-    if !needy.iter().any(|node| skipped.contains(node)) {
-        return needy;
+    if !usual_recipients.iter().any(|node| skipped.contains(node)) {
+        return usual_recipients;
     }
 
-    // If no new holder is left, the key must stay here as a stray. A node that cannot keep it has to wait.
-    let has_holder = after.iter().any(|node| !skipped.contains(node));
-    let can_keep = view.offers_strays && !view.is_leaving(id);
-    if !has_holder && !can_keep {
-        return needy;
+    // If all new holders are skipped, the key must stay here as a stray. A node that cannot keep it has to wait for them after all.
+    let is_any_holder_left = new_holders.iter().any(|node| !skipped.contains(node));
+    let can_keep_as_stray = view.offers_strays && !view.is_leaving(own_id);
+    if !is_any_holder_left && !can_keep_as_stray {
+        return usual_recipients;
     }
     if planted!("skipped-holder-has-no-substitute") {
-        return needy
-            .into_iter()
-            .filter(|node| !skipped.contains(node))
-            .collect();
+        usual_recipients.retain(|node| !skipped.contains(node));
+        return usual_recipients;
     }
-    let is_substitute = |node: &NodeId| *node != id && !skipped.contains(node);
-    after.into_iter().filter(is_substitute).collect()
+    // All other new holders get the key, so that only the skipped ones can lack a write, and a read quorum still finds it.
+    let is_substitute = |node: &NodeId| *node != own_id && !skipped.contains(node);
+    new_holders.into_iter().filter(is_substitute).collect()
 }
 
 /// How many new holders of a key may be skipped without an operator's consent.
-fn most_skipped(context: &Context<'_>) -> usize {
-    let (n, left_behind) = (context.replicas, context.may_leave_behind);
-    if left_behind >= n {
+fn max_skipped(context: &Context<'_>) -> usize {
+    let n = context.replicas;
+    let may_leave_behind = context.may_leave_behind;
+    if may_leave_behind >= n {
         // Writes wait for no replica, so there is no quorum to keep.
         return n.saturating_sub(1);
     }
-    // The holders that get the key must outnumber those that the next change may leave behind.
-    left_behind.min(n - 1 - left_behind)
+    // The holders that get the key must outnumber the holders that the next change may leave behind.
+    may_leave_behind.min(n - 1 - may_leave_behind)
 }

@@ -1,16 +1,23 @@
-//! Moves keys to their new holders. Each old holder offers a page of keys with their digests. The new holder requests the keys that
-//! differ, receives them and acknowledges them. Because every old holder makes offers, the new one ends up with all their versions,
-//! and most data is sent only once. The next page yields to queued client requests.
+//! Moves keys to their new holders (Dynamo §4.9). Each old holder scans its keys a page at a time. For each page:
 //!
-//! A ring that heals itself, or an operator, may end a change without the only nodes that hold a write. Then no key is dropped unseen: after each change,
-//! a node offers its *strays*, the keys that it does not own, to all their holders, and drops each once they have all acknowledged it.
+//! 1. It offers each new holder a *batch*: the keys that this holder gains, with their digests (`Move`).
+//! 2. The new holder requests the keys whose digests differ from its own (`MoveReply`, in `receiver.rs`).
+//! 3. The old holder sends the versions of those keys (`Move`).
+//! 4. The new holder stores them, and acknowledges the batch with a reply that requests nothing.
+//!
+//! Because every old holder makes offers, the new one ends up with all their versions, and most data is sent only once. An unanswered offer
+//! is repeated. The next page begins once all batches are acknowledged, and yields to queued client requests.
+//!
+//! A ring that heals itself, or an operator, may end a change without the only nodes that hold a write. Then no key is simply dropped.
+//! After each change, a node offers its *strays*, the keys that it does not own, to all their holders. It drops a stray once all of them
+//! have acknowledged it.
 
-use super::HandoverOptions;
-use super::recipients::{recipients, skippable};
+use super::recipients::{recipients, skippable_holders};
+use super::{HandoverOptions, cursor};
 use crate::admission::BackgroundThrottle;
 use crate::context::Context;
 use crate::hash_ordered_map::place;
-use crate::versioning::{Versions, digest};
+use crate::versioning::{Versions, bytes_of, digest};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,432 +28,460 @@ use tidemark_core::wire;
 
 /// This node's progress in handing over keys during the current change.
 pub(super) struct KeyTransfer {
-    /// The cursor: the last key of the completed pages, in order of place.
-    behind: Option<Bytes>,
+    /// The last key of the completed pages. Keys are scanned in the order of their hashes.
+    cursor: Option<Bytes>,
     /// The last key of the page in flight.
     page_end: Option<Bytes>,
-    /// The pages in flight, by recipient.
-    on_their_way: BTreeMap<NodeId, TransferBatch>,
-    /// Keys to offer again, because their new holders missed an update.
-    again: BTreeSet<Bytes>,
-    /// Whether the next life must scan from the start, since `again` is not stored.
-    starts_over: bool,
-    /// Whether the last page has been read.
-    at_end: bool,
-    reported: bool,
-    pages: u32,
-    due: Duration,
-    turn: BackgroundThrottle,
-    sent: BTreeMap<NodeId, (u64, u64)>,
-    /// Set if strays are handed over: those in flight, each with its digest when it was first offered.
-    strays: Option<Vec<(Bytes, u64)>>,
+    /// The unacknowledged batches of the current page, by recipient.
+    in_flight: BTreeMap<NodeId, TransferBatch>,
+    /// Keys to offer again after the scan, because their new holders missed an update.
+    changed_keys: BTreeSet<Bytes>,
+    /// True if the scan must start over after a restart, because `changed_keys` is not stored.
+    must_rescan_after_restart: bool,
+    /// True once the last page has been read.
+    is_scan_complete: bool,
+    /// True once [`KeyTransfer::take_completion`] has reported the end of the transfer.
+    is_completion_reported: bool,
+    /// Numbers the batches, so that a reply can be matched to its batch.
+    batch_counter: u32,
+    /// The earliest time for the next page.
+    next_page_at: Duration,
+    /// Postpones pages while client requests are queued.
+    throttle: BackgroundThrottle,
+    /// How much data each new holder has been sent.
+    traffic: BTreeMap<NodeId, TransferTraffic>,
+    /// The strays of the current page; `None` unless this transfer hands over strays.
+    strays: Option<Vec<OfferedStray>>,
     /// The new holders that are not waited for: they are absent, and have left an offer unanswered.
     skipped: BTreeSet<NodeId>,
 }
 
 /// Keys offered to one new holder.
 struct TransferBatch {
+    /// Identifies the batch in messages: the configuration's number in the high 32 bits, and the batch counter in the low ones.
     number: u64,
     keys: Vec<Bytes>,
     /// When the keys were first offered.
     offered_at: Duration,
     /// When to repeat the offer if there is no reply.
-    due: Duration,
+    retry_at: Duration,
+}
+
+/// A key that this node does not own, and drops once its holders have acknowledged it.
+struct OfferedStray {
+    key: Bytes,
+    /// The digest of the key's versions when it was first offered.
+    digest: u64,
+}
+
+/// The keys that were sent with their versions, and their total size.
+#[derive(Default)]
+struct TransferTraffic {
+    keys: u64,
+    bytes: u64,
 }
 
 impl KeyTransfer {
-    /// Resumes where this node's previous life stopped, if it had begun this step.
+    /// Starts the transfer for the current step. If the node had begun it before a restart, it resumes from the stored cursor.
     pub(super) fn new(context: &Context<'_>) -> Self {
         Self {
-            behind: cursor(context),
+            cursor: cursor::load(context),
             page_end: None,
-            on_their_way: BTreeMap::new(),
-            again: BTreeSet::new(),
-            starts_over: false,
-            at_end: false,
-            reported: false,
-            // A late reply to an earlier life must not acknowledge a page of this one.
-            pages: context.life.wrapping_sub(1) << 24,
-            due: context.now.elapsed,
-            turn: BackgroundThrottle::default(),
-            sent: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            changed_keys: BTreeSet::new(),
+            must_rescan_after_restart: false,
+            is_scan_complete: false,
+            is_completion_reported: false,
+            // Each life has its own range of numbers. A late reply to an earlier life must not acknowledge a batch of this one.
+            batch_counter: context.life.wrapping_sub(1) << 24,
+            next_page_at: context.now.elapsed,
+            throttle: BackgroundThrottle::default(),
+            traffic: BTreeMap::new(),
             strays: None,
             skipped: BTreeSet::new(),
         }
     }
 
-    /// Hands over the keys that this node does not own, from `due` on.
-    pub(super) fn of_strays(context: &Context<'_>, due: Duration) -> Self {
+    /// A transfer of *strays*: the keys that this node holds but does not own. It starts at `start_at`.
+    pub(super) fn of_strays(context: &Context<'_>, start_at: Duration) -> Self {
         Self {
-            due,
+            next_page_at: start_at,
             strays: Some(Vec::new()),
             ..Self::new(context)
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Duration> {
-        let again = self.on_their_way.values().map(|page| page.due).min();
-        again.or((!self.is_over()).then_some(self.due))
+        if self.is_finished() {
+            return None;
+        }
+        let next_retry = self.in_flight.values().map(|batch| batch.retry_at).min();
+        Some(next_retry.unwrap_or(self.next_page_at))
     }
 
-    /// Whether all keys have been handed over.
-    pub(super) fn is_over(&self) -> bool {
-        self.at_end && self.on_their_way.is_empty() && self.again.is_empty()
+    /// True if all keys have been handed over.
+    pub(super) fn is_finished(&self) -> bool {
+        self.is_scan_complete && self.in_flight.is_empty() && self.changed_keys.is_empty()
     }
 
-    /// A recipient of the current page that is absent, or has not acknowledged it within `patience`.
-    pub(super) fn blocker(&self, context: &Context<'_>, patience: Duration) -> Option<NodeId> {
+    /// A recipient of the current page that is absent, or has not acknowledged its batch within `patience`.
+    pub(super) fn blocking_recipient(
+        &self,
+        context: &Context<'_>,
+        patience: Duration,
+    ) -> Option<NodeId> {
         // A recipient that is about to be skipped blocks nothing.
-        let mut to_skip = skippable(context);
-        to_skip.retain(|node| !self.skipped.contains(node));
-        let is_blocking = |(node, batch): &(&NodeId, &TransferBatch)| {
+        let mut about_to_be_skipped = skippable_holders(context);
+        about_to_be_skipped.retain(|node| !self.skipped.contains(node));
+        for (node, batch) in &self.in_flight {
             let is_overdue = batch.offered_at + patience <= context.now.elapsed;
-            !to_skip.contains(node) && (is_overdue || context.view.is_absent(**node))
-        };
-        let (node, _) = self.on_their_way.iter().find(is_blocking)?;
-        Some(*node)
+            if !about_to_be_skipped.contains(node) && (is_overdue || context.view.is_absent(*node))
+            {
+                return Some(*node);
+            }
+        }
+        None
     }
 
-    /// The percentage of keys processed. It is estimated from the cursor, because places are spread evenly.
-    pub(super) fn percent(&self) -> u32 {
-        if self.is_over() {
+    /// The percentage of keys processed. It is estimated from the hash of the cursor, because hashes are spread evenly.
+    pub(super) fn percent_done(&self) -> u32 {
+        if self.is_finished() {
             return 100;
         }
-        let behind = self.behind.as_ref().map_or(0, |key| place(key));
-        ((u128::from(behind) * 100) >> u64::BITS) as u32
+        let cursor_hash = self.cursor.as_ref().map_or(0, |key| place(key));
+        ((u128::from(cursor_hash) * 100) >> u64::BITS) as u32
     }
 
-    /// Returns `true` on the first call after the hand-over completes, and records how much was sent.
-    pub(super) fn is_newly_over(&mut self, context: &mut Context<'_>) -> bool {
-        if self.reported || !self.is_over() {
+    /// Returns `true` on the first call after the transfer has finished, and then records in events how much was sent.
+    pub(super) fn take_completion(&mut self, context: &mut Context<'_>) -> bool {
+        if self.is_completion_reported || !self.is_finished() {
             return false;
         }
-        self.reported = true;
-        for (node, (keys, bytes)) in std::mem::take(&mut self.sent) {
-            context.note_maintenance(MaintenanceKind::HandedOver, node, |upkeep| {
-                (upkeep.count, upkeep.bytes) = (keys, bytes);
+        self.is_completion_reported = true;
+        for (node, traffic) in std::mem::take(&mut self.traffic) {
+            context.note_maintenance(MaintenanceKind::HandedOver, node, |event| {
+                event.count = traffic.keys;
+                event.bytes = traffic.bytes;
             });
         }
         true
     }
 
-    /// Queues a key that changed, in case it was already handed over.
-    pub(super) fn again(&mut self, context: &mut Context<'_>, key: &Bytes) {
-        if !recipients(context, key, &BTreeSet::new()).is_empty() {
-            self.again.insert(key.clone());
-            (self.reported, self.starts_over) = (false, true);
-            self.remember(context, None);
+    /// Queues a key that has changed, in case it was already handed over.
+    pub(super) fn offer_again(&mut self, context: &mut Context<'_>, key: &Bytes) {
+        if recipients(context, key, &BTreeSet::new()).is_empty() {
+            return;
         }
+        self.changed_keys.insert(key.clone());
+        self.is_completion_reported = false;
+        self.must_rescan_after_restart = true;
+        self.store_cursor(context);
     }
 
+    /// Repeats the offers that are unanswered, and begins the next page if it is due.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
         let now = context.now.elapsed;
-        self.skip_dead(context);
-        self.bypass_absent(context, options);
-        for (node, page) in &mut self.on_their_way {
-            if page.due <= now {
-                page.due = now + options.retry.0;
-                offer(context, *node, page);
+        self.abandon_dead_recipients(context);
+        self.bypass_absent_recipients(context, options);
+        for (node, batch) in &mut self.in_flight {
+            if batch.retry_at <= now {
+                batch.retry_at = now + options.retry.0;
+                send_offer(context, *node, batch);
             }
         }
-        if self.on_their_way.is_empty() && self.due <= now && !self.is_over() {
-            match self.turn.put_off(context.now.elapsed, context.admission) {
-                Some(later) => self.due = later,
-                None => self.next_page(context, options),
+        if self.in_flight.is_empty() && self.next_page_at <= now && !self.is_finished() {
+            match self.throttle.put_off(now, context.admission) {
+                Some(later) => self.next_page_at = later,
+                None => self.offer_next_page(context, options),
             }
-            self.skip_dead(context);
+            self.abandon_dead_recipients(context);
         }
     }
 
-    /// Stops waiting for absent holders that the change can do without, and offers their keys to the other holders.
-    fn bypass_absent(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
-        if self.strays.is_some() {
-            return;
-        }
-        // Every node gets one offer, because a failure detector can be wrong.
-        let now = context.now.elapsed;
-        let unanswered = self
-            .on_their_way
-            .iter()
-            .filter(|(_, batch)| batch.due <= now);
-        let unanswered: Vec<NodeId> = unanswered.map(|(node, _)| *node).collect();
-        let mut skipped = skippable(context);
-        skipped.retain(|node| self.skipped.contains(node) || unanswered.contains(node));
-        self.skipped = skipped;
-
-        for node in unanswered {
-            if context.view.is_absent(node) {
-                self.redirect(context, options, node);
-            }
-        }
-    }
-
-    /// Offers the keys of a node's batch to their current recipients, unless the node must still take all of them.
-    fn redirect(&mut self, context: &mut Context<'_>, options: &HandoverOptions, absent: NodeId) {
-        let Some(batch) = self.on_their_way.get(&absent) else {
-            return;
-        };
-        let mut batches: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
-        for key in &batch.keys {
-            for node in recipients(context, key, &self.skipped) {
-                batches.entry(node).or_default().push(key.clone());
-            }
-        }
-        let still_needed = batches.get(&absent).map_or(0, Vec::len);
-        if still_needed == batch.keys.len() {
-            return;
-        }
-        for (node, mut keys) in batches {
-            // A node has one batch in flight, so the new one includes what the old one has not delivered yet.
-            if let Some(earlier) = self.on_their_way.get(&node).filter(|_| node != absent) {
-                keys.extend(earlier.keys.iter().cloned());
-                keys.sort();
-                keys.dedup();
-            }
-            self.send_batch(context, options, node, keys);
-        }
-        if still_needed == 0 {
-            self.end_batch(context, absent);
-        }
-    }
-
-    /// Gives up on new holders that are down, once another dead member waits for its removal. That begins only when this change is over.
-    fn skip_dead(&mut self, context: &mut Context<'_>) {
-        let view = &context.view;
-        let is_urgent = view.dead.iter().any(|node| view.coming().contains(node));
-        if self.strays.is_some() || !is_urgent || !view.has_majority() {
-            return;
-        }
-        let targets = self.on_their_way.keys().copied();
-        for node in Vec::from_iter(targets.filter(|node| !view.is_up(*node))) {
-            context.note_maintenance(MaintenanceKind::PeerSkipped, node, |_| {});
-            self.end_batch(context, node);
-        }
-    }
-
-    /// Handles a new holder's reply, which either requests keys or acknowledges the page.
-    pub(super) fn answered(
+    /// Handles a new holder's reply, which either requests keys or acknowledges its batch.
+    pub(super) fn on_reply(
         &mut self,
         context: &mut Context<'_>,
         from: NodeId,
         reply: &wire::MoveReply,
     ) {
-        let Some(page) = self.on_their_way.get(&from) else {
+        let Some(batch) = self.in_flight.get(&from) else {
             return;
         };
-        if page.number != reply.request {
+        if batch.number != reply.request {
             return;
         }
-        let asked = page.keys.iter().filter(|key| reply.wanted.contains(*key));
-        let asked: Vec<_> = asked.cloned().collect();
-        let keys: Vec<_> = asked
-            .into_iter()
-            .map(|key| described(context, key, Clone::clone))
-            // Skip keys that were removed since the offer.
-            .filter(|moved| !moved.versions.is_empty())
-            .collect();
-        if !keys.is_empty() {
-            let bytes: usize = keys.iter().map(size).sum();
-            let total = self.sent.entry(from).or_default();
-            *total = (total.0 + keys.len() as u64, total.1 + bytes as u64);
-            let request = reply.request;
-            context.send(from, Message::Move(wire::Move { request, keys }));
-            return;
-        }
-        self.end_batch(context, from);
-    }
-
-    /// Stops waiting for a node, and completes the page if it was the last.
-    fn end_batch(&mut self, context: &mut Context<'_>, node: NodeId) {
-        self.on_their_way.remove(&node);
-        if !self.on_their_way.is_empty() {
-            return;
-        }
-        self.behind = self.page_end.take().or(self.behind.take());
-        self.remember(context, self.behind.as_ref().filter(|_| !self.starts_over));
-        let mut dropped = 0;
-        for (key, offered) in self.strays.iter_mut().flat_map(std::mem::take) {
-            if described(context, key.clone(), |_| Versions::new()).digest == offered {
-                let gone = context.replace(&key, Vec::new(), OperationId::NONE, Method::Move);
-                dropped += u64::from(gone.is_ok());
-            } else {
-                self.again.insert(key);
+        let mut entries = Vec::new();
+        for key in batch.keys.iter().filter(|key| reply.wanted.contains(*key)) {
+            let versions = context.load(key, OperationId::NONE).unwrap_or_default();
+            // The key may have been removed since the offer.
+            if !versions.is_empty() {
+                entries.push(wire::MoveKey {
+                    key: key.clone(),
+                    digest: digest(&versions),
+                    versions,
+                });
             }
         }
-        if dropped > 0 {
-            context.note_maintenance(MaintenanceKind::GaveUp, context.id, |it| it.count = dropped);
+        if entries.is_empty() {
+            self.end_batch(context, from);
+            return;
+        }
+
+        let traffic = self.traffic.entry(from).or_default();
+        for entry in &entries {
+            traffic.keys += 1;
+            traffic.bytes += bytes_of(&entry.key, &entry.versions);
+        }
+        let message = wire::Move {
+            request: reply.request,
+            keys: entries,
+        };
+        context.send(from, Message::Move(message));
+    }
+
+    /// Stops waiting for absent holders that the change can do without, and offers their keys to the other holders.
+    fn bypass_absent_recipients(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
+        // A stray is dropped afterwards, so every one of its holders must acknowledge it.
+        if self.strays.is_some() {
+            return;
+        }
+        // A node is skipped only after an offer has gone unanswered, because a failure detector can be wrong.
+        let overdue = self
+            .in_flight
+            .iter()
+            .filter(|(_, batch)| batch.retry_at <= context.now.elapsed);
+        let silent_nodes: Vec<NodeId> = overdue.map(|(node, _)| *node).collect();
+        let mut skipped = skippable_holders(context);
+        skipped.retain(|node| self.skipped.contains(node) || silent_nodes.contains(node));
+        self.skipped = skipped;
+
+        for node in silent_nodes {
+            if context.view.is_absent(node) {
+                self.redirect_batch(context, options, node);
+            }
         }
     }
 
-    /// Stores the cursor. Strays are all looked at again in the next life.
-    fn remember(&self, context: &mut Context<'_>, cursor: Option<&Bytes>) {
-        if self.strays.is_none() {
-            remember(context, cursor);
+    /// Offers the keys of an absent node's batch to their current recipients, unless that node must still take all of them.
+    fn redirect_batch(
+        &mut self,
+        context: &mut Context<'_>,
+        options: &HandoverOptions,
+        absent: NodeId,
+    ) {
+        let Some(batch) = self.in_flight.get(&absent) else {
+            return;
+        };
+        let mut keys_by_recipient: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
+        for key in &batch.keys {
+            for node in recipients(context, key, &self.skipped) {
+                keys_by_recipient.entry(node).or_default().push(key.clone());
+            }
+        }
+        let keys_left_for_absent = keys_by_recipient.get(&absent).map_or(0, Vec::len);
+        if keys_left_for_absent == batch.keys.len() {
+            return;
+        }
+        for (node, mut keys) in keys_by_recipient {
+            // A node has one batch in flight, so the new batch includes the keys that the old one has not delivered yet.
+            if node != absent
+                && let Some(earlier_batch) = self.in_flight.get(&node)
+            {
+                keys.extend(earlier_batch.keys.iter().cloned());
+                keys.sort();
+                keys.dedup();
+            }
+            self.start_batch(context, options, node, keys);
+        }
+        if keys_left_for_absent == 0 {
+            self.end_batch(context, absent);
         }
     }
 
-    /// Offers the next page: first the keys ahead of the cursor, then those in `again` once the scan has ended.
-    fn next_page(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
-        let batch = options.batch.max(1) as usize;
-        let keys = if self.at_end {
-            let keys: Vec<_> = self.again.iter().take(batch).cloned().collect();
-            keys.iter().for_each(|key| {
-                self.again.remove(key);
-            });
-            keys
-        } else {
-            let keys = context
-                .local_store
-                .storage
-                .keys(0..=u64::MAX, self.behind.as_ref(), batch);
-            self.at_end = keys.len() < batch;
-            self.page_end = keys.last().cloned();
-            keys
-        };
-        let pause = |keys: usize, rate: u32| {
-            Duration::from_secs(1).mul_f64(keys as f64 / f64::from(rate.max(1)))
-        };
-        let scanning = pause(keys.len(), options.rate.max(SCANNED_PER_SECOND));
-        let mut offered = 0;
-        let mut pages: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
+    /// Gives up on the new holders that are down, if a dead member is waiting to be removed. Its removal can begin only once the current
+    /// change is over.
+    fn abandon_dead_recipients(&mut self, context: &mut Context<'_>) {
+        let view = &context.view;
+        let is_removal_waiting = view.dead.iter().any(|node| view.coming().contains(node));
+        if self.strays.is_some() || !is_removal_waiting || !view.has_majority() {
+            return;
+        }
+        let down: Vec<NodeId> = self
+            .in_flight
+            .keys()
+            .copied()
+            .filter(|node| !view.is_up(*node))
+            .collect();
+        for node in down {
+            context.note_maintenance(MaintenanceKind::PeerSkipped, node, |_| {});
+            self.end_batch(context, node);
+        }
+    }
+
+    /// Reads the next page of keys, and offers each recipient its batch.
+    fn offer_next_page(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
+        let keys = self.read_next_page(context, options.batch.max(1) as usize);
+        let scanned_count = keys.len();
+        let mut offered_count = 0;
+        let mut keys_by_recipient: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
         for key in keys {
             if planted!("hand-over-loses-a-range") && place(&key) > u64::MAX / 2 {
                 continue;
             }
-            let targets = recipients(context, &key, &self.skipped);
-            offered += usize::from(!targets.is_empty());
-            match &mut self.strays {
-                Some(_) if targets.is_empty() => {
+            let key_recipients = recipients(context, &key, &self.skipped);
+            offered_count += usize::from(!key_recipients.is_empty());
+            if let Some(strays) = &mut self.strays {
+                if key_recipients.is_empty() {
+                    // This node owns the key. A transfer of strays replaces the cleanup, so it records where the key belongs.
                     context.place(&key, &context.view.preference(&key, context.replicas));
-                }
-                Some(_) if planted!("strays-are-dropped-unseen") => {
+                } else if planted!("strays-are-dropped-unseen") {
                     let _ = context.replace(&key, Vec::new(), OperationId::NONE, Method::Move);
                     continue;
+                } else {
+                    let digest = stored_digest(context, &key);
+                    strays.push(OfferedStray {
+                        key: key.clone(),
+                        digest,
+                    });
                 }
-                Some(strays) => {
-                    let offer = described(context, key.clone(), |_| Versions::new());
-                    strays.push((offer.key, offer.digest));
-                }
-                None => {}
             }
-            for node in targets {
-                pages.entry(node).or_default().push(key.clone());
+            for node in key_recipients {
+                keys_by_recipient.entry(node).or_default().push(key.clone());
             }
         }
-        self.due = context.now.elapsed + scanning.max(pause(offered, options.rate));
-        if pages.is_empty() {
-            self.behind = self.page_end.take().or(self.behind.take());
+
+        // Only offered keys count towards `rate`. Otherwise, a node with nothing to offer would hold up the change.
+        let scan_time = time_for_keys(scanned_count, options.rate.max(MIN_SCANNED_PER_SECOND));
+        let offer_time = time_for_keys(offered_count, options.rate);
+        self.next_page_at = context.now.elapsed + scan_time.max(offer_time);
+        if keys_by_recipient.is_empty() {
+            self.advance_cursor();
         }
-        for (node, keys) in pages {
-            self.send_batch(context, options, node, keys);
+        for (node, keys) in keys_by_recipient {
+            self.start_batch(context, options, node, keys);
         }
     }
 
-    fn send_batch(
+    /// The next keys after the cursor or, once the scan is complete, the next keys that have changed since their offer.
+    fn read_next_page(&mut self, context: &Context<'_>, page_size: usize) -> Vec<Bytes> {
+        if self.is_scan_complete {
+            return std::iter::from_fn(|| self.changed_keys.pop_first())
+                .take(page_size)
+                .collect();
+        }
+        let keys = context
+            .local_store
+            .storage
+            .keys(0..=u64::MAX, self.cursor.as_ref(), page_size);
+        self.is_scan_complete = keys.len() < page_size;
+        self.page_end = keys.last().cloned();
+        keys
+    }
+
+    /// Offers keys to a node as a new batch, which replaces any batch that is in flight to that node.
+    fn start_batch(
         &mut self,
         context: &mut Context<'_>,
         options: &HandoverOptions,
         to: NodeId,
         keys: Vec<Bytes>,
     ) {
-        self.pages = self.pages.wrapping_add(1);
+        self.batch_counter = self.batch_counter.wrapping_add(1);
         let batch = TransferBatch {
-            // The configuration number prevents confusion with replies from another step.
-            number: context.view.members_config().number << 32 | u64::from(self.pages),
+            // The configuration's number prevents confusion with replies from another step.
+            number: context.view.members_config().number << u32::BITS
+                | u64::from(self.batch_counter),
             keys,
             offered_at: context.now.elapsed,
-            due: context.now.elapsed + options.retry.0,
+            retry_at: context.now.elapsed + options.retry.0,
         };
-        offer(context, to, &batch);
-        self.on_their_way.insert(to, batch);
+        send_offer(context, to, &batch);
+        self.in_flight.insert(to, batch);
     }
-}
 
-/// The number of the configuration under which the keys were offered or sent.
-pub(super) fn members_config_of(part: &wire::Move) -> u64 {
-    part.request >> 32
-}
-
-/// The new holder's side: requests offered keys that differ from its own, and stores and acknowledges the keys that it receives.
-pub(super) fn receive(context: &mut Context<'_>, from: NodeId, part: wire::Move) {
-    let mut wanted = Vec::new();
-    for wire::MoveKey {
-        key,
-        versions,
-        digest: theirs,
-    } in part.keys
-    {
-        if versions.is_empty() {
-            let mine = context.load(&key, OperationId::NONE).unwrap_or_default();
-            if digest(&mine) != theirs {
-                wanted.push(key);
-            }
-        } else if context.accepts(&versions, OperationId::NONE)
-            && context
-                .hold(&key, &versions, OperationId::NONE, Method::Move)
-                .is_err()
-        {
-            // Without a reply the sender retries, and there may be room by then.
-            return;
-        } else if context.view.offers_strays && context.view.members_config().under_way.is_none() {
-            // No holder may have had the key when it recorded where its keys belong.
-            context.place(&key, &context.view.preference(&key, context.replicas));
+    /// Stops waiting for a node's batch, and completes the page if no other batch is in flight.
+    fn end_batch(&mut self, context: &mut Context<'_>, node: NodeId) {
+        self.in_flight.remove(&node);
+        if self.in_flight.is_empty() {
+            self.advance_cursor();
+            self.store_cursor(context);
+            self.drop_acknowledged_strays(context);
         }
     }
-    let reply = wire::MoveReply {
-        request: part.request,
-        wanted,
-    };
-    context.send(from, Message::MoveReply(reply));
-}
 
-fn offer(context: &mut Context<'_>, to: NodeId, page: &TransferBatch) {
-    let keys = page.keys.iter().cloned();
-    let keys = keys.map(|key| described(context, key, |_| Versions::new()));
-    let keys = keys.collect();
-    let request = page.number;
-    context.send(to, Message::Move(wire::Move { request, keys }));
-}
+    /// Drops the strays of the completed page, which all their holders have acknowledged.
+    fn drop_acknowledged_strays(&mut self, context: &mut Context<'_>) {
+        let Some(strays) = &mut self.strays else {
+            return;
+        };
+        let mut dropped = 0;
+        for stray in std::mem::take(strays) {
+            if stored_digest(context, &stray.key) == stray.digest {
+                let drop_result =
+                    context.replace(&stray.key, Vec::new(), OperationId::NONE, Method::Move);
+                dropped += u64::from(drop_result.is_ok());
+            } else {
+                // The key has changed since its offer, so the holders may lack the new version.
+                self.changed_keys.insert(stray.key);
+            }
+        }
+        if dropped > 0 {
+            context.note_maintenance(MaintenanceKind::GaveUp, context.id, |event| {
+                event.count = dropped
+            });
+        }
+    }
 
-fn described(
-    context: &mut Context<'_>,
-    key: Bytes,
-    versions: impl Fn(&Versions) -> Versions,
-) -> wire::MoveKey {
-    let held = context.load(&key, OperationId::NONE).unwrap_or_default();
-    wire::MoveKey {
-        digest: digest(&held),
-        versions: versions(&held),
-        key,
+    /// Moves the cursor to the end of the current page.
+    fn advance_cursor(&mut self) {
+        if let Some(page_end) = self.page_end.take() {
+            self.cursor = Some(page_end);
+        }
+    }
+
+    /// Stores where the scan resumes after a restart. A transfer of strays stores nothing, and scans all keys again.
+    fn store_cursor(&self, context: &mut Context<'_>) {
+        if self.strays.is_some() {
+            return;
+        }
+        let resume_after = if self.must_rescan_after_restart {
+            None
+        } else {
+            self.cursor.as_ref()
+        };
+        cursor::store(context, resume_after);
     }
 }
 
-fn size(moved: &wire::MoveKey) -> usize {
-    let of_version = |version: &tidemark_core::wire::StoredVersion| {
-        version.clock.len() + version.value.as_ref().map_or(0, Bytes::len)
+/// The number of the configuration under which a batch was offered or sent.
+pub(super) fn config_number_of(batch: &wire::Move) -> u64 {
+    batch.request >> u32::BITS
+}
+
+/// Sends the keys of a batch with their current digests, but without their versions.
+fn send_offer(context: &mut Context<'_>, to: NodeId, batch: &TransferBatch) {
+    let entries = batch.keys.iter().map(|key| wire::MoveKey {
+        key: key.clone(),
+        digest: stored_digest(context, key),
+        versions: Versions::new(),
+    });
+    let offer = wire::Move {
+        request: batch.number,
+        keys: entries.collect(),
     };
-    moved.key.len() + moved.versions.iter().map(of_version).sum::<usize>()
+    context.send(to, Message::Move(offer));
 }
 
-/// The cursor that an earlier life saved for the current change.
-fn cursor(context: &Context<'_>) -> Option<Bytes> {
-    let record = context.local_store.storage.record(CURSOR)?;
-    let (number, key) = record.split_at_checked(8)?;
-    let is_of_this = number == context.view.members_config().number.to_be_bytes();
-    (is_of_this && !key.is_empty()).then(|| record.slice(8..))
+/// The digest of this node's versions of a key. A damaged copy counts as having no versions.
+fn stored_digest(context: &mut Context<'_>, key: &[u8]) -> u64 {
+    digest(&context.load(key, OperationId::NONE).unwrap_or_default())
 }
 
-fn remember(context: &mut Context<'_>, cursor: Option<&Bytes>) {
-    let mut record = context.view.members_config().number.to_be_bytes().to_vec();
-    record.extend_from_slice(cursor.map_or(&[], |key| key));
-    // If the disk is full, the next life only has to repeat some pages.
-    let _ = context
-        .local_store
-        .storage
-        .write_record(CURSOR, Some(record.into()));
+/// How long `count` keys take at this rate.
+fn time_for_keys(count: usize, keys_per_second: u32) -> Duration {
+    Duration::from_secs(1).mul_f64(count as f64 / f64::from(keys_per_second.max(1)))
 }
 
-const CURSOR: &[u8] = b"handover";
-
-/// How fast a node looks through keys that stay where they are, at least.
-const SCANNED_PER_SECOND: u32 = 100_000;
+/// The lowest rate at which a node scans the keys that it need not offer.
+const MIN_SCANNED_PER_SECOND: u32 = 100_000;

@@ -1,0 +1,84 @@
+//! Handles the messages of a membership change: configurations, progress reports, and keys that move.
+
+use super::{Handover, receiver, send_progress, transfer};
+use crate::context::Context;
+use crate::membership_config::MembershipConfig;
+use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::message::Message;
+use tidemark_core::wire;
+
+impl Handover {
+    /// Handles a peer's message about the membership configuration or about moving keys.
+    pub(crate) fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
+        match message {
+            Message::Members(members) => match MembershipConfig::from_bytes(&members.roll) {
+                Some(peer_config) => self.on_config(context, from, peer_config),
+                None => context.refuse(OperationId::NONE, "a membership view cannot be read"),
+            },
+            Message::MembersReply(report) => self.on_progress_report(context, from, &report),
+            Message::Move(batch) => self.on_keys(context, from, batch),
+            Message::MoveReply(reply) => {
+                if let Some(transfer) = &mut self.transfer {
+                    transfer.on_reply(context, from, &reply);
+                }
+                self.report_if_transfer_finished(context);
+            }
+            other => context.ignore(&other),
+        }
+    }
+
+    /// Compares a peer's configuration with this node's, so that both end up with the newer one.
+    fn on_config(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+        peer_config: MembershipConfig,
+    ) {
+        // Two nodes that both acted as registrar may have made different configurations with the same number.
+        if let Some(winner) = context.view.members_config().resolve(&peer_config) {
+            self.adopt_and_announce(context, winner);
+            return;
+        }
+        let own_number = context.view.members_config().number;
+        if peer_config.number < own_number {
+            send_progress(context, from);
+            return;
+        }
+        if peer_config.number > own_number {
+            self.adopt(context, peer_config);
+        }
+        // Always report, even if the configuration is not new: the earlier report may have been lost.
+        self.report_to = Some(from);
+        self.last_report = None;
+        self.report_progress(context);
+    }
+
+    /// Records a peer's progress. It may be the last confirmation that the next step or an automatic change was waiting for.
+    fn on_progress_report(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+        report: &wire::MembersReply,
+    ) {
+        self.coordinator.on_progress_report(context, from, report);
+        if let Some(healing) = &mut self.healing {
+            healing.on_answer(context, from);
+        }
+        self.advance_if_confirmed(context);
+        self.heal(context);
+    }
+
+    /// Handles keys that an old holder offers or sends to this node.
+    fn on_keys(&mut self, context: &mut Context<'_>, from: NodeId, batch: wire::Move) {
+        let sender_config = transfer::config_number_of(&batch);
+        // The sender drops a stray key once it is acknowledged, so both nodes must agree on where the key belongs.
+        if context.view.offers_strays && sender_config != context.view.members_config().number {
+            send_progress(context, from);
+            return;
+        }
+        for entry in &batch.keys {
+            self.came(context, &entry.key, sender_config);
+        }
+        receiver::receive(context, from, batch);
+    }
+}
