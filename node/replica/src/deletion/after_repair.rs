@@ -25,8 +25,8 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: |options: &Options, _| {
         let AfterRepairOptions { pace } = parse(options)?;
         Ok(Box::new(AfterRepair {
-            rounds: TombstoneScanner::new(pace)?,
-            asked: BTreeMap::new(),
+            scanner: TombstoneScanner::new(pace)?,
+            confirmations: BTreeMap::new(),
         }))
     },
 };
@@ -40,38 +40,42 @@ struct AfterRepairOptions {
     pace: ScanRate,
 }
 
+/// The strategy that collects a tombstone once all replicas of its key have confirmed that they hold it.
 struct AfterRepair {
-    rounds: TombstoneScanner,
+    scanner: TombstoneScanner,
     /// For each tombstone of the last scan, the replicas that have confirmed it.
-    asked: BTreeMap<Tombstone, BTreeSet<NodeId>>,
+    confirmations: BTreeMap<Tombstone, BTreeSet<NodeId>>,
 }
 
 impl Deletion for AfterRepair {
     fn held(&mut self, context: &mut Context<'_>, from: NodeId, tombstone: Tombstone) {
-        let Some(holders) = self.asked.get_mut(&tombstone) else {
+        let Some(confirmed_by) = self.confirmations.get_mut(&tombstone) else {
             return;
         };
-        holders.insert(from);
+        confirmed_by.insert(from);
         let replicas = context.view.preference(&tombstone.key, context.replicas);
-        if replicas.iter().all(|node| holders.contains(node)) {
-            self.asked.remove(&tombstone);
+        if replicas.iter().all(|node| confirmed_by.contains(node)) {
+            self.confirmations.remove(&tombstone);
             tombstone.collect_everywhere(context, &replicas);
         }
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        self.asked.clear();
-        for tombstone in self.rounds.look(context) {
+        self.confirmations.clear();
+        for tombstone in self.scanner.scan_page(context) {
             let replicas = context.view.preference(&tombstone.key, context.replicas);
+            // Every replica finds the tombstone in its own scan, but only the first one asks the others.
             if replicas.first() == Some(&context.id) {
                 context.send_collect(&tombstone, &replicas, Step::Ask);
-                self.asked.insert(tombstone.clone(), BTreeSet::new());
+                self.confirmations
+                    .insert(tombstone.clone(), BTreeSet::new());
+                // This node confirms its own copy.
                 self.held(context, context.id, tombstone);
             }
         }
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        Some(self.rounds.next)
+        Some(self.scanner.next_scan_at)
     }
 }

@@ -27,9 +27,9 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: |options: &Options, _| {
         let options: GraceOptions = parse(options)?;
         Ok(Box::new(GracePeriod {
-            rounds: TombstoneScanner::new(options.pace)?,
+            scanner: TombstoneScanner::new(options.pace)?,
             options,
-            found: BTreeMap::new(),
+            waiting: BTreeMap::new(),
         }))
     },
 };
@@ -63,37 +63,58 @@ impl Default for GraceOptions {
     }
 }
 
+/// The strategy in which each replica collects a tombstone once it has held it for the grace period.
 struct GracePeriod {
     options: GraceOptions,
-    rounds: TombstoneScanner,
-    /// For each tombstone: when it was found, and in which round it was last seen.
-    found: BTreeMap<Tombstone, (Duration, u64)>,
+    scanner: TombstoneScanner,
+    /// The tombstones whose grace period is running.
+    waiting: BTreeMap<Tombstone, WaitingTombstone>,
+}
+
+/// When the scans have seen a tombstone.
+struct WaitingTombstone {
+    /// When a scan first found the tombstone, which starts its grace period.
+    found_at: Duration,
+    /// The last round of scans that saw the tombstone.
+    last_seen_in_round: u64,
 }
 
 impl Deletion for GracePeriod {
     fn remembered_tombstones(&self) -> usize {
-        self.options.remember.unwrap_or(1_000_000) as usize
+        self.options.remember.unwrap_or(DEFAULT_REMEMBERED) as usize
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        let (now, round) = (context.now.elapsed, self.rounds.over);
-        for tombstone in self.rounds.look(context) {
-            let since = self.found.get(&tombstone).map_or(now, |(since, _)| *since);
-            if now - since >= self.options.after.0 {
+        let now = context.now.elapsed;
+        let round = self.scanner.completed_rounds;
+        for tombstone in self.scanner.scan_page(context) {
+            let found_at = self
+                .waiting
+                .get(&tombstone)
+                .map_or(now, |entry| entry.found_at);
+            let has_room = self.waiting.len() < self.options.waiting as usize;
+            if now - found_at >= self.options.after.0 {
                 tombstone.collect(context);
-                self.found.remove(&tombstone);
-            } else if self.found.len() < self.options.waiting as usize
-                || self.found.contains_key(&tombstone)
-            {
-                self.found.insert(tombstone, (since, round));
+                self.waiting.remove(&tombstone);
+            } else if has_room || self.waiting.contains_key(&tombstone) {
+                let entry = WaitingTombstone {
+                    found_at,
+                    last_seen_in_round: round,
+                };
+                self.waiting.insert(tombstone, entry);
             }
         }
-        if self.rounds.over > round {
-            self.found.retain(|_, (_, seen)| *seen == round);
+        // A tombstone that a whole round has not seen was overwritten or removed, and must not take up room in the queue.
+        if self.scanner.completed_rounds > round {
+            self.waiting
+                .retain(|_, entry| entry.last_seen_in_round == round);
         }
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        Some(self.rounds.next)
+        Some(self.scanner.next_scan_at)
     }
 }
+
+/// How many collected tombstones a node remembers, unless the option `remember` is set.
+const DEFAULT_REMEMBERED: u32 = 1_000_000;

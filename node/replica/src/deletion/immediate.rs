@@ -29,19 +29,19 @@ struct Immediate {}
 
 impl Deletion for Immediate {
     fn read_finished(&mut self, context: &mut Context<'_>, read: &FinishedRead) {
-        let Some((_, first)) = read.answers.first() else {
+        let Some((_, first_answer)) = read.answers.first() else {
             return;
         };
-        let Some(tombstone) = Tombstone::of(&read.key, first) else {
+        let Some(tombstone) = Tombstone::of(&read.key, first_answer) else {
             return;
         };
         let replicas = context.view.preference(&read.key, context.replicas);
-        let holds_it = |node| {
+        let holds_tombstone = |node| {
             read.answers
                 .iter()
-                .any(|(from, held)| from == node && held == first)
+                .any(|(from, versions)| from == node && versions == first_answer)
         };
-        if replicas.iter().all(holds_it) {
+        if replicas.iter().all(holds_tombstone) {
             tombstone.collect_everywhere(context, &replicas);
         }
     }

@@ -12,7 +12,7 @@ use crate::context::Context;
 use crate::identity::NodeIdentity;
 use crate::notification::FinishedRead;
 use crate::partitioner::PreferenceList;
-use crate::versioning::Tombstone;
+use crate::versioning::{Tombstone, Versions};
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ use tidemark_core::span::Period;
 use tidemark_core::wire;
 use tidemark_core::wire::collect::Step;
 
-/// A way of getting rid of tombstones, or of keeping them.
+/// A strategy that decides when tombstones are removed, if ever.
 pub trait Deletion: Send {
     /// Whether a replica keeps a key whose versions are all tombstones.
     fn keeps_tombstones(&self) -> bool {
@@ -38,13 +38,13 @@ pub trait Deletion: Send {
     /// Called when a read that this node coordinated expects no more answers.
     fn read_finished(&mut self, _context: &mut Context<'_>, _read: &FinishedRead) {}
 
-    /// Called when a replica confirms that it holds a tombstone.
+    /// Called when the replica `from` confirms that it holds a tombstone.
     fn held(&mut self, _context: &mut Context<'_>, _from: NodeId, _tombstone: Tombstone) {}
 
-    /// Called when the alarm is due.
+    /// Does the background work that is due, such as scanning for tombstones.
     fn timeout(&mut self, _context: &mut Context<'_>) {}
 
-    /// When the alarm is due next. A strategy with background work returns zero at the start of a life.
+    /// When [`Deletion::timeout`] must be called next. A strategy with background work returns zero when the node has just started.
     fn next_timeout(&self) -> Option<Duration> {
         None
     }
@@ -53,24 +53,26 @@ pub trait Deletion: Send {
 impl Tombstone {
     /// Removes the key if this node holds exactly this tombstone.
     fn collect(&self, context: &mut Context<'_>) {
-        // A damaged copy cannot be recognized as a tombstone.
-        let held = context
-            .local_store
-            .storage
-            .load(&self.key)
-            .unwrap_or_default();
-        if Self::of(&self.key, &held).as_ref() == Some(self) {
-            let deleted = held.last().map_or(0, |version| version.operation);
+        if let Some(versions) = self.stored_versions(context) {
+            let delete_operation = versions.last().map_or(0, |version| version.operation);
             context.local_store.collected.insert(self);
-            // Removing a key needs no disk space.
-            let _ = context.collect(&self.key, OperationId::from_bits(deleted));
+            // Removing a key needs no disk space, so it cannot be refused.
+            let _ = context.collect(&self.key, OperationId::from_bits(delete_operation));
         }
     }
 
-    /// Removes it from all replicas of its key.
+    /// Removes the tombstone from all replicas of its key.
     fn collect_everywhere(&self, context: &mut Context<'_>, replicas: &PreferenceList) {
         context.send_collect(self, replicas, Step::Remove);
         self.collect(context);
+    }
+
+    /// This node's versions of the key, if they are exactly this tombstone.
+    fn stored_versions(&self, context: &Context<'_>) -> Option<Versions> {
+        // A damaged copy cannot be recognized as a tombstone.
+        let versions = context.local_store.storage.load(&self.key).ok()?;
+        let is_this_tombstone = Self::of(&self.key, &versions).as_ref() == Some(self);
+        is_this_tombstone.then_some(versions)
     }
 }
 
@@ -86,12 +88,7 @@ pub(crate) fn message(
     let tombstone = Tombstone { key, digest };
     match step {
         Step::Ask => {
-            let held = context
-                .local_store
-                .storage
-                .load(&tombstone.key)
-                .unwrap_or_default();
-            if Tombstone::of(&tombstone.key, &held).as_ref() == Some(&tombstone) {
+            if tombstone.stored_versions(context).is_some() {
                 context.send_collect(&tombstone, &[from], Step::Held);
             }
         }
@@ -123,11 +120,12 @@ impl Default for ScanRate {
 /// Scans all of a node's keys repeatedly, one page at a time.
 struct TombstoneScanner {
     pace: ScanRate,
-    next: Duration,
-    /// The last key scanned in this round.
-    after: Option<Bytes>,
-    /// The number of completed rounds.
-    over: u64,
+    /// When the next page is scanned.
+    next_scan_at: Duration,
+    /// The last key scanned in this round; `None` at the start of a round.
+    cursor: Option<Bytes>,
+    /// How many times all keys have been scanned.
+    completed_rounds: u64,
 }
 
 impl TombstoneScanner {
@@ -138,36 +136,33 @@ impl TombstoneScanner {
         }
         Ok(Self {
             pace,
-            next: Duration::ZERO,
-            after: None,
-            over: 0,
+            next_scan_at: Duration::ZERO,
+            cursor: None,
+            completed_rounds: 0,
         })
     }
 
     /// Scans the next page of keys and returns its tombstones.
-    fn look(&mut self, context: &Context<'_>) -> Vec<Tombstone> {
-        self.next = context.now.elapsed + self.pace.every.0;
-        let limit = self.pace.keys as usize;
-        let keys = context
-            .local_store
-            .storage
-            .keys(0..=u64::MAX, self.after.as_ref(), limit);
-        self.after = keys.last().filter(|_| keys.len() == limit).cloned();
-        self.over += u64::from(self.after.is_none());
-        let tombstone = |key| {
-            Tombstone::of(
-                key,
-                &context.local_store.storage.load(key).unwrap_or_default(),
-            )
-        };
-        keys.iter().filter_map(tombstone).collect()
+    fn scan_page(&mut self, context: &Context<'_>) -> Vec<Tombstone> {
+        self.next_scan_at = context.now.elapsed + self.pace.every.0;
+        let storage = &context.local_store.storage;
+        let page_size = self.pace.keys as usize;
+        let keys = storage.keys(0..=u64::MAX, self.cursor.as_ref(), page_size);
+        if keys.len() == page_size {
+            self.cursor = keys.last().cloned();
+        } else {
+            self.cursor = None;
+            self.completed_rounds += 1;
+        }
+        let tombstone_of = |key| Tombstone::of(key, &storage.load(key).unwrap_or_default());
+        keys.iter().filter_map(tombstone_of).collect()
     }
 }
 
-/// The default strategy.
+/// The name of the default deletion strategy.
 pub const DEFAULT: &str = keep::ENTRY.name;
 
-/// The constructor of an entry.
+/// Builds a deletion strategy from its options.
 pub type Build = fn(&Options, NodeIdentity) -> Result<Box<dyn Deletion>, OptionError>;
 
 /// Every deletion strategy.
