@@ -1,12 +1,14 @@
-//! XXH3 of several pieces. Short ones are gathered and hashed at once, which takes a fraction of the time to set up a stream.
+//! The XXH3 hash of data that comes in several pieces.
 
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed};
 
+/// Computes the XXH3 hash of several pieces. Short input is buffered and hashed at once, which is much faster than setting up a stream.
 pub(crate) struct StreamingHasher {
     seed: u64,
-    gathered: SmallVec<[u8; SHORT]>,
-    /// Once the pieces are too long to gather, all of them are in here.
+    /// The input so far, as long as it fits.
+    buffer: SmallVec<[u8; MAX_BUFFERED_BYTES]>,
+    /// Takes over all input once it is too long for the buffer.
     stream: Option<Box<Xxh3>>,
 }
 
@@ -14,19 +16,20 @@ impl StreamingHasher {
     pub(crate) fn with_seed(seed: u64) -> Self {
         Self {
             seed,
-            gathered: SmallVec::new(),
+            buffer: SmallVec::new(),
             stream: None,
         }
     }
 
     #[inline]
     pub(crate) fn update(&mut self, piece: &[u8]) {
-        if self.stream.is_none() && self.gathered.len() + piece.len() <= SHORT {
-            return self.gathered.extend_from_slice(piece);
+        if self.stream.is_none() && self.buffer.len() + piece.len() <= MAX_BUFFERED_BYTES {
+            self.buffer.extend_from_slice(piece);
+            return;
         }
         let stream = self.stream.get_or_insert_with(|| {
             let mut stream = Box::new(Xxh3::with_seed(self.seed));
-            stream.update(&self.gathered);
+            stream.update(&self.buffer);
             stream
         });
         stream.update(piece);
@@ -35,12 +38,13 @@ impl StreamingHasher {
     pub(crate) fn digest(&self) -> u64 {
         match &self.stream {
             Some(stream) => stream.digest(),
-            None => xxh3_64_with_seed(&self.gathered, self.seed),
+            None => xxh3_64_with_seed(&self.buffer, self.seed),
         }
     }
 }
 
-const SHORT: usize = 1 << 10;
+/// The longest input in bytes that is hashed without a stream.
+const MAX_BUFFERED_BYTES: usize = 1 << 10;
 
 #[cfg(test)]
 mod tests {
@@ -50,7 +54,8 @@ mod tests {
     #[test]
     fn it_is_the_hash_of_the_stream_whatever_the_length() {
         for seed in [0, 7] {
-            let (mut hash, mut stream) = (StreamingHasher::with_seed(seed), Xxh3::with_seed(seed));
+            let mut hash = StreamingHasher::with_seed(seed);
+            let mut stream = Xxh3::with_seed(seed);
             for length in 0..80 {
                 let piece = vec![length; usize::from(length)];
                 hash.update(&piece);

@@ -1,4 +1,4 @@
-//! A table with fast lookup by key, ordered by the keys' places.
+//! A table with fast lookup by key, ordered by the keys' hashes. A key's hash is called its *place*.
 
 use bytes::Bytes;
 use foldhash::fast::FixedState;
@@ -12,17 +12,18 @@ pub fn place(key: &[u8]) -> u64 {
     xxh3_64(key)
 }
 
-/// A map from keys to `T` that can be scanned in order of place.
+/// A map from keys to `T` that can be scanned in the order of the keys' hashes.
 pub struct HashOrderedMap<T> {
-    /// Never iterated.
-    held: HashMap<Bytes, T, FixedState>,
+    /// The values, for lookups. This map is never iterated, so its order cannot affect a run.
+    values: HashMap<Bytes, T, FixedState>,
+    /// Each key with its hash in front, for scans.
     order: BTreeSet<(u64, Bytes)>,
 }
 
 impl<T> Default for HashOrderedMap<T> {
     fn default() -> Self {
         Self {
-            held: HashMap::default(),
+            values: HashMap::default(),
             order: BTreeSet::new(),
         }
     }
@@ -32,26 +33,26 @@ impl<T> HashOrderedMap<T> {
     /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<&T> {
-        self.held.get(key)
+        self.values.get(key)
     }
 
     /// Sets a key's value, or removes it if `value` is `None`. Returns the old value.
     pub fn replace(&mut self, key: &Bytes, value: Option<T>) -> Option<T> {
         let Some(value) = value else {
-            let old = self.held.remove(key);
+            let old = self.values.remove(key);
             if old.is_some() {
                 self.order.remove(&(place(key), key.clone()));
             }
             return old;
         };
-        if let Some(slot) = self.held.get_mut(key) {
+        if let Some(slot) = self.values.get_mut(key) {
             return Some(std::mem::replace(slot, value));
         }
         self.order.insert((place(key), key.clone()));
-        self.held.insert(key.clone(), value)
+        self.values.insert(key.clone(), value)
     }
 
-    /// Up to `limit` keys within `places`, in order of place, starting after `after`.
+    /// Up to `limit` keys whose hash is in `places`, ordered by hash and starting just past the key `after`.
     #[must_use]
     pub fn keys(
         &self,

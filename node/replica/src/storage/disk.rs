@@ -7,22 +7,22 @@ use crate::versioning::Versions;
 use bytes::Bytes;
 use std::ops::RangeInclusive;
 
-/// An engine on a disk whose conditions may change.
+/// Wraps a storage engine, and refuses its writes while an injected fault makes the disk full.
 pub struct FaultyDisk {
     engine: Box<dyn Storage>,
     conditions: SharedConditions,
 }
 
 impl FaultyDisk {
-    /// Puts an engine on a disk.
+    /// Wraps `engine`, so that its writes fail while `conditions` say that the disk is full.
     #[must_use]
     pub fn under(engine: Box<dyn Storage>, conditions: SharedConditions) -> Box<dyn Storage> {
         Box::new(Self { engine, conditions })
     }
 
     /// Fails if the write needs space and the disk is full.
-    fn room_for(&self, takes_room: bool) -> Result<(), DiskFull> {
-        if takes_room && self.conditions.is_disk_full() {
+    fn check_space(&self, needs_space: bool) -> Result<(), DiskFull> {
+        if needs_space && self.conditions.is_disk_full() {
             return Err(DiskFull);
         }
         Ok(())
@@ -35,7 +35,7 @@ impl Storage for FaultyDisk {
     }
 
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), DiskFull> {
-        self.room_for(!versions.is_empty())?;
+        self.check_space(!versions.is_empty())?;
         self.engine.store(key, versions)
     }
 
@@ -48,7 +48,7 @@ impl Storage for FaultyDisk {
     }
 
     fn write_record(&mut self, name: &[u8], value: Option<Bytes>) -> Result<(), DiskFull> {
-        self.room_for(value.is_some())?;
+        self.check_space(value.is_some())?;
         self.engine.write_record(name, value)
     }
 

@@ -3,20 +3,19 @@
 //! Reference: O'Neil et al., The log-structured merge-tree, Acta Informatica 1996. The engine is fjall. A batch's writes
 //! are staged here, passed to fjall as one atomic batch, and synced on request. Recently read or written values are cached in memory.
 
+mod keyspace;
+
 use super::{Build, CorruptData, CrashSurvival, DiskFull, OF_RANGES, Storage, StorageError, place};
 use crate::durability::{Durability, SyncPolicy, default_interval};
 use crate::storage::sealed;
 use crate::versioning::Versions;
 use bytes::Bytes;
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode};
-use foldhash::fast::RandomState;
-use quick_cache::Weighter;
-use quick_cache::unsync::{Cache, DefaultLifecycle};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use keyspace::{StagedKeyspace, is_damage, next_readable};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
-use std::ops::{Bound, RangeInclusive};
+use std::cell::OnceCell;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
@@ -66,29 +65,33 @@ struct LsmOptions {
     reserve_bytes: u64,
 }
 
+/// The storage engine that keeps a node's data on disk, in fjall.
 struct Lsm {
     durability: Durability,
     folder: PathBuf,
-    reserve: u64,
+    /// How many bytes must stay free on the file system.
+    reserve_bytes: u64,
+    /// True if less than the reserve was free after the last batch.
     is_full: bool,
-    /// The sealed versions of each key, indexed by place and key.
+    /// The encoded versions of each key, indexed by the key's hash and then the key.
     keys: StagedKeyspace,
     records: StagedKeyspace,
-    /// Where the format is noted, until it has been raised to [`FORMAT_OF_RANGES`].
-    about: Option<Keyspace>,
-    /// The engine's first fatal error. It never recovers.
-    failed: OnceCell<StorageError>,
+    /// The keyspace that names the folder's format and node. `None` once the format has been raised to [`FORMAT_OF_RANGES`].
+    metadata: Option<Keyspace>,
+    /// The engine's first fatal error. The engine never recovers from it.
+    fatal_error: OnceCell<StorageError>,
     engine: Database,
 }
 
 impl Lsm {
+    /// Opens or creates the data in `folder`. Refuses data that has an unknown format, or that belongs to another node.
     fn open(options: LsmOptions, id: NodeId, folder: &Path) -> Result<Self, OptionError> {
         let durability = Durability::new(options.sync, options.interval)?;
         let refuse = |reason: String| {
             OptionError::new(format!("the data in {}: {reason}", folder.display()))
         };
-        let wrong = |error: fjall::Error| refuse(format!("it cannot be opened: {error}"));
-        if let Some(name) = no_log(folder) {
+        let cannot_open = |error: fjall::Error| refuse(format!("it cannot be opened: {error}"));
+        if let Some(name) = find_false_journal(folder) {
             return Err(refuse(format!(
                 "{name} has the name of a log, but is not a file; remove it"
             )));
@@ -98,80 +101,89 @@ impl Lsm {
             .manual_journal_persist(true)
             .worker_threads(1)
             .open()
-            .map_err(wrong)?;
-        let memtable = options.memtable_bytes;
-        let keyspace = |name| {
-            let options = || KeyspaceCreateOptions::default().max_memtable_size(memtable);
-            engine.keyspace(name, options).map_err(wrong)
+            .map_err(cannot_open)?;
+        let memtable_bytes = options.memtable_bytes;
+        let open_keyspace = |name| {
+            let options = || KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes);
+            engine.keyspace(name, options).map_err(cannot_open)
         };
-        let (about, keys, records) = (keyspace("about")?, keyspace("keys")?, keyspace("records")?);
+        let metadata = open_keyspace("about")?;
+        let keys = open_keyspace("keys")?;
+        let records = open_keyspace("records")?;
+
+        // A new folder is marked with the first accepted value of each field. An existing one must have an accepted value.
         let node = id.to_string();
-        for (name, known) in [
+        for (name, accepted) in [
             ("format", &[FORMAT, FORMAT_OF_RANGES][..]),
             ("node", &[&*node]),
         ] {
-            match about.get(name).map_err(wrong)? {
-                Some(written) if known.iter().any(|it| *written == *it.as_bytes()) => {}
-                Some(written) => {
-                    let (written, own) = (String::from_utf8_lossy(&written), known.join(" or "));
+            match metadata.get(name).map_err(cannot_open)? {
+                Some(stored) if accepted.iter().any(|value| *stored == *value.as_bytes()) => {}
+                Some(stored) => {
+                    let stored = String::from_utf8_lossy(&stored);
+                    let expected = accepted.join(" or ");
                     return Err(refuse(format!(
-                        "it is marked as {name} {written}, but {name} {own} was expected"
+                        "it is marked as {name} {stored}, but {name} {expected} was expected"
                     )));
                 }
-                None => about.insert(name, known[0]).map_err(wrong)?,
+                None => metadata.insert(name, accepted[0]).map_err(cannot_open)?,
             }
         }
-        engine.persist(PersistMode::SyncAll).map_err(wrong)?;
+        engine.persist(PersistMode::SyncAll).map_err(cannot_open)?;
+
         let mut lsm = Self {
             durability,
             folder: folder.to_owned(),
-            reserve: options.reserve_bytes,
+            reserve_bytes: options.reserve_bytes,
             is_full: false,
+            // Peers can restore the keys of a damaged block, but only this node has its records.
             keys: StagedKeyspace::new(keys, options.recent_bytes, Some(next_readable)),
             records: StagedKeyspace::new(records, 0, None),
-            about: Some(about),
-            failed: OnceCell::new(),
+            metadata: Some(metadata),
+            fatal_error: OnceCell::new(),
             engine,
         };
-        lsm.measure()
+        lsm.check_free_space()
             .map_err(|StorageError(reason)| refuse(reason))?;
         Ok(lsm)
     }
 
-    /// Finds out whether the disk is full.
-    fn measure(&mut self) -> Result<(), StorageError> {
+    /// Asks the file system how much space is free, and updates `is_full`.
+    fn check_free_space(&mut self) -> Result<(), StorageError> {
         let disk = rustix::fs::statvfs(&self.folder).map_err(|error| {
             StorageError(format!(
                 "the size of {} cannot be read: {error}",
                 self.folder.display()
             ))
         })?;
-        self.is_full = disk.f_bavail.saturating_mul(disk.f_frsize) < self.reserve;
+        let free_bytes = disk.f_bavail.saturating_mul(disk.f_frsize);
+        self.is_full = free_bytes < self.reserve_bytes;
         Ok(())
     }
 
     /// Commits all staged writes to the engine and persists them according to `mode`.
     fn write(&mut self, mode: PersistMode) -> Result<(), StorageError> {
-        if let Some(failed) = self.failed.get() {
-            return Err(failed.clone());
+        if let Some(fatal_error) = self.fatal_error.get() {
+            return Err(fatal_error.clone());
         }
         let mut batch = self.engine.batch().durability(Some(PersistMode::Buffer));
-        self.keys.unload(&mut batch);
-        self.records.unload(&mut batch);
+        self.keys.move_into_batch(&mut batch);
+        self.records.move_into_batch(&mut batch);
         let written = batch.commit().and_then(|()| match mode {
             PersistMode::Buffer => Ok(()),
             PersistMode::SyncData | PersistMode::SyncAll => self.engine.persist(mode),
         });
         written.map_err(|error| self.fail(error))?;
-        self.measure()
+        self.check_free_space()
     }
 
     /// Records a fatal error and returns the first one recorded.
     fn fail(&self, error: fjall::Error) -> StorageError {
-        let failed = || StorageError(format!("{}: {error}", self.folder.display()));
-        self.failed.get_or_init(failed).clone()
+        let describe = || StorageError(format!("{}: {error}", self.folder.display()));
+        self.fatal_error.get_or_init(describe).clone()
     }
 
+    /// Refuses to write a value while the disk is full. A removal (`None`) is always allowed.
     fn check_room(&self, value: Option<&Bytes>) -> Result<(), DiskFull> {
         if self.is_full && value.is_some() {
             return Err(DiskFull);
@@ -179,9 +191,9 @@ impl Lsm {
         Ok(())
     }
 
-    /// Unwraps a read. On an error, treats the data as absent and makes the next commit fail.
-    fn read<T: Default>(&self, read: fjall::Result<T>) -> T {
-        read.unwrap_or_else(|error| {
+    /// Unwraps the result of an engine call. On an error, treats the data as absent and makes the next commit fail.
+    fn unwrap_or_fail<T: Default>(&self, result: fjall::Result<T>) -> T {
+        result.unwrap_or_else(|error| {
             self.fail(error);
             T::default()
         })
@@ -190,7 +202,7 @@ impl Lsm {
 
 impl Storage for Lsm {
     fn load(&self, key: &[u8]) -> Result<Versions, CorruptData> {
-        match self.keys.get(&placed(key)) {
+        match self.keys.get(&engine_key(key)) {
             Ok(Some(sealed)) => sealed::open(key, &sealed),
             Ok(None) => Ok(Versions::new()),
             // A damaged block only affects the keys in it.
@@ -205,30 +217,34 @@ impl Storage for Lsm {
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), DiskFull> {
         let sealed = sealed::seal(key, versions);
         self.check_room(sealed.as_ref())?;
-        self.keys.put(placed(key), sealed);
+        self.keys.put(engine_key(key), sealed);
         Ok(())
     }
 
     fn keys(&self, places: RangeInclusive<u64>, after: Option<&Bytes>, limit: usize) -> Vec<Bytes> {
         let first = Bytes::copy_from_slice(&places.start().to_be_bytes());
-        let after = after.map(|key| placed(key));
-        let is_within = |placed: &[u8]| placed[..PLACE] <= places.end().to_be_bytes()[..];
-        let found = self.read(self.keys.range(first, after, limit, is_within));
-        found
+        let after = after.map(|key| engine_key(key));
+        let is_within = |name: &[u8]| name[..HASH_BYTES] <= places.end().to_be_bytes()[..];
+        let entries = self.unwrap_or_fail(self.keys.range(first, after, limit, is_within));
+        entries
             .into_iter()
-            .map(|(placed, _)| placed.slice(PLACE..))
+            .map(|(name, _)| name.slice(HASH_BYTES..))
             .collect()
     }
 
     fn record(&self, name: &[u8]) -> Option<Bytes> {
-        self.read(self.records.get(name))
+        self.unwrap_or_fail(self.records.get(name))
     }
 
     fn write_record(&mut self, name: &[u8], value: Option<Bytes>) -> Result<(), DiskFull> {
         self.check_room(value.as_ref())?;
-        // The engine's journal keeps the order, so the mark is durable no later than the record.
-        let about = self.about.take_if(|_| name.starts_with(OF_RANGES));
-        self.read(about.map_or(Ok(()), |it| it.insert("format", FORMAT_OF_RANGES)));
+        // Releases without ranges would misread this record, so the folder gets a format that they refuse. The engine's journal keeps
+        // the order of writes, so the new format is durable no later than the record.
+        if name.starts_with(OF_RANGES)
+            && let Some(metadata) = self.metadata.take()
+        {
+            self.unwrap_or_fail(metadata.insert("format", FORMAT_OF_RANGES));
+        }
         self.records.put(Bytes::copy_from_slice(name), value);
         Ok(())
     }
@@ -236,7 +252,7 @@ impl Storage for Lsm {
     fn records(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
         let first = Bytes::copy_from_slice(prefix);
         let after = after.map(Bytes::copy_from_slice);
-        self.read(
+        self.unwrap_or_fail(
             self.records
                 .range(first, after, limit, |name| name.starts_with(prefix)),
         )
@@ -247,9 +263,9 @@ impl Storage for Lsm {
     }
 
     fn is_dirty(&self) -> bool {
-        !self.keys.staged.is_empty()
-            || !self.records.staged.is_empty()
-            || self.failed.get().is_some()
+        self.keys.has_staged_writes()
+            || self.records.has_staged_writes()
+            || self.fatal_error.get().is_some()
     }
 
     fn commit(&mut self) -> Result<(), StorageError> {
@@ -260,10 +276,10 @@ impl Storage for Lsm {
         self.write(PersistMode::SyncData)
     }
 
-    /// Only tests call this: a real crash kills the process.
+    /// Simulates a crash by discarding the staged writes. Only tests call this: a real crash kills the process.
     fn crash(&mut self) -> CrashSurvival {
-        self.keys.staged.clear();
-        self.records.staged.clear();
+        self.keys.discard_staged_writes();
+        self.records.discard_staged_writes();
         CrashSurvival::Everything
     }
 
@@ -272,9 +288,9 @@ impl Storage for Lsm {
         self.crash()
     }
 
-    /// The engine gets the damaged bytes with the next batch.
+    /// Flips a bit in a key's stored data. The damaged bytes are staged like any write, and reach the engine with the next batch.
     fn damage(&mut self, key: &[u8], bit: u64) -> bool {
-        let name = placed(key);
+        let name = engine_key(key);
         let Ok(Some(sealed)) = self.keys.get(&name) else {
             return false;
         };
@@ -283,188 +299,19 @@ impl Storage for Lsm {
     }
 }
 
-/// A keyspace of the engine, plus the writes staged since the last batch.
-struct StagedKeyspace {
-    keyspace: Keyspace,
-    /// A cache: an engine lookup costs more than everything else a replica does with a key.
-    recent: RefCell<ValueCache>,
-    /// Uncommitted writes, which shadow the engine's entries. `None` marks a removal.
-    staged: BTreeMap<Bytes, Option<Bytes>>,
-    /// How a listing gets past a damaged block; `None` if it must fail, because no peer has the entries.
-    past_damage: Option<CorruptionSkipper>,
-}
-
-impl StagedKeyspace {
-    fn new(keyspace: Keyspace, recent_bytes: u64, past_damage: Option<CorruptionSkipper>) -> Self {
-        let items = usize::try_from(recent_bytes / SMALL).unwrap_or(usize::MAX);
-        let (hash, lifecycle) = (RandomState::default(), DefaultLifecycle::default());
-        Self {
-            keyspace,
-            recent: Cache::with(items, recent_bytes, CacheWeigher, hash, lifecycle).into(),
-            staged: BTreeMap::new(),
-            past_damage,
-        }
-    }
-
-    fn put(&mut self, name: Bytes, value: Option<Bytes>) {
-        self.staged.insert(name, value);
-    }
-
-    fn get(&self, name: &[u8]) -> fjall::Result<Option<Bytes>> {
-        if let Some(staged) = self.staged.get(name) {
-            return Ok(staged.clone());
-        }
-        let mut recent = self.recent.borrow_mut();
-        if let Some(value) = recent.get(name) {
-            return Ok(Some(value.clone()));
-        }
-        let Some(value) = self.keyspace.get(name)? else {
-            return Ok(None);
-        };
-        let value = Bytes::copy_from_slice(&value);
-        recent.insert(Bytes::copy_from_slice(name), value.clone());
-        Ok(Some(value))
-    }
-
-    /// Up to `limit` entries, starting at `first` or just past `after`, for as long as `is_within` holds.
-    fn range(
-        &self,
-        first: Bytes,
-        after: Option<Bytes>,
-        limit: usize,
-        is_within: impl Fn(&[u8]) -> bool,
-    ) -> fjall::Result<Vec<(Bytes, Bytes)>> {
-        let first = match after {
-            Some(after) if after >= first => Bound::Excluded(after),
-            Some(_) | None => Bound::Included(first),
-        };
-        let range = (first, Bound::Unbounded);
-        let mut found = Vec::new();
-        let mut unread = range.clone();
-        while let Err(error) = self.read_on(&mut unread.0, limit, &is_within, &mut found) {
-            let Some(past_damage) = self.past_damage.filter(|_| is_damage(&error)) else {
-                return Err(error);
-            };
-            let (Bound::Included(last) | Bound::Excluded(last)) = &unread.0 else {
-                break;
-            };
-            let Some(next) = past_damage(&self.keyspace, last).filter(|next| is_within(next))
-            else {
-                break;
-            };
-            unread.0 = Bound::Included(next);
-        }
-        let staged = self.staged.range::<Bytes, _>(range);
-        let staged = staged.take_while(|(name, _)| is_within(name));
-        found.extend(staged.filter_map(|(name, value)| Some((name.clone(), value.clone()?))));
-        found.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        found.truncate(limit);
-        Ok(found)
-    }
-
-    /// Appends the engine's entries from `first` onwards to `found`, advancing `first`.
-    fn read_on(
-        &self,
-        first: &mut Bound<Bytes>,
-        limit: usize,
-        is_within: impl Fn(&[u8]) -> bool,
-        found: &mut Vec<(Bytes, Bytes)>,
-    ) -> fjall::Result<()> {
-        for entry in self.keyspace.range((first.clone(), Bound::Unbounded)) {
-            let (name, value) = entry.into_inner()?;
-            if found.len() == limit || !is_within(&name) {
-                break;
-            }
-            let name = Bytes::copy_from_slice(&name);
-            if !self.staged.contains_key(&name) {
-                found.push((name.clone(), Bytes::copy_from_slice(&value)));
-            }
-            *first = Bound::Excluded(name);
-        }
-        Ok(())
-    }
-
-    fn unload(&mut self, batch: &mut OwnedWriteBatch) {
-        let recent = self.recent.get_mut();
-        for (name, value) in std::mem::take(&mut self.staged) {
-            match value {
-                Some(value) => {
-                    batch.insert(&self.keyspace, &name[..], &value[..]);
-                    recent.insert(name, value);
-                }
-                None => {
-                    batch.remove(&self.keyspace, &name[..]);
-                    recent.remove(&name);
-                }
-            }
-        }
-    }
-}
-
-/// Finds where a listing can resume when the entries after the given name are unreadable.
-type CorruptionSkipper = fn(&Keyspace, &Bytes) -> Option<Bytes>;
-
-/// The first place after `last` from which the engine can list keys again. Peers supply the skipped keys. Uses exponential and then binary
-/// search, because the engine reports neither where a damaged block ends nor which keys it held.
-fn next_readable(keys: &Keyspace, last: &Bytes) -> Option<Bytes> {
-    let is_readable = |place: u64| {
-        let mut found = keys.range(place.to_be_bytes()..);
-        found.next().is_none_or(|entry| entry.into_inner().is_ok())
-    };
-    let place = last
-        .first_chunk()
-        .map_or(0, |place| u64::from_be_bytes(*place));
-    let (mut damaged, mut readable, mut step) = (place, place.saturating_add(1), 1_u64);
-    while !is_readable(readable) {
-        if readable == u64::MAX {
-            return None;
-        }
-        damaged = readable;
-        step = step.saturating_mul(2);
-        readable = damaged.saturating_add(step);
-    }
-    while readable - damaged > 1 {
-        let middle = damaged.midpoint(readable);
-        if is_readable(middle) {
-            readable = middle;
-        } else {
-            damaged = middle;
-        }
-    }
-    Some(Bytes::copy_from_slice(&readable.to_be_bytes()))
-}
-
-/// Whether an error means damaged blocks rather than a failed engine.
-fn is_damage(error: &fjall::Error) -> bool {
-    matches!(error, fjall::Error::Storage(_))
-}
-
-/// Recently read or written values, by name.
-type ValueCache = Cache<Bytes, Bytes, CacheWeigher, RandomState>;
-
-/// Weighs cache entries by their memory use.
-#[derive(Clone, Copy)]
-struct CacheWeigher;
-
-impl Weighter<Bytes, Bytes> for CacheWeigher {
-    fn weight(&self, name: &Bytes, value: &Bytes) -> u64 {
-        (name.len() + value.len() + ENTRY_BYTES) as u64
-    }
-}
-
-/// Prefixes a key with its place, so that the engine sorts keys by place.
-fn placed(key: &[u8]) -> Bytes {
+/// The name under which the engine stores a key: the key's hash and then the key, so that the engine sorts keys by hash.
+fn engine_key(key: &[u8]) -> Bytes {
     [&place(key).to_be_bytes(), key].concat().into()
 }
 
-/// Finds an entry that is named like an engine log but is not a file. The engine would crash the process on it.
-fn no_log(folder: &Path) -> Option<String> {
+/// Finds an entry of the folder that is named like one of the engine's journals, but is not a file. The engine would crash the process on it.
+fn find_false_journal(folder: &Path) -> Option<String> {
     // Leave it to the engine to report an unreadable folder.
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut logs = entries.filter(|entry| {
         let path = entry.path();
         path.extension()
-            .is_some_and(|end| end.eq_ignore_ascii_case("jnl"))
+            .is_some_and(|extension| extension.eq_ignore_ascii_case("jnl"))
     });
     let stray = logs.find(|entry| entry.file_type().is_ok_and(|kind| !kind.is_file()))?;
     Some(stray.file_name().to_string_lossy().into_owned())
@@ -488,11 +335,7 @@ fn default_reserve() -> u64 {
 
 /// The version of the on-disk layout. A folder with another version is refused.
 const FORMAT: &str = "1";
-/// The version of a folder with ranges of keys, which releases without ranges must refuse.
+/// The layout version of a folder that has records about ranges of keys. Releases without ranges refuse such a folder.
 const FORMAT_OF_RANGES: &str = "2";
-/// The approximate memory overhead of a cache entry: two handles, a table slot and two allocations.
-const ENTRY_BYTES: usize = 128;
-/// The size of a small entry in bytes.
-const SMALL: u64 = 256;
-/// The size of a place in bytes.
-const PLACE: usize = 8;
+/// The size of the hash that precedes each key in the engine.
+const HASH_BYTES: usize = 8;

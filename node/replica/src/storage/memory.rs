@@ -30,9 +30,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[serde(deny_unknown_fields)]
 struct MemoryOptions {}
 
+/// The storage engine that keeps everything in memory.
 #[derive(Default)]
 struct Memory {
-    /// Values have no checksum here, so damage is stored explicitly.
+    /// The versions of each key. They have no checksum here, so a damaged key is stored as an error.
     keys: HashOrderedMap<Result<Versions, CorruptData>>,
     records: BTreeMap<Bytes, Bytes>,
 }
@@ -43,8 +44,8 @@ impl Storage for Memory {
     }
 
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), DiskFull> {
-        let held = (!versions.is_empty()).then_some(Ok(versions));
-        self.keys.replace(key, held);
+        let entry = (!versions.is_empty()).then_some(Ok(versions));
+        self.keys.replace(key, entry);
         Ok(())
     }
 
@@ -65,7 +66,7 @@ impl Storage for Memory {
         records(&self.records, prefix, after, limit)
     }
 
-    /// There is no disk.
+    /// Never waits for a sync, because there is no disk.
     fn durability(&self) -> Durability {
         Durability {
             sync: SyncPolicy::Off,
@@ -96,10 +97,10 @@ impl Storage for Memory {
 
     fn damage(&mut self, key: &[u8], _bit: u64) -> bool {
         let key = Bytes::copy_from_slice(key);
-        let is_held = self.keys.get(&key).is_some();
-        if is_held {
+        let is_stored = self.keys.get(&key).is_some();
+        if is_stored {
             self.keys.replace(&key, Some(Err(CorruptData)));
         }
-        is_held
+        is_stored
     }
 }

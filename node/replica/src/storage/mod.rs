@@ -36,7 +36,7 @@ pub trait Storage: Send {
     /// The disk is full. The old versions remain.
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), DiskFull>;
 
-    /// Up to `limit` keys whose [`place`] is in `places`, ordered by place and starting just past `after`.
+    /// Up to `limit` keys whose hash ([`place`]) is in `places`, ordered by hash and starting just past the key `after`.
     fn keys(&self, places: RangeInclusive<u64>, after: Option<&Bytes>, limit: usize) -> Vec<Bytes>;
 
     /// Reads a named record. Records hold other state that must survive a crash: hints, epochs, members, counters.
@@ -51,7 +51,7 @@ pub trait Storage: Send {
     /// Up to `limit` records whose names start with `prefix`, ordered by name and starting just past `after`.
     fn records(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)>;
 
-    /// The configured durability.
+    /// When the engine syncs writes to disk, as configured.
     fn durability(&self) -> Durability;
 
     /// Whether there are uncommitted writes.
@@ -81,23 +81,23 @@ pub trait Storage: Send {
     /// Flips a bit in a key's stored data, so that the next read finds damage. Returns `false` if nothing is stored.
     fn damage(&mut self, key: &[u8], bit: u64) -> bool;
 
-    /// Damages about a tenth of the keys. Which ones depends on the seed and the node.
+    /// Simulates bit rot: damages about a tenth of the keys. The seed and the node determine which keys.
     fn rot(&mut self, seed: u64, id: NodeId) {
-        let mut chance = stream(seed, "bit rot", id);
-        let mut last = None;
+        let mut rng = stream(seed, "bit rot", id);
+        let mut cursor = None;
         loop {
-            let keys = self.keys(0..=u64::MAX, last.as_ref(), PAGE);
+            let keys = self.keys(0..=u64::MAX, cursor.as_ref(), ROT_PAGE_SIZE);
             for key in &keys {
-                if below(&mut chance, ROTTEN) == 0 {
-                    let bit = chance.next_u64();
-                    // Flipping the same bit again would mend it.
+                if below(&mut rng, KEYS_PER_ROTTEN_KEY) == 0 {
+                    let bit = rng.next_u64();
+                    // A key that is damaged already is left alone: flipping the same bit again would mend it.
                     if self.load(key).is_ok() {
                         self.damage(key, bit);
                     }
                 }
             }
-            last = keys.last().cloned();
-            if last.is_none() {
+            cursor = keys.last().cloned();
+            if cursor.is_none() {
                 return;
             }
         }
@@ -109,7 +109,7 @@ pub trait Storage: Send {
 #[error("the stored data does not match its checksum")]
 pub struct CorruptData;
 
-/// Nothing more can be written.
+/// A write was refused because the disk has no space for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the disk is full")]
 pub struct DiskFull;
@@ -119,12 +119,12 @@ pub struct DiskFull;
 #[error("the storage has failed: {0}")]
 pub struct StorageError(pub String);
 
-/// What an engine kept through a crash.
+/// How much of its data an engine kept through a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CrashSurvival {
-    /// Everything it promises to keep.
+    /// All data that the engine promises to keep.
     Everything,
-    /// No key at all.
+    /// No data at all.
     Nothing,
 }
 
@@ -139,9 +139,10 @@ pub const ENTRIES: &[Entry<Build>] = &[
     model::ENTRY,
 ];
 
-/// The prefix of the records that only ranges of keys have. Programs that do not know ranges would misread a storage with such a record.
+/// The name prefix of the records that a log strategy writes if it partitions keys into ranges. Releases without ranges would misread a
+/// storage that has such a record.
 pub(crate) const OF_RANGES: &[u8] = b"range ";
-/// One in this many keys rots.
-const ROTTEN: usize = 10;
-/// How many keys are listed at once.
-const PAGE: usize = 1_024;
+/// [`Storage::rot`] damages one in this many keys.
+const KEYS_PER_ROTTEN_KEY: usize = 10;
+/// How many keys [`Storage::rot`] lists at once.
+const ROT_PAGE_SIZE: usize = 1_024;

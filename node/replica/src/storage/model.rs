@@ -1,6 +1,7 @@
 //! The simulator's model of a durable engine: committed writes survive a crash, and synced writes also survive a power loss.
 //!
-//! A key takes as much room as in an engine on a disk. A bit is flipped in the same bytes too, so that it is found in the same way.
+//! A key counts with the size that it would have on a real disk. To damage a key, the model encodes it as a real engine does and flips
+//! a bit, so that the same checksum finds the damage.
 
 use super::{Build, CorruptData, CrashSurvival, DiskFull, Storage, StorageError};
 use crate::durability::{Durability, SyncPolicy, default_interval};
@@ -53,36 +54,46 @@ pub fn modelled(options: &Options) -> Result<Box<dyn Storage>, OptionError> {
     Ok(Box::new(SimulatedDisk::new(parse(&options)?)?))
 }
 
+/// A storage engine in memory that behaves like one on disk. Writes take effect at once, and a crash or a power loss undoes them.
 struct SimulatedDisk {
     durability: Durability,
+    /// The configured size of the disk in bytes; `None` if it is unlimited.
     capacity: Option<u64>,
-    /// Overrides `capacity`.
+    /// The size set by [`Storage::limit`], which overrides `capacity`.
     limit: Option<u64>,
-    keys: HashOrderedMap<RecordValue>,
+    keys: HashOrderedMap<EntryValue>,
     records: BTreeMap<Bytes, Bytes>,
     /// The total size of keys, record names and their values, in bytes.
     used: u64,
-    /// Written, and not given to the kernel yet.
-    staged: Vec<(RecordKey, Option<RecordValue>)>,
-    /// Given to the kernel, and not on the disk yet.
-    unsynced: BTreeMap<RecordKey, Option<RecordValue>>,
+    /// The writes that are not committed yet, oldest first. A crash undoes them.
+    staged: Vec<StagedWrite>,
+    /// For each entry that was committed but not synced, its value at the last sync. A power loss restores these values.
+    unsynced: BTreeMap<EntryName, Option<EntryValue>>,
 }
 
-/// What was written. Lists of writes have its previous value beside it, for rolling back.
+/// What is needed to undo a write.
+struct StagedWrite {
+    name: EntryName,
+    /// The entry's value before the write; `None` if it did not exist.
+    previous: Option<EntryValue>,
+}
+
+/// Names an entry on the disk: a client's key, or one of the node's own records.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum RecordKey {
+enum EntryName {
     Key(Bytes),
     Record(Bytes),
 }
 
-enum RecordValue {
-    /// A key's versions, and their length on a disk.
+/// The value of an entry on the disk.
+enum EntryValue {
+    /// A key's versions, and how many bytes they would take if they were encoded.
     Versions(Versions, usize),
-    /// A record, or a key in which a bit was flipped.
+    /// A record, or the encoded versions of a key in which a bit was flipped.
     Bytes(Bytes),
 }
 
-impl RecordValue {
+impl EntryValue {
     fn length(&self) -> usize {
         match self {
             Self::Versions(_, length) => *length,
@@ -110,35 +121,42 @@ impl SimulatedDisk {
         })
     }
 
-    /// Checks that there is space to replace `old` with `new`. A write that needs no extra space always fits.
-    fn fits(&self, name: &[u8], old: Option<usize>, new: Option<usize>) -> Result<(), DiskFull> {
-        let used = self.used + size(name, new) - size(name, old);
+    /// Checks that there is space to change the length of an entry's value, where `None` means no entry. A write that needs no extra
+    /// space always fits.
+    fn check_space(
+        &self,
+        name: &[u8],
+        old_length: Option<usize>,
+        new_length: Option<usize>,
+    ) -> Result<(), DiskFull> {
+        let used_after = self.used + entry_size(name, new_length) - entry_size(name, old_length);
         match self.limit.or(self.capacity) {
-            Some(most) if used > most && used > self.used => Err(DiskFull),
+            Some(capacity) if used_after > capacity && used_after > self.used => Err(DiskFull),
             Some(_) | None => Ok(()),
         }
     }
 
     /// Sets a key or a record, and returns its previous value.
-    fn put(&mut self, name: &RecordKey, value: Option<RecordValue>) -> Option<RecordValue> {
-        let (RecordKey::Key(text) | RecordKey::Record(text)) = name;
-        self.used += size(text, value.as_ref().map(RecordValue::length));
+    fn put(&mut self, name: &EntryName, value: Option<EntryValue>) -> Option<EntryValue> {
+        let (EntryName::Key(name_bytes) | EntryName::Record(name_bytes)) = name;
+        self.used += entry_size(name_bytes, value.as_ref().map(EntryValue::length));
         let old = match (name, value) {
-            (RecordKey::Key(key), value) => self.keys.replace(key, value),
-            (RecordKey::Record(name), Some(RecordValue::Bytes(value))) => {
-                write_record(&mut self.records, name, Some(value)).map(RecordValue::Bytes)
+            (EntryName::Key(key), value) => self.keys.replace(key, value),
+            (EntryName::Record(name), Some(EntryValue::Bytes(value))) => {
+                write_record(&mut self.records, name, Some(value)).map(EntryValue::Bytes)
             }
-            (RecordKey::Record(name), _) => {
-                write_record(&mut self.records, name, None).map(RecordValue::Bytes)
+            (EntryName::Record(name), _) => {
+                write_record(&mut self.records, name, None).map(EntryValue::Bytes)
             }
         };
-        self.used -= size(text, old.as_ref().map(RecordValue::length));
+        self.used -= entry_size(name_bytes, old.as_ref().map(EntryValue::length));
         old
     }
 
-    fn stage(&mut self, name: RecordKey, value: Option<RecordValue>) {
-        let old = self.put(&name, value);
-        self.staged.push((name, old));
+    /// Applies a write, and remembers how to undo it.
+    fn stage(&mut self, name: EntryName, value: Option<EntryValue>) {
+        let previous = self.put(&name, value);
+        self.staged.push(StagedWrite { name, previous });
     }
 }
 
@@ -146,16 +164,16 @@ impl Storage for SimulatedDisk {
     fn load(&self, key: &[u8]) -> Result<Versions, CorruptData> {
         match self.keys.get(key) {
             None => Ok(Versions::new()),
-            Some(RecordValue::Versions(versions, _)) => Ok(versions.clone()),
-            Some(RecordValue::Bytes(sealed)) => sealed::open(key, sealed),
+            Some(EntryValue::Versions(versions, _)) => Ok(versions.clone()),
+            Some(EntryValue::Bytes(sealed)) => sealed::open(key, sealed),
         }
     }
 
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), DiskFull> {
         let length = (!versions.is_empty()).then(|| sealed::length(&versions));
-        self.fits(key, self.keys.get(key).map(RecordValue::length), length)?;
-        let held = length.map(|length| RecordValue::Versions(versions, length));
-        self.stage(RecordKey::Key(key.clone()), held);
+        self.check_space(key, self.keys.get(key).map(EntryValue::length), length)?;
+        let entry = length.map(|length| EntryValue::Versions(versions, length));
+        self.stage(EntryName::Key(key.clone()), entry);
         Ok(())
     }
 
@@ -169,10 +187,10 @@ impl Storage for SimulatedDisk {
 
     fn write_record(&mut self, name: &[u8], value: Option<Bytes>) -> Result<(), DiskFull> {
         let old = self.records.get(name).map(Bytes::len);
-        self.fits(name, old, value.as_ref().map(Bytes::len))?;
+        self.check_space(name, old, value.as_ref().map(Bytes::len))?;
         self.stage(
-            RecordKey::Record(Bytes::copy_from_slice(name)),
-            value.map(RecordValue::Bytes),
+            EntryName::Record(Bytes::copy_from_slice(name)),
+            value.map(EntryValue::Bytes),
         );
         Ok(())
     }
@@ -190,8 +208,9 @@ impl Storage for SimulatedDisk {
     }
 
     fn commit(&mut self) -> Result<(), StorageError> {
-        for (name, old) in self.staged.drain(..) {
-            self.unsynced.entry(name).or_insert(old);
+        for StagedWrite { name, previous } in self.staged.drain(..) {
+            // Only the first write since the last sync knows the value that is on the disk.
+            self.unsynced.entry(name).or_insert(previous);
         }
         Ok(())
     }
@@ -203,8 +222,8 @@ impl Storage for SimulatedDisk {
     }
 
     fn crash(&mut self) -> CrashSurvival {
-        while let Some((name, old)) = self.staged.pop() {
-            self.put(&name, old);
+        while let Some(StagedWrite { name, previous }) = self.staged.pop() {
+            self.put(&name, previous);
         }
         CrashSurvival::Everything
     }
@@ -222,21 +241,21 @@ impl Storage for SimulatedDisk {
     }
 
     fn damage(&mut self, key: &[u8], bit: u64) -> bool {
-        let sealed = self.keys.get(key).and_then(|held| match held {
-            RecordValue::Versions(versions, _) => sealed::seal(key, versions.clone()),
-            RecordValue::Bytes(sealed) => Some(sealed.clone()),
+        let sealed = self.keys.get(key).and_then(|entry| match entry {
+            EntryValue::Versions(versions, _) => sealed::seal(key, versions.clone()),
+            EntryValue::Bytes(sealed) => Some(sealed.clone()),
         });
         let Some(sealed) = sealed else {
             return false;
         };
-        let flipped = RecordValue::Bytes(sealed::flip(&sealed, bit));
+        let flipped = EntryValue::Bytes(sealed::flip(&sealed, bit));
         self.keys
             .replace(&Bytes::copy_from_slice(key), Some(flipped));
         true
     }
 }
 
-/// The size of an entry in bytes, including its name.
-fn size(name: &[u8], length: Option<usize>) -> u64 {
+/// The size of an entry in bytes, including its name; 0 if `length` is `None`, which means that there is no entry.
+fn entry_size(name: &[u8], length: Option<usize>) -> u64 {
     length.map_or(0, |length| (name.len() + length) as u64)
 }

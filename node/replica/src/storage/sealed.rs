@@ -16,28 +16,26 @@ pub fn seal(key: &[u8], versions: Versions) -> Option<Bytes> {
         return None;
     }
     let body = StoredVersions { versions };
-    let mut sealed = BytesMut::with_capacity(HEADER + body.encoded_len());
+    let mut sealed = BytesMut::with_capacity(HEADER_BYTES + body.encoded_len());
     sealed.put_u8(FORMAT);
+    // The checksum is filled in once the body is encoded.
     sealed.put_u64(0);
     body.encode(&mut sealed)
         .expect("a buffer in memory takes every message");
-    let checksum = checksum(key, &sealed[HEADER..]);
-    sealed[1..HEADER].copy_from_slice(&checksum.to_be_bytes());
+    let checksum = checksum(key, &sealed[HEADER_BYTES..]);
+    sealed[1..HEADER_BYTES].copy_from_slice(&checksum.to_be_bytes());
     Some(sealed.freeze())
 }
 
 /// The length of what [`seal`] returns for these versions.
 pub(super) fn length(versions: &Versions) -> usize {
-    HEADER + prost::encoding::message::encoded_len_repeated(1, versions)
+    HEADER_BYTES + prost::encoding::message::encoded_len_repeated(1, versions)
 }
 
-/// The versions that were sealed for this key.
-///
-/// # Errors
-/// The bytes are damaged or belong to another key.
+/// Decodes the stored versions of a key, and verifies their checksum.
 pub fn open(key: &[u8], sealed: &Bytes) -> Result<Versions, CorruptData> {
-    let header = sealed.get(..HEADER).ok_or(CorruptData)?;
-    let body = sealed.slice(HEADER..);
+    let header = sealed.get(..HEADER_BYTES).ok_or(CorruptData)?;
+    let body = sealed.slice(HEADER_BYTES..);
     if header[0] != FORMAT || header[1..] != checksum(key, &body).to_be_bytes() {
         return Err(CorruptData);
     }
@@ -45,7 +43,7 @@ pub fn open(key: &[u8], sealed: &Bytes) -> Result<Versions, CorruptData> {
     Ok(versions)
 }
 
-/// The same bytes with one bit flipped; `bit` may be any number.
+/// A copy of the bytes with one bit flipped. The index `bit` wraps around, so it may be any number.
 pub(super) fn flip(sealed: &[u8], bit: u64) -> Bytes {
     let mut flipped = sealed.to_vec();
     let bit = bit % (flipped.len() as u64 * 8);
@@ -53,6 +51,7 @@ pub(super) fn flip(sealed: &[u8], bit: u64) -> Bytes {
     flipped.into()
 }
 
+/// The checksum of a stored value. It includes the key, so that a value that ends up under another key counts as damaged.
 fn checksum(key: &[u8], body: &[u8]) -> u64 {
     let mut hash = StreamingHasher::with_seed(0);
     hash.update(&(key.len() as u64).to_be_bytes());
@@ -61,9 +60,10 @@ fn checksum(key: &[u8], body: &[u8]) -> u64 {
     hash.digest()
 }
 
-/// The layout above.
+/// The first byte of a stored value, which names its layout.
 const FORMAT: u8 = 1;
-const HEADER: usize = 9;
+/// The size of the format byte and the checksum.
+const HEADER_BYTES: usize = 9;
 
 #[cfg(test)]
 mod tests {
