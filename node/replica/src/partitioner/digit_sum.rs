@@ -29,14 +29,15 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[serde(deny_unknown_fields)]
 struct DigitSumOptions {}
 
+/// The partitioner that picks a node by the digit sum of a key's hash.
 struct DigitSum {
     nodes: Vec<NodeId>,
 }
 
 impl Partitioner for DigitSum {
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
-        let used = self.nodes.len() - usize::from(planted!("last-node-unused"));
-        let first = digit_sum(key).checked_rem(used).unwrap_or(0);
+        let node_count = self.nodes.len() - usize::from(planted!("last-node-unused"));
+        let first = digit_sum(key).checked_rem(node_count).unwrap_or(0);
         let (before, after) = self.nodes.split_at(first);
         after.iter().chain(before).take(n).copied().collect()
     }
@@ -45,13 +46,14 @@ impl Partitioner for DigitSum {
 fn build(
     options: &Options,
     _seed: u64,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, OptionError> {
     let DigitSumOptions {} = parse(options)?;
-    let nodes = roster.nodes().to_vec();
+    let nodes = members.nodes().to_vec();
     Ok(Box::new(DigitSum { nodes }))
 }
 
+/// The sum of the 40 hexadecimal digits of a key's SHA-1 hash.
 fn digit_sum(key: &[u8]) -> usize {
     let digits = Sha1::digest(key).into_iter();
     digits

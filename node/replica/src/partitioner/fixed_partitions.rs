@@ -34,7 +34,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct FixedPartitionsOptions {
     /// The number of partitions, Q in the paper, which never changes. Too few: uneven load, and no room for more nodes; too many: a large
     /// table.
-    #[schemars(range(min = 1, max = MOST_PARTITIONS))]
+    #[schemars(range(min = 1, max = MAX_PARTITIONS))]
     partitions: u32,
 }
 
@@ -44,42 +44,44 @@ impl Default for FixedPartitionsOptions {
     }
 }
 
+/// A ring of equal partitions, each with one owner.
 struct FixedPartitions {
     /// The owner of each partition, clockwise; empty if there are no nodes.
     owners: Vec<NodeId>,
-    nodes: usize,
+    node_count: usize,
 }
 
 impl Partitioner for FixedPartitions {
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
-        let place = ((position(key) >> 64) * self.owners.len() as u128) >> 64;
-        let (before, after) = self.owners.split_at(place as usize);
-        distinct(after.iter().chain(before), n.min(self.nodes))
+        // Scale the upper 64 bits of the key's position to the number of partitions.
+        let partition = ((position(key) >> 64) * self.owners.len() as u128) >> 64;
+        let (before, after) = self.owners.split_at(partition as usize);
+        distinct(after.iter().chain(before), n.min(self.node_count))
     }
 }
 
 fn build(
     options: &Options,
     seed: u64,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, OptionError> {
     let FixedPartitionsOptions { partitions } = parse(options)?;
-    let nodes = roster.nodes().len();
-    if !(1..=MOST_PARTITIONS).contains(&partitions) {
-        let reason = format!("partitions is {partitions}, but must be from 1 to {MOST_PARTITIONS}");
+    let node_count = members.nodes().len();
+    if !(1..=MAX_PARTITIONS).contains(&partitions) {
+        let reason = format!("partitions is {partitions}, but must be from 1 to {MAX_PARTITIONS}");
         return Err(OptionError::of("partitions", reason));
     }
-    if nodes > partitions as usize {
-        let reason = format!("partitions is {partitions}, but {nodes} nodes need one each");
+    if node_count > partitions as usize {
+        let reason = format!("partitions is {partitions}, but {node_count} nodes need one each");
         return Err(OptionError::of("partitions", reason));
     }
     let mut table = OwnershipTable {
         shares: BTreeMap::new(),
         owners: Vec::new(),
         deck: (0..partitions as usize).collect(),
-        chance: random::stream(seed, ENTRY.name, NodeId::node(1)),
+        rng: random::stream(seed, ENTRY.name, NodeId::node(1)),
     };
-    for change in roster.history() {
+    for change in members.history() {
         match *change {
             MembershipChange::Join(node) => table.join(node),
             MembershipChange::Leave(node) => table.leave(node),
@@ -87,20 +89,21 @@ fn build(
         }
     }
     let owners = table.owners;
-    Ok(Box::new(FixedPartitions { owners, nodes }))
+    Ok(Box::new(FixedPartitions { owners, node_count }))
 }
 
-/// Tracks partition ownership while the roster's history is replayed.
+/// Tracks partition ownership while the history of membership changes is replayed.
 struct OwnershipTable<R> {
     /// How many partitions each node has.
     shares: BTreeMap<NodeId, usize>,
     owners: Vec<NodeId>,
     /// The partitions in the order in which they are stolen or handed on, shuffled for each change.
     deck: Vec<usize>,
-    chance: R,
+    rng: R,
 }
 
 impl<R: Rng> OwnershipTable<R> {
+    /// Gives a joining node its equal share of the partitions, taken from the nodes that have more than that.
     fn join(&mut self, joiner: NodeId) {
         self.shuffle();
         let quota = self.deck.len() / (self.shares.len() + 1);
@@ -109,14 +112,14 @@ impl<R: Rng> OwnershipTable<R> {
         }
         let mut stolen = 0;
         // Steal first from nodes that are more than one partition over the quota.
-        for least in [quota + 1, quota] {
+        for keep_at_least in [quota + 1, quota] {
             for partition in &self.deck {
                 if stolen == quota {
                     break;
                 }
                 let owner = &mut self.owners[*partition];
                 if let Some(share) = self.shares.get_mut(owner)
-                    && *share > least
+                    && *share > keep_at_least
                 {
                     *share -= 1;
                     *owner = joiner;
@@ -127,6 +130,7 @@ impl<R: Rng> OwnershipTable<R> {
         self.shares.insert(joiner, quota);
     }
 
+    /// Gives each partition of a leaving node to the node that has the fewest at that moment.
     fn leave(&mut self, leaver: NodeId) {
         self.shuffle();
         self.shares.remove(&leaver);
@@ -146,9 +150,11 @@ impl<R: Rng> OwnershipTable<R> {
         }
     }
 
+    /// Gives all partitions of `old` to `new`.
     fn replace(&mut self, old: NodeId, new: NodeId) {
-        let share = self.shares.remove(&old);
-        self.shares.extend(share.map(|share| (new, share)));
+        if let Some(share) = self.shares.remove(&old) {
+            self.shares.insert(new, share);
+        }
         for owner in &mut self.owners {
             if *owner == old {
                 *owner = new;
@@ -156,16 +162,17 @@ impl<R: Rng> OwnershipTable<R> {
         }
     }
 
-    /// Fisher–Yates shuffle, starting from the last element.
+    /// Shuffles the deck of partitions (Fisher–Yates, starting from the last element).
     fn shuffle(&mut self) {
         for last in (1..self.deck.len()).rev() {
-            let other = (u128::from(self.chance.next_u64()) * (last as u128 + 1)) >> 64;
+            // Scale a random 64-bit number to an index from 0 to `last`.
+            let other = (u128::from(self.rng.next_u64()) * (last as u128 + 1)) >> 64;
             self.deck.swap(last, other as usize);
         }
     }
 }
 
-const MOST_PARTITIONS: u32 = 65_536;
+const MAX_PARTITIONS: u32 = 65_536;
 
 #[cfg(test)]
 mod tests {
@@ -174,8 +181,8 @@ mod tests {
 
     fn check(partitions: u32, count: u16, expected: Option<&str>) {
         let options = Options::from_iter([("partitions".to_owned(), json!(partitions))]);
-        let roster = MemberList::of((1..=count).map(NodeId::node));
-        let error = build(&options, 1, &roster)
+        let members = MemberList::of((1..=count).map(NodeId::node));
+        let error = build(&options, 1, &members)
             .err()
             .map(|error| error.to_string());
         assert_eq!(error.as_deref(), expected);
@@ -186,7 +193,7 @@ mod tests {
     fn numbers_of_partitions_out_of_bounds_are_refused() {
         check(5, 5, None);
         check(4, 5, Some("partitions is 4, but 5 nodes need one each"));
-        for partitions in [0, MOST_PARTITIONS + 1] {
+        for partitions in [0, MAX_PARTITIONS + 1] {
             let reason = format!("partitions is {partitions}, but must be from 1 to 65536");
             check(partitions, 1, Some(&reason));
         }

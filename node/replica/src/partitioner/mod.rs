@@ -27,11 +27,11 @@ pub trait Partitioner: Send + Sync {
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList;
 }
 
-/// The first `wanted` distinct nodes on a walk around a ring.
-fn distinct<'a>(met: impl Iterator<Item = &'a NodeId>, wanted: usize) -> PreferenceList {
+/// The first `wanted` distinct nodes on a walk around a ring. Further positions of the same node are skipped (Dynamo §4.3).
+fn distinct<'a>(walk: impl Iterator<Item = &'a NodeId>, wanted: usize) -> PreferenceList {
     let wanted = planted!("too-few-replicas", wanted.div_ceil(2), wanted);
     let mut list = PreferenceList::new();
-    for node in met {
+    for node in walk {
         if list.len() == wanted {
             break;
         }
@@ -55,13 +55,15 @@ pub const ENTRIES: &[Entry<Build>] = &[
     digit_sum::ENTRY,
 ];
 
-/// The nodes that hold keys, and the history of membership changes. The history lets every node compute the same partitioner, and lets that
-/// partitioner move as few keys as it can on a change. The history is serialized, and what does not follow from it: evictions and overrides.
+/// The nodes that hold keys, and the history of membership changes.
+///
+/// The history lets every node compute the same partitioner, and lets that partitioner move as few keys as it can on a change. The
+/// serialized form has the history, the evicted nodes and the overrides. The rest follows from the history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<RosterEntry>", into = "Vec<RosterEntry>")]
 pub struct MemberList {
     nodes: Vec<NodeId>,
-    /// For each node, the id that determines its place.
+    /// For each node, the id from which partitioners derive its position on the ring. A replacement inherits this id from the old node.
     places: Vec<NodeId>,
     history: Vec<MembershipChange>,
     /// The nodes that were or are being removed as dead, and have not joined since.
@@ -69,7 +71,7 @@ pub struct MemberList {
     pub(crate) overrides: Overrides,
 }
 
-/// What operators have decided against the normal course of membership changes. It has no effect on where keys belong.
+/// The effects of operators' orders to cancel a membership change, or to go on without some members. They do not affect where keys belong.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Overrides {
@@ -77,12 +79,12 @@ pub(crate) struct Overrides {
     pub(crate) without: BTreeSet<NodeId>,
     /// The changes that were cancelled, and have not begun again.
     pub(crate) cancelled: BTreeSet<MembershipChange>,
-    /// Whether a node drops a key only once all its holders have it. The first override sets this for good: from then on, any node may
-    /// have the only copy of a write that belongs elsewhere, and that node may be away for any number of changes.
+    /// True if a node drops a key only once all the key's holders have it. The first override sets this for good. From then on, any node
+    /// may have the only copy of a write that belongs elsewhere, and that node may be away for any number of changes.
     pub(crate) offers_strays: bool,
 }
 
-/// An element of a serialized roster.
+/// An element of a serialized [`MemberList`].
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum RosterEntry {
@@ -92,10 +94,10 @@ enum RosterEntry {
 }
 
 impl MemberList {
-    /// The roster of a cluster's initial nodes.
+    /// The member list of a cluster's initial nodes. Duplicates are ignored.
     #[must_use]
     pub fn of(nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        // The same as joining one by one, which takes quadratic time.
+        // The result is the same as if the nodes joined one by one, but that would take quadratic time.
         let mut seen = BTreeSet::new();
         let nodes: Vec<_> = nodes
             .into_iter()
@@ -110,17 +112,18 @@ impl MemberList {
         }
     }
 
-    /// The nodes that join again by themselves, unlike those that were told to leave.
+    /// The nodes that were removed as dead. They join again by themselves, unlike nodes that an operator has told to leave.
     pub(crate) fn evicted(&self) -> &BTreeSet<NodeId> {
         &self.evicted
     }
 
+    /// Records that a node is being removed because it is dead, so that it joins again if it returns.
     pub(crate) fn evict(&mut self, node: NodeId) {
         self.evicted.insert(node);
     }
 
-    /// The roster after one more change. A change without effect is not recorded, such as adding a member again, or removing or replacing a
-    /// non-member.
+    /// The member list after one more change. A change without effect is not recorded, such as adding a member again, or removing or
+    /// replacing a non-member.
     #[must_use]
     pub fn after(&self, change: MembershipChange) -> Self {
         let mut next = self.clone();
@@ -134,8 +137,8 @@ impl MemberList {
         &self.nodes
     }
 
-    /// The nodes in the order of [`MemberList::nodes`], each with the id that determines its place: its own id, or that of the node whose place
-    /// it took.
+    /// Each node with its *place*: the id from which partitioners derive its position on the ring. That is the node's own id, unless it has
+    /// replaced another node and inherited that node's place. The order is that of [`MemberList::nodes`].
     pub fn places(&self) -> impl Iterator<Item = (NodeId, NodeId)> {
         self.nodes.iter().copied().zip(self.places.iter().copied())
     }
@@ -146,37 +149,39 @@ impl MemberList {
         &self.history
     }
 
-    /// Picks the place for a joining node, normally its own id. If an earlier replacement still holds that place, tries the holder's id,
-    /// and so on. The loop terminates because places are unique and the joining node holds none.
+    /// Picks the id from which a joining node's position on the ring is derived, normally its own id. If the node was replaced earlier
+    /// and its replacement still uses that id, tries the replacement's id, and so on. The loop terminates because places are unique and
+    /// the joining node holds none.
     fn free_place(&self, node: NodeId) -> NodeId {
-        let mut name = node;
-        while let Some((holder, _)) = self.places().find(|(_, place)| *place == name) {
-            name = holder;
+        let mut candidate = node;
+        while let Some((holder, _)) = self.places().find(|(_, place)| *place == candidate) {
+            candidate = holder;
         }
-        name
+        candidate
     }
 }
 
 impl Extend<MembershipChange> for MemberList {
     fn extend<T: IntoIterator<Item = MembershipChange>>(&mut self, changes: T) {
         for change in changes {
-            let index = |node| self.nodes.iter().position(|other| *other == node);
+            let index_of = |node| self.nodes.iter().position(|member| *member == node);
             match change {
-                MembershipChange::Join(node) if index(node).is_none() => {
+                MembershipChange::Join(node) if index_of(node).is_none() => {
                     self.places.push(self.free_place(node));
                     self.nodes.push(node);
                     self.evicted.remove(&node);
                 }
-                MembershipChange::Leave(node) if let Some(index) = index(node) => {
+                MembershipChange::Leave(node) if let Some(index) = index_of(node) => {
                     self.places.remove(index);
                     self.nodes.remove(index);
                 }
                 MembershipChange::Replace { old, new }
-                    if let (Some(index), None) = (index(old), index(new)) =>
+                    if let (Some(index), None) = (index_of(old), index_of(new)) =>
                 {
                     self.nodes[index] = new;
                     self.evicted.remove(&new);
                 }
+                // A change without effect is left out of the history.
                 MembershipChange::Join(_)
                 | MembershipChange::Leave(_)
                 | MembershipChange::Replace { .. } => continue,
@@ -188,9 +193,9 @@ impl Extend<MembershipChange> for MemberList {
 
 impl FromIterator<MembershipChange> for MemberList {
     fn from_iter<T: IntoIterator<Item = MembershipChange>>(changes: T) -> Self {
-        let mut roster = Self::default();
-        roster.extend(changes);
-        roster
+        let mut members = Self::default();
+        members.extend(changes);
+        members
     }
 }
 
@@ -201,35 +206,40 @@ impl From<Vec<MembershipChange>> for MemberList {
 }
 
 impl From<MemberList> for Vec<MembershipChange> {
-    fn from(roster: MemberList) -> Self {
-        roster.history
+    fn from(members: MemberList) -> Self {
+        members.history
     }
 }
 
 impl From<Vec<RosterEntry>> for MemberList {
     fn from(entries: Vec<RosterEntry>) -> Self {
-        let mut roster = Self::default();
+        let mut members = Self::default();
         for entry in entries {
             match entry {
-                RosterEntry::Change(change) => roster.extend([change]),
-                RosterEntry::Evicted { evicted } => roster.evict(evicted),
-                RosterEntry::Overrides { overrides } => roster.overrides = overrides,
+                RosterEntry::Change(change) => members.extend([change]),
+                RosterEntry::Evicted { evicted } => members.evict(evicted),
+                RosterEntry::Overrides { overrides } => members.overrides = overrides,
             }
         }
-        roster
+        members
     }
 }
 
 impl From<MemberList> for Vec<RosterEntry> {
-    fn from(roster: MemberList) -> Self {
-        let evicted = roster.evicted.into_iter();
-        let evicted = evicted.map(|evicted| RosterEntry::Evicted { evicted });
-        let changes = roster.history.into_iter().map(RosterEntry::Change);
-        // Without overrides, earlier releases can read the list.
-        let overrides = Some(roster.overrides)
-            .filter(|overrides| *overrides != Overrides::default())
-            .map(|overrides| RosterEntry::Overrides { overrides });
-        changes.chain(evicted).chain(overrides).collect()
+    fn from(members: MemberList) -> Self {
+        let changes = members.history.into_iter().map(RosterEntry::Change);
+        let evictions = members
+            .evicted
+            .into_iter()
+            .map(|evicted| RosterEntry::Evicted { evicted });
+        let mut entries: Self = changes.chain(evictions).collect();
+        // Empty overrides are left out, so that earlier releases can read the list.
+        if members.overrides != Overrides::default() {
+            entries.push(RosterEntry::Overrides {
+                overrides: members.overrides,
+            });
+        }
+        entries
     }
 }
 
@@ -309,7 +319,7 @@ fn position(name: &[u8]) -> u128 {
 mod tests {
     use super::*;
 
-    fn roster(text: &str) -> MemberList {
+    fn members(text: &str) -> MemberList {
         let changes = text.split(' ').map(|change| change.parse().unwrap());
         changes.collect()
     }
@@ -319,15 +329,19 @@ mod tests {
         names.join(" ")
     }
 
-    /// If this fails, nodes that saw the same changes have different rosters, or two nodes share a place.
+    /// If this fails, nodes that saw the same changes have different member lists, or two nodes share a place.
     #[test]
-    fn a_roster_is_what_its_changes_made_of_it() {
+    fn a_member_list_is_what_its_changes_made_of_it() {
         let check = |text: &str, nodes: &str, places: &str| {
-            let roster = roster(text);
-            assert_eq!(names(roster.nodes().iter().copied()), nodes, "{text}");
-            assert_eq!(names(roster.places().map(|(_, p)| p)), places, "{text}");
-            let text = serde_json::to_string(&roster).unwrap();
-            assert_eq!(serde_json::from_str::<MemberList>(&text).unwrap(), roster);
+            let members = members(text);
+            assert_eq!(names(members.nodes().iter().copied()), nodes, "{text}");
+            assert_eq!(
+                names(members.places().map(|(_, place)| place)),
+                places,
+                "{text}"
+            );
+            let text = serde_json::to_string(&members).unwrap();
+            assert_eq!(serde_json::from_str::<MemberList>(&text).unwrap(), members);
         };
         check("+n1 +n2 +n3", "n1 n2 n3", "n1 n2 n3");
         check("+n1 +n2 +n3 -n1 +n1", "n2 n3 n1", "n2 n3 n1");
@@ -337,15 +351,15 @@ mod tests {
         check("+n1 n1>n2 n2>n3 -n3 +n3", "n3", "n3");
     }
 
-    /// If this fails, changes without effect make the roster grow.
+    /// If this fails, changes without effect make the member list grow.
     #[test]
     fn what_changes_nothing_leaves_no_trace() {
-        let roster = roster("+n1 +n2");
+        let members = members("+n1 +n2");
         for change in ["+n1", "-n3", "n3>n4", "n1>n2", "n1>n1"] {
-            assert_eq!(roster.after(change.parse().unwrap()), roster, "{change}");
+            assert_eq!(members.after(change.parse().unwrap()), members, "{change}");
         }
         let nodes = [1, 2].map(NodeId::node);
-        assert_eq!(MemberList::of(nodes), roster);
+        assert_eq!(MemberList::of(nodes), members);
     }
 
     #[test]

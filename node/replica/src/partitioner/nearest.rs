@@ -45,35 +45,43 @@ impl Default for NearestOptions {
     }
 }
 
+/// Ten decimal digits, used as a vector.
 type Digits = [u32; 10];
 
+/// The partitioner that matches the digits of a key's hash with the digits of the nodes' addresses.
 struct NearestAddress {
-    /// Sorted by address.
+    /// The nodes, sorted by address.
     nodes: Vec<Address>,
 }
 
+/// A node with the last ten digits of its address.
 struct Address {
     node: NodeId,
     digits: Digits,
+    /// The sum of the digits.
     sum: u32,
 }
 
 impl Partitioner for NearestAddress {
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
-        let key = digits_of(fnv_1(key).into());
-        let dot = |address: &Address| -> u32 {
-            let products = address.digits.iter().zip(key).map(|(a, b)| a * b);
-            products.sum()
-        };
-        let mut nearest = (0, 0, 1);
+        let key_digits = digits_of(fnv_1(key).into());
+        // A node's score is a fraction: the dot product of its digits with the key's, divided by the sum of its digits.
+        let mut best_index = 0;
+        let mut best_product = 0;
+        let mut best_sum = 1;
         for (index, address) in self.nodes.iter().enumerate() {
-            let dot = dot(address);
+            let pairs = address.digits.iter().zip(key_digits);
+            let product: u32 = pairs
+                .map(|(address_digit, key_digit)| address_digit * key_digit)
+                .sum();
             // Cross-multiply to compare the fractions. The first node wins a tie.
-            if dot * nearest.2 > nearest.1 * address.sum {
-                nearest = (index, dot, address.sum);
+            if product * best_sum > best_product * address.sum {
+                best_index = index;
+                best_product = product;
+                best_sum = address.sum;
             }
         }
-        let (before, after) = self.nodes.split_at(nearest.0);
+        let (before, after) = self.nodes.split_at(best_index);
         let clockwise = after.iter().chain(before);
         clockwise.take(n).map(|address| address.node).collect()
     }
@@ -82,14 +90,14 @@ impl Partitioner for NearestAddress {
 fn build(
     options: &Options,
     _seed: u64,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, OptionError> {
     let NearestOptions { host, first_port } = parse(options)?;
     if first_port == 0 {
         let reason = "first_port is 0, but must be from 1 to 65535";
         return Err(OptionError::of("first_port", reason));
     }
-    let mut nodes = roster.nodes().to_vec();
+    let mut nodes = members.nodes().to_vec();
     nodes.sort_unstable();
     let address = |node: NodeId| {
         let port = first_port
@@ -120,13 +128,14 @@ fn digits_of(number: u64) -> Digits {
     digits
 }
 
+/// The 32-bit FNV-1 hash.
 fn fnv_1(bytes: &[u8]) -> u32 {
-    let step = |hash: u32, byte: &u8| hash.wrapping_mul(PRIME) ^ u32::from(*byte);
-    bytes.iter().fold(OFFSET, step)
+    let step = |hash: u32, byte: &u8| hash.wrapping_mul(FNV_PRIME) ^ u32::from(*byte);
+    bytes.iter().fold(FNV_OFFSET_BASIS, step)
 }
 
-const OFFSET: u32 = 0x811c_9dc5;
-const PRIME: u32 = 0x0100_0193;
+const FNV_OFFSET_BASIS: u32 = 0x811c_9dc5;
+const FNV_PRIME: u32 = 0x0100_0193;
 
 #[cfg(test)]
 mod tests {
@@ -136,7 +145,11 @@ mod tests {
     /// Test vectors from the reference implementation.
     #[test]
     fn the_hash_is_fnv_1() {
-        for (text, hash) in [("", OFFSET), ("a", 0x050c_5d7e), ("foobar", 0x31f0_b262)] {
+        for (text, hash) in [
+            ("", FNV_OFFSET_BASIS),
+            ("a", 0x050c_5d7e),
+            ("foobar", 0x31f0_b262),
+        ] {
             assert_eq!(fnv_1(text.as_bytes()), hash, "{text:?}");
         }
     }
@@ -154,8 +167,8 @@ mod tests {
     fn a_first_port_without_room_for_every_node_is_refused() {
         let check = |first_port: u32, expected: Option<&str>| {
             let options = Options::from_iter([("first_port".to_owned(), json!(first_port))]);
-            let roster = MemberList::of([3, 1, 2].map(NodeId::node));
-            let error = build(&options, 1, &roster).err();
+            let members = MemberList::of([3, 1, 2].map(NodeId::node));
+            let error = build(&options, 1, &members).err();
             assert_eq!(error.map(|error| error.reason).as_deref(), expected);
         };
         check(65_533, None);

@@ -32,7 +32,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct RendezvousOptions {}
 
 struct Rendezvous {
-    /// The seed of each node's weights.
+    /// Each node, after the seed from which its weights are drawn.
     nodes: Vec<(u64, NodeId)>,
 }
 
@@ -40,6 +40,7 @@ impl Partitioner for Rendezvous {
     fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
         let key = xxh3_64(key).to_be_bytes();
         let wanted = n.min(self.nodes.len());
+        // The highest weights so far with their nodes, highest first.
         let mut best: SmallVec<[(u64, NodeId); 5]> = SmallVec::new();
         for (seed, node) in &self.nodes {
             let drawn = (xxh3_64_with_seed(&key, *seed), *node);
@@ -56,12 +57,12 @@ impl Partitioner for Rendezvous {
 fn build(
     options: &Options,
     seed: u64,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, OptionError> {
     let RendezvousOptions {} = parse(options)?;
-    let seed = seed ^ planted!("join-moves-all-keys", roster.nodes().len() as u64, 0);
+    let seed = seed ^ planted!("join-moves-all-keys", members.nodes().len() as u64, 0);
     let seed_of = |place: NodeId| xxh3_64_with_seed(&place.bits().to_be_bytes(), seed);
-    let nodes = roster.places().map(|(node, place)| (seed_of(place), node));
+    let nodes = members.places().map(|(node, place)| (seed_of(place), node));
     let nodes = nodes.collect();
     Ok(Box::new(Rendezvous { nodes }))
 }

@@ -30,7 +30,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct SlotRingOptions {}
 
 struct SlotRing {
-    /// Sorted by slot; slots are unique.
+    /// Each node's slot with that node, sorted by slot. No two nodes share a slot.
     nodes: Vec<(u16, NodeId)>,
 }
 
@@ -46,11 +46,11 @@ impl Partitioner for SlotRing {
 fn build(
     options: &Options,
     _seed: u64,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, OptionError> {
     let SlotRingOptions {} = parse(options)?;
     let mut taken: Vec<(u16, NodeId)> = Vec::new();
-    for change in roster.history() {
+    for change in members.history() {
         match *change {
             MembershipChange::Join(node) => {
                 let wanted = slot(node.to_string().as_bytes());
@@ -58,7 +58,7 @@ fn build(
                     .map(|step| (wanted + step) % SLOTS)
                     .find(|slot| taken.iter().all(|(other, _)| other != slot));
                 let slot = free.ok_or_else(|| {
-                    let count = roster.nodes().len().max(taken.len() + 1);
+                    let count = members.nodes().len().max(taken.len() + 1);
                     OptionError::new(format!("{count} nodes do not fit into {SLOTS} slots"))
                 })?;
                 taken.push((slot, node));
@@ -75,6 +75,7 @@ fn build(
     Ok(Box::new(SlotRing { nodes: taken }))
 }
 
+/// The slot that a key or a node's name hashes to.
 fn slot(name: &[u8]) -> u16 {
     u16::try_from(position(name) % u128::from(SLOTS)).expect("a slot is less than 360")
 }
@@ -87,7 +88,7 @@ mod tests {
 
     #[test]
     fn a_key_goes_to_the_next_node_clockwise() {
-        let (a, b) = (NodeId::node(1), NodeId::node(2));
+        let [a, b] = [1, 2].map(NodeId::node);
         let key_slot = slot(b"key");
         let ring = SlotRing {
             nodes: vec![(key_slot, a), (key_slot + 1, b)],

@@ -40,9 +40,9 @@ impl Default for TokenRingOptions {
 }
 
 struct TokenRing {
-    /// Sorted by position, then by node, so that every node sees the same ring.
+    /// Each token's position on the ring with its node. Sorted by position and then by node, so that every node sees the same ring.
     tokens: Vec<(u128, NodeId)>,
-    nodes: usize,
+    node_count: usize,
 }
 
 impl Partitioner for TokenRing {
@@ -50,35 +50,36 @@ impl Partitioner for TokenRing {
         let key = position(key);
         let start = self.tokens.partition_point(|(token, _)| *token < key);
         let clockwise = self.tokens[start..].iter().chain(&self.tokens[..start]);
-        distinct(clockwise.map(|(_, node)| node), n.min(self.nodes))
+        distinct(clockwise.map(|(_, node)| node), n.min(self.node_count))
     }
 }
 
 fn build(
     options: &Options,
     seed: u64,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, OptionError> {
     let TokenRingOptions { tokens: count } = parse(options)?;
-    if !(1..=MOST_TOKENS).contains(&count) {
-        let reason = format!("tokens is {count}, but must be from 1 to {MOST_TOKENS}");
+    if !(1..=MAX_TOKENS).contains(&count) {
+        let reason = format!("tokens is {count}, but must be from 1 to {MAX_TOKENS}");
         return Err(OptionError::of("tokens", reason));
     }
-    let nodes = roster.nodes().len();
-    let mut tokens = Vec::with_capacity(nodes * count as usize);
-    for (node, place) in roster.places() {
+    let node_count = members.nodes().len();
+    let mut tokens = Vec::with_capacity(node_count * count as usize);
+    for (node, place) in members.places() {
         let place = planted!("replacement-draws-tokens", node, place);
-        let mut stream = random::stream(seed, "token-ring", place);
-        tokens.extend((0..count).map(|_| {
-            let high = u128::from(stream.next_u64());
-            (high << 64 | u128::from(stream.next_u64()), node)
-        }));
+        let mut rng = random::stream(seed, "token-ring", place);
+        for _ in 0..count {
+            let high = u128::from(rng.next_u64());
+            let low = u128::from(rng.next_u64());
+            tokens.push((high << 64 | low, node));
+        }
     }
     tokens.sort_unstable();
-    Ok(Box::new(TokenRing { tokens, nodes }))
+    Ok(Box::new(TokenRing { tokens, node_count }))
 }
 
-const MOST_TOKENS: u32 = 65_536;
+const MAX_TOKENS: u32 = 65_536;
 
 #[cfg(test)]
 mod tests {
@@ -87,12 +88,15 @@ mod tests {
     /// If this fails, a node's tokens hide another's, or keys after the last token have no owner.
     #[test]
     fn the_ring_closes_and_a_node_counts_once() {
-        let (a, b, c) = (NodeId::node(1), NodeId::node(2), NodeId::node(3));
+        let [a, b, c] = [1, 2, 3].map(NodeId::node);
         let key = position(b"key");
         let check = |tokens: &[(u128, NodeId)], expected: [NodeId; 3]| {
             let mut tokens = tokens.to_vec();
             tokens.sort_unstable();
-            let ring = TokenRing { tokens, nodes: 3 };
+            let ring = TokenRing {
+                tokens,
+                node_count: 3,
+            };
             assert_eq!(ring.preference(b"key", 3).as_slice(), expected);
         };
         check(
@@ -106,7 +110,7 @@ mod tests {
     /// If this fails, a plan with too few or too many tokens is not rejected with a clear error.
     #[test]
     fn numbers_of_tokens_out_of_bounds_are_refused() {
-        for tokens in [0, MOST_TOKENS + 1] {
+        for tokens in [0, MAX_TOKENS + 1] {
             let options = Options::from_iter([("tokens".to_owned(), tokens.into())]);
             let error = build(&options, 1, &MemberList::default())
                 .err()
