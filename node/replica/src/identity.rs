@@ -11,17 +11,17 @@ pub struct NodeIdentity {
     pub seed: u64,
     /// The node.
     pub id: NodeId,
-    /// Its current life, counted from 1.
+    /// The node's current life: 1 after its first start, and one more after each restart.
     pub life: u32,
 }
 
 impl NodeIdentity {
-    /// This life's random stream for one purpose.
+    /// A random generator for one purpose. Its sequence depends on the seed, the node, its life and the purpose.
     pub(crate) fn chance(self, purpose: &str) -> Xoshiro256PlusPlus {
         random::stream(self.seed, &format!("{purpose} {}", self.life), self.id)
     }
 
-    /// The first sequence number of this life. It separates this life's messages from those of earlier lives.
+    /// The first sequence number of the node's current life. Each life has its own range, so its messages are not mistaken for earlier ones.
     pub(crate) fn first_number(self) -> u64 {
         OperationId::first_in(self.life)
     }

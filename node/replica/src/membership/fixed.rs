@@ -20,9 +20,12 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     schema: schema::<FixedOptions>,
     build: |options: &Options, _: NodeIdentity| {
         let FixedOptions { down } = parse(options)?;
-        let mut due: Vec<_> = down.into_iter().map(|(node, at)| (at.0, node)).collect();
-        due.sort_by(|a, b| b.cmp(a));
-        Ok(Box::new(StaticMembership { due }))
+        let mut failures: Vec<_> = down
+            .into_iter()
+            .map(|(node, Span(at))| PlannedFailure { at, node })
+            .collect();
+        failures.sort_by(|left, right| right.cmp(left));
+        Ok(Box::new(StaticMembership { failures }))
     },
 };
 
@@ -35,9 +38,17 @@ struct FixedOptions {
     down: BTreeMap<NodeId, Span>,
 }
 
+/// The strategy that detects no failures, and believes a node to be down only when the plan says so.
 struct StaticMembership {
-    /// When each node will be marked down, soonest last.
-    due: Vec<(Duration, NodeId)>,
+    /// The failures that are still ahead, soonest last.
+    failures: Vec<PlannedFailure>,
+}
+
+/// The time from which a node is believed to be down.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PlannedFailure {
+    at: Duration,
+    node: NodeId,
 }
 
 impl Membership for StaticMembership {
@@ -50,12 +61,12 @@ impl Membership for StaticMembership {
 
     fn timeout(&mut self, context: &mut Context<'_>) {
         let now = context.now.elapsed;
-        while let Some((_, node)) = self.due.pop_if(|(at, _)| *at <= now) {
-            context.believe(node, PeerStatus::Down);
+        while let Some(failure) = self.failures.pop_if(|failure| failure.at <= now) {
+            context.believe(failure.node, PeerStatus::Down);
         }
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        self.due.last().map(|(at, _)| *at)
+        self.failures.last().map(|failure| failure.at)
     }
 }

@@ -8,9 +8,12 @@
 //! Counts of forgotten nodes are kept but not gossiped, so an old count cannot revive a node. Nodes believed to be down are still contacted
 //! occasionally.
 
-use super::{Build, Membership, NodeIdentity, is_member, is_peer, newcomers, sought, stagger};
+use super::{
+    Build, Membership, NodeIdentity, admit_newcomers, is_member, is_peer, maybe_pick_down_node,
+    stagger,
+};
 use crate::context::Context;
-use crate::membership::phi::{ArrivalWindow, LEAST_WINDOW, Phi};
+use crate::membership::phi::{ArrivalWindow, MIN_WINDOW, Phi};
 use crate::random;
 use crate::view::PeerStatus;
 use bytes::{Buf, BufMut, Bytes};
@@ -33,7 +36,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     resolve: resolve::<Heartbeat>,
     schema: schema::<Heartbeat>,
     build: |options: &Options, identity: NodeIdentity| {
-        let options = checked(parse::<Heartbeat>(options)?)?;
+        let options = validated(parse::<Heartbeat>(options)?)?;
         Ok(Box::new(HeartbeatTable::new(options, identity)))
     },
 };
@@ -89,24 +92,28 @@ impl Default for Heartbeat {
 struct HeartbeatTable {
     options: Heartbeat,
     identity: NodeIdentity,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
     /// For the φ detector: by how many standard deviations a silence may exceed the mean interval.
     deviations: f64,
+    /// This node's heartbeat counter.
     count: u64,
     peers: BTreeMap<NodeId, Peer>,
     /// Spares and former members that have gossiped since the last heartbeat. They can coordinate requests, so they get an answer.
     outsiders: BTreeSet<NodeId>,
-    /// When the next heartbeat is due. `None` until the first timeout of this life.
-    beat: Option<Duration>,
-    due: Duration,
+    /// When the next heartbeat is due. `None` until the first timeout after the node's start.
+    next_heartbeat_at: Option<Duration>,
+    next_timeout: Duration,
 }
 
+/// What this node knows about one peer's heartbeats.
 struct Peer {
+    /// The highest heartbeat counter heard for the peer; 0 if none has been heard.
     count: u64,
-    /// When its count last grew.
+    /// When the peer's counter last grew.
     last_heartbeat: Duration,
-    /// How long it may be silent before it is believed to be down.
+    /// How long the peer may be silent before it is believed to be down.
     patience: Duration,
+    /// The recent intervals between the peer's heartbeats. Only the φ detector uses them.
     intervals: ArrivalWindow,
     state: PeerState,
 }
@@ -115,6 +122,7 @@ struct Peer {
 enum PeerState {
     Up,
     Down,
+    /// Silent for longer than `kill_after`. The peer's counter is no longer gossiped.
     Forgotten,
 }
 
@@ -137,34 +145,34 @@ impl Membership for HeartbeatTable {
                 self.on_heartbeat(context, node, count);
             }
         }
-        self.due = self.next_due();
+        self.next_timeout = self.earliest_deadline();
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
         let now = context.now.elapsed;
-        self.judge(context);
-        match self.beat {
+        self.mark_silent_peers(context);
+        match self.next_heartbeat_at {
             None => {
                 self.admit(context);
-                self.beat = Some(now + stagger(&mut self.chance, self.options.period.0));
+                self.next_heartbeat_at = Some(now + stagger(&mut self.rng, self.options.period.0));
             }
-            Some(beat) if beat <= now => {
+            Some(due) if due <= now => {
                 self.admit(context);
                 self.gossip(context);
-                self.beat = Some((beat + self.options.period.0).max(now));
+                self.next_heartbeat_at = Some((due + self.options.period.0).max(now));
             }
             Some(_) => {}
         }
-        self.due = self.next_due();
+        self.next_timeout = self.earliest_deadline();
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        Some(self.due)
+        Some(self.next_timeout)
     }
 
     fn admit(&mut self, context: &mut Context<'_>) {
         self.peers.retain(|node, _| is_member(context, *node));
-        for node in newcomers(context, |node| self.peers.contains_key(&node)) {
+        for node in admit_newcomers(context, |node| self.peers.contains_key(&node)) {
             let intervals = match &self.options.detector {
                 FailureDetector::DeadAfter(_) => ArrivalWindow::default(),
                 FailureDetector::Phi(phi) => ArrivalWindow::new(phi),
@@ -190,17 +198,17 @@ impl HeartbeatTable {
         Self {
             options,
             identity,
-            chance: identity.chance("heartbeat"),
+            rng: identity.chance("heartbeat"),
             deviations,
             count: identity.first_number(),
             peers: BTreeMap::new(),
             outsiders: BTreeSet::new(),
-            beat: None,
-            due: Duration::ZERO,
+            next_heartbeat_at: None,
+            next_timeout: Duration::ZERO,
         }
     }
 
-    /// Handles a gossiped count. Unknown nodes are ignored.
+    /// Handles a node's gossiped counter. If the counter has grown, the node is up. Unknown nodes are ignored.
     fn on_heartbeat(&mut self, context: &mut Context<'_>, node: NodeId, count: u64) {
         let now = context.now.elapsed;
         let Some(peer) = self.peers.get_mut(&node).filter(|peer| peer.count < count) else {
@@ -209,8 +217,9 @@ impl HeartbeatTable {
         if planted!("return-not-noticed") && peer.state != PeerState::Up {
             return;
         }
-        // Downtime is not a heartbeat interval, so do not learn from it. But a burst of heartbeats can teach a detector to wait
-        // less than a period. It would then take every interval for downtime, and never learn again.
+        // Downtime is not a heartbeat interval, so the detector must not learn from it. There is one exception. After a burst of heartbeats,
+        // the detector may wait less than a period. It would then take every interval for downtime and never learn again, so it is given
+        // one period as an interval.
         let period = self.options.period.0;
         let interval = match peer.state {
             PeerState::Up => Some(now - peer.last_heartbeat),
@@ -220,12 +229,14 @@ impl HeartbeatTable {
             peer.intervals.add(interval, phi);
             peer.patience = self.options.patience(&peer.intervals, self.deviations);
         }
-        (peer.count, peer.last_heartbeat, peer.state) = (count, now, PeerState::Up);
+        peer.count = count;
+        peer.last_heartbeat = now;
+        peer.state = PeerState::Up;
         context.believe(node, PeerStatus::Up);
     }
 
     /// Marks peers as down or forgotten, depending on how long they have been silent.
-    fn judge(&mut self, context: &mut Context<'_>) {
+    fn mark_silent_peers(&mut self, context: &mut Context<'_>) {
         for (node, peer) in &mut self.peers {
             let silence = context.now.elapsed - peer.last_heartbeat;
             if peer.state == PeerState::Up && silence >= peer.patience {
@@ -241,26 +252,30 @@ impl HeartbeatTable {
     /// Sends a heartbeat to `fanout` peers that are up, and sometimes to one that is down.
     fn gossip(&mut self, context: &mut Context<'_>) {
         self.count += 1;
-        let of = |is_wanted: fn(PeerState) -> bool| -> Vec<NodeId> {
+        let peers_where = |is_wanted: fn(PeerState) -> bool| -> Vec<NodeId> {
             let peers = self.peers.iter().filter(|(_, peer)| is_wanted(peer.state));
             peers.map(|(node, _)| *node).collect()
         };
-        let up = of(|state| state == PeerState::Up);
+        let up = peers_where(|state| state == PeerState::Up);
         let down = if self.options.forget_when_isolated {
-            of(|state| state == PeerState::Down)
+            peers_where(|state| state == PeerState::Down)
         } else {
-            of(|state| state != PeerState::Up)
+            peers_where(|state| state != PeerState::Up)
         };
-        let sought = sought(&mut self.chance, up.len(), &down);
-        let recipients = random::draw(&mut self.chance, up, self.options.fanout as usize);
+        let down_recipient = maybe_pick_down_node(&mut self.rng, up.len(), &down);
+        let recipients = random::draw(&mut self.rng, up, self.options.fanout as usize);
         let outsiders = std::mem::take(&mut self.outsiders);
-        for node in recipients.into_iter().chain(sought).chain(outsiders) {
+        for node in recipients
+            .into_iter()
+            .chain(down_recipient)
+            .chain(outsiders)
+        {
             let body = encode(self.counts(node));
             context.send(node, Message::Gossip(wire::Gossip { body }));
         }
     }
 
-    /// The counts to send to `to`, including this node's. Forgotten peers are left out, except for `to` itself.
+    /// The heartbeat counters to gossip to the node `to`, including this node's own. Forgotten peers are left out, except for `to` itself.
     fn counts(&self, to: NodeId) -> impl Iterator<Item = (NodeId, u64)> {
         let is_gossiped = move |(node, peer): &(&NodeId, &Peer)| {
             peer.count > 0 && (peer.state != PeerState::Forgotten || **node == to)
@@ -270,17 +285,22 @@ impl HeartbeatTable {
         counts.chain([(self.identity.id, self.count)])
     }
 
-    fn next_due(&self) -> Duration {
+    /// When the next heartbeat is due, or a silent peer must be marked as down or forgotten, whichever comes first.
+    fn earliest_deadline(&self) -> Duration {
         let peers = self.peers.values().filter_map(|peer| match peer.state {
             PeerState::Up => Some(peer.last_heartbeat + peer.patience),
             PeerState::Down => Some(peer.last_heartbeat + self.options.kill_after.0),
             PeerState::Forgotten => None,
         });
-        peers.chain(self.beat).min().unwrap_or_default()
+        peers
+            .chain(self.next_heartbeat_at)
+            .min()
+            .unwrap_or_default()
     }
 }
 
 impl Heartbeat {
+    /// How long a peer with these heartbeat intervals may be silent before it is believed to be down.
     fn patience(&self, intervals: &ArrivalWindow, deviations: f64) -> Duration {
         match &self.detector {
             FailureDetector::DeadAfter(silence) => silence.0,
@@ -289,7 +309,8 @@ impl Heartbeat {
     }
 }
 
-fn checked(options: Heartbeat) -> Result<Heartbeat, OptionError> {
+/// Returns the options if they are valid.
+fn validated(options: Heartbeat) -> Result<Heartbeat, OptionError> {
     if options.fanout == 0 {
         return Err(OptionError::of("fanout", "fanout is 0; choose at least 1"));
     }
@@ -303,10 +324,10 @@ fn checked(options: Heartbeat) -> Result<Heartbeat, OptionError> {
         return Err(OptionError::of("kill_after", reason));
     }
     if let FailureDetector::Phi(phi) = &options.detector
-        && !(phi.window >= LEAST_WINDOW && phi.threshold >= 0.1 && phi.threshold <= 300.0)
+        && !(phi.window >= MIN_WINDOW && phi.threshold >= 0.1 && phi.threshold <= 300.0)
     {
         let reason = format!(
-            "detector has threshold {} and window {}; choose a threshold from 0.1 to 300 and a window of at least {LEAST_WINDOW}",
+            "detector has threshold {} and window {}; choose a threshold from 0.1 to 300 and a window of at least {MIN_WINDOW}",
             phi.threshold, phi.window
         );
         return Err(OptionError::of("detector", reason));
@@ -314,9 +335,10 @@ fn checked(options: Heartbeat) -> Result<Heartbeat, OptionError> {
     Ok(options)
 }
 
+/// Encodes a table of heartbeat counters: a format tag, and then each node with its counter.
 fn encode(counts: impl Iterator<Item = (NodeId, u64)>) -> Bytes {
     let mut body: Vec<u8> = Vec::new();
-    body.put_u8(FORM);
+    body.put_u8(FORMAT_TAG);
     for (node, count) in counts {
         body.put_u16(node.bits());
         body.put_u64(count);
@@ -324,24 +346,25 @@ fn encode(counts: impl Iterator<Item = (NodeId, u64)>) -> Bytes {
     body.into()
 }
 
-/// Returns `None` if `body` is not a valid table.
+/// Decodes a table of heartbeat counters; `None` if `body` is not a valid table.
 fn decode(mut body: Bytes) -> Option<Vec<(NodeId, u64)>> {
-    if body.try_get_u8() != Ok(FORM) || !body.len().is_multiple_of(ROW) {
+    if body.try_get_u8() != Ok(FORMAT_TAG) || !body.len().is_multiple_of(ROW_BYTES) {
         return None;
     }
-    let rows = body.chunks_exact(ROW).map(|mut row| {
-        let (node, count) = (NodeId::from_bits(row.get_u16()), row.get_u64());
-        (count < LIMIT).then_some((node, count))
+    let rows = body.chunks_exact(ROW_BYTES).map(|mut row| {
+        let node = NodeId::from_bits(row.get_u16());
+        let count = row.get_u64();
+        (count < COUNT_LIMIT).then_some((node, count))
     });
     rows.collect()
 }
 
-/// The first byte of a table.
-const FORM: u8 = b'h';
-/// The size of a row in bytes.
-const ROW: usize = 10;
+/// The first byte of a table, which tells it from the gossip of other strategies.
+const FORMAT_TAG: u8 = b'h';
+/// The size of one node's id and counter in a table.
+const ROW_BYTES: usize = 10;
 /// Received counts must be below this, so that incrementing them cannot overflow.
-const LIMIT: u64 = 1 << 63;
+const COUNT_LIMIT: u64 = 1 << 63;
 
 #[cfg(test)]
 mod tests {
@@ -349,7 +372,7 @@ mod tests {
 
     #[test]
     fn one_interval_is_too_few_for_phi() {
-        for (window, is_enough) in [(LEAST_WINDOW - 1, false), (LEAST_WINDOW, true)] {
+        for (window, is_enough) in [(MIN_WINDOW - 1, false), (MIN_WINDOW, true)] {
             let phi = Phi {
                 window,
                 ..Phi::default()
@@ -358,7 +381,7 @@ mod tests {
                 detector: FailureDetector::Phi(phi),
                 ..Heartbeat::default()
             };
-            assert_eq!(checked(options).is_ok(), is_enough, "window {window}");
+            assert_eq!(validated(options).is_ok(), is_enough, "window {window}");
         }
     }
 
@@ -369,6 +392,9 @@ mod tests {
         assert_eq!(decode(body.clone()), Some(counts.to_vec()));
         assert_eq!(decode(body.slice(..body.len() - 1)), None);
         assert_eq!(decode(Bytes::new()), None);
-        assert_eq!(decode(encode([(NodeId::node(1), LIMIT)].into_iter())), None);
+        assert_eq!(
+            decode(encode([(NodeId::node(1), COUNT_LIMIT)].into_iter())),
+            None
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The seam of membership strategies, which track the nodes in the cluster and whether they are up.
 //!
-//! A strategy writes its beliefs to the node's [`ClusterView`](crate::view::ClusterView), which replication and repair read. At the start of a life, a
-//! failure detector records every peer as up, so the history shows which nodes watch which.
+//! A strategy writes its beliefs to the node's [`ClusterView`](crate::view::ClusterView), which replication and repair read. When a node
+//! starts, its failure detector records every peer as up, so the history shows which nodes watch which.
 
 mod fixed;
 mod heartbeat;
@@ -25,31 +25,31 @@ pub trait Membership: Send {
     /// Handles gossip from another node.
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, gossip: Bytes);
 
-    /// Called when the timeout is due.
+    /// Does the work that is due, such as sending gossip or declaring a silent peer down.
     fn timeout(&mut self, context: &mut Context<'_>);
 
-    /// When the next timeout is due. Zero at the start of a life, if the strategy has work to do.
+    /// When [`Membership::timeout`] must be called next. A strategy with work to do returns zero when the node has just started.
     fn next_timeout(&self) -> Option<Duration>;
 
     /// Starts watching the members that have joined, and stops watching those that have left.
     fn admit(&mut self, _context: &mut Context<'_>) {}
 }
 
-/// How an entry is built.
+/// Builds a membership strategy from its options.
 pub type Build = fn(&Options, NodeIdentity) -> Result<Box<dyn Membership>, OptionError>;
 
 /// Every membership strategy.
 pub const ENTRIES: &[Entry<Build>] = &[fixed::ENTRY, heartbeat::ENTRY, swim::ENTRY];
 
 /// Returns the peers that this node is not watching yet, and records that it believes them to be up.
-fn newcomers(context: &mut Context<'_>, is_watched: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
+fn admit_newcomers(context: &mut Context<'_>, is_watched: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
     let members = context.view.nodes().iter().chain(context.view.gateways());
     let newcomers = members.filter(|node| **node != context.id && !is_watched(**node));
     let newcomers: Vec<_> = newcomers.copied().collect();
     for node in &newcomers {
         match context.view.belief(*node) {
             PeerStatus::Up => context.note_maintenance(MaintenanceKind::BelievesUp, *node, |_| {}),
-            // The belief is left from an earlier time as a member.
+            // The node was a member before, and this belief is left over from then.
             PeerStatus::Suspected | PeerStatus::Down => context.believe(*node, PeerStatus::Up),
         }
     }
@@ -67,17 +67,21 @@ fn is_peer(context: &Context<'_>, node: NodeId) -> bool {
     node != context.id && (view.known().contains(&node) || view.gateways().contains(&node))
 }
 
-/// A random fraction of a period, so that nodes that start together do not act together.
-fn stagger(chance: &mut Xoshiro256PlusPlus, period: Duration) -> Duration {
+/// A random fraction of `period`, to delay a node's first period, so that nodes that start together do not act together.
+fn stagger(rng: &mut Xoshiro256PlusPlus, period: Duration) -> Duration {
     const STEPS: u32 = 1 << 16;
-    period * random::below(chance, STEPS as usize) as u32 / STEPS
+    period * random::below(rng, STEPS as usize) as u32 / STEPS
 }
 
-/// May pick a node that is believed to be down, to check on it. The more nodes are down, the likelier a pick. Without this, the sides of a
-/// healed partition would never find each other again.
+/// Sometimes picks one of the nodes that are believed to be down, to check on it. The more nodes are down, the likelier a pick. Without
+/// this, the sides of a healed partition would never find each other again.
 ///
 /// Reference: Cassandra's gossip to unreachable endpoints, with the same probability, down / (up + 1).
-fn sought(chance: &mut Xoshiro256PlusPlus, up: usize, down: &[NodeId]) -> Option<NodeId> {
-    let index = random::below(chance, up + 1);
-    (index < down.len()).then(|| down[random::below(chance, down.len())])
+fn maybe_pick_down_node(
+    rng: &mut Xoshiro256PlusPlus,
+    up_count: usize,
+    down: &[NodeId],
+) -> Option<NodeId> {
+    let should_pick = random::below(rng, up_count + 1) < down.len();
+    should_pick.then(|| down[random::below(rng, down.len())])
 }

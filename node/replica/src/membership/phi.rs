@@ -25,7 +25,7 @@ pub struct Phi {
     pub threshold: f64,
     /// How many recent heartbeat intervals are used to compute the mean and deviation. Too few: false suspicions by chance; too many: it
     /// adapts slowly.
-    #[schemars(range(min = LEAST_WINDOW))]
+    #[schemars(range(min = MIN_WINDOW))]
     pub window: u32,
     /// The minimum deviation. Too short: a normally punctual peer is suspected after one late heartbeat; too long: slow detection.
     pub min_deviation: Span,
@@ -70,7 +70,9 @@ impl Phi {
     /// By how many standard deviations a silence must exceed the mean interval for φ to reach the threshold.
     #[must_use]
     pub fn deviations(&self) -> f64 {
-        let (mut low, mut high) = (-10.0, 40.0);
+        // φ rises with the silence, so bisection finds where it reaches the threshold.
+        let mut low = -10.0;
+        let mut high = 40.0;
         for _ in 0..100 {
             let middle = f64::midpoint(low, high);
             if phi(middle) < self.threshold {
@@ -92,16 +94,21 @@ pub fn phi(deviations: f64) -> f64 {
 /// The last intervals between a peer's signs of life.
 #[derive(Clone, Debug, Default)]
 pub struct ArrivalWindow {
+    /// The intervals in nanoseconds, oldest first.
     window: VecDeque<u64>,
+    /// The sum of the intervals.
     sum: u128,
+    /// The sum of the intervals' squares.
     squares: u128,
 }
 
 impl ArrivalWindow {
-    /// The assumed intervals before the first heartbeat.
+    /// A window with assumed intervals, for a peer that has not been heard from yet.
     #[must_use]
     pub fn new(options: &Phi) -> Self {
-        let (first, quarter) = (options.first_interval.0, options.first_interval.0 / 4);
+        // These two intervals have `first_interval` as their mean, and a quarter of it as their deviation.
+        let first = options.first_interval.0;
+        let quarter = first / 4;
         let mut intervals = Self::default();
         intervals.add(first - quarter, options);
         intervals.add(first + quarter, options);
@@ -110,7 +117,7 @@ impl ArrivalWindow {
 
     /// Adds an interval; the oldest falls out of a full window.
     pub fn add(&mut self, interval: Duration, options: &Phi) {
-        let interval = nanoseconds(interval).min(LONGEST);
+        let interval = nanoseconds(interval).min(MAX_INTERVAL_NS);
         self.window.push_back(interval);
         self.sum += u128::from(interval);
         self.squares += u128::from(interval).pow(2);
@@ -141,11 +148,11 @@ impl ArrivalWindow {
     }
 }
 
-/// One interval has no deviation.
-pub(super) const LEAST_WINDOW: u32 = 2;
+/// The smallest window size. A single interval has no deviation.
+pub(super) const MIN_WINDOW: u32 = 2;
 
 /// The cap on an interval in nanoseconds (13 days), so that the sum of squares cannot overflow.
-const LONGEST: u64 = 1 << 50;
+const MAX_INTERVAL_NS: u64 = 1 << 50;
 
 #[cfg(test)]
 mod tests {
@@ -183,14 +190,14 @@ mod tests {
     fn a_regular_peer_may_be_silent_for_a_period_whatever_part_of_one_came_first() {
         let period = Duration::from_secs(1);
         let options = Phi {
-            window: LEAST_WINDOW,
+            window: MIN_WINDOW,
             ..Phi::default()
         };
         for part in 0..=100 {
-            let mut seen = ArrivalWindow::new(&options);
+            let mut arrivals = ArrivalWindow::new(&options);
             for interval in [period * part / 100, period, period] {
-                seen.add(interval, &options);
-                let patience = seen.patience(options.deviations(), &options);
+                arrivals.add(interval, &options);
+                let patience = arrivals.patience(options.deviations(), &options);
                 assert!(patience > period, "{part}%: {patience:?}");
             }
         }
@@ -203,11 +210,11 @@ mod tests {
             ..Phi::default()
         };
         let patience = |intervals: &[u64]| {
-            let mut seen = ArrivalWindow::new(&options);
+            let mut arrivals = ArrivalWindow::new(&options);
             for ms in intervals {
-                seen.add(Duration::from_millis(*ms), &options);
+                arrivals.add(Duration::from_millis(*ms), &options);
             }
-            seen.patience(2.0, &options)
+            arrivals.patience(2.0, &options)
         };
         // At first 750 ms and 1250 ms: a mean of 1 s and a deviation of 250 ms.
         assert_eq!(patience(&[]), Duration::from_millis(1_500));

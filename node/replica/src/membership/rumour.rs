@@ -16,7 +16,7 @@ pub struct SwimPacket {
     pub origin: NodeId,
     /// The node being probed.
     pub target: NodeId,
-    /// The origin's number for the probe.
+    /// The number that the origin has given the probe, to match it with its acknowledgement.
     pub probe: u32,
     /// The sender's incarnation, which this packet proves to be alive.
     pub incarnation: u64,
@@ -55,8 +55,9 @@ impl SwimPacket {
     /// Encodes the packet: `18 + 11 n` bytes for `n` rumours.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let mut body: Vec<u8> = Vec::with_capacity(HEAD + ROW * self.rumours.len());
-        body.put_u8(FORM);
+        let mut body: Vec<u8> =
+            Vec::with_capacity(HEADER_BYTES + RUMOUR_BYTES * self.rumours.len());
+        body.put_u8(FORMAT_TAG);
         body.put_u8(match self.kind {
             PacketKind::Ping => 0,
             PacketKind::PingRequest => 1,
@@ -81,7 +82,7 @@ impl SwimPacket {
     /// Decodes a packet. Returns `None` if the bytes are invalid.
     #[must_use]
     pub fn decode(mut body: Bytes) -> Option<Self> {
-        if body.len() < HEAD || body.get_u8() != FORM {
+        if body.len() < HEADER_BYTES || body.get_u8() != FORMAT_TAG {
             return None;
         }
         let kind = match body.get_u8() {
@@ -91,19 +92,21 @@ impl SwimPacket {
             _ => return None,
         };
         let [origin, target] = [body.get_u16(), body.get_u16()].map(NodeId::from_bits);
-        let (probe, incarnation) = (body.get_u32(), body.get_u64());
-        if incarnation >= LIMIT || !body.len().is_multiple_of(ROW) {
+        let probe = body.get_u32();
+        let incarnation = body.get_u64();
+        if incarnation >= INCARNATION_LIMIT || !body.len().is_multiple_of(RUMOUR_BYTES) {
             return None;
         }
-        let rumours = body.chunks_exact(ROW).map(|mut row| {
-            let (node, incarnation) = (NodeId::from_bits(row.get_u16()), row.get_u64());
+        let rumours = body.chunks_exact(RUMOUR_BYTES).map(|mut row| {
+            let node = NodeId::from_bits(row.get_u16());
+            let incarnation = row.get_u64();
             let belief = match row.get_u8() {
                 0 => PeerStatus::Up,
                 1 => PeerStatus::Suspected,
                 2 => PeerStatus::Down,
                 _ => return None,
             };
-            (incarnation < LIMIT).then_some(Rumour {
+            (incarnation < INCARNATION_LIMIT).then_some(Rumour {
                 node,
                 incarnation,
                 belief,
@@ -120,14 +123,14 @@ impl SwimPacket {
     }
 }
 
-/// The first byte of a packet.
-const FORM: u8 = b's';
+/// The first byte of a packet, which tells it from the gossip of other strategies.
+const FORMAT_TAG: u8 = b's';
 /// The size of a packet without rumours, in bytes.
-const HEAD: usize = 18;
+const HEADER_BYTES: usize = 18;
 /// The size of a rumour in bytes.
-const ROW: usize = 11;
+const RUMOUR_BYTES: usize = 11;
 /// Received incarnations must be below this, so that incrementing them cannot overflow.
-const LIMIT: u64 = 1 << 63;
+const INCARNATION_LIMIT: u64 = 1 << 63;
 
 #[cfg(test)]
 mod tests {
@@ -154,13 +157,13 @@ mod tests {
         #[test]
         fn a_packet_is_read_as_it_was_written(
             kind in prop::sample::select(vec![PacketKind::Ping, PacketKind::PingRequest, PacketKind::Acknowledgement]),
-            ids: (u16, u16), probe: u32, incarnation in 0..LIMIT,
-            rumours in prop::collection::vec((any::<u16>(), 0..LIMIT, 0..3_u8), 0..9),
+            origin: u16, target: u16, probe: u32, incarnation in 0..INCARNATION_LIMIT,
+            rumours in prop::collection::vec((any::<u16>(), 0..INCARNATION_LIMIT, 0..3_u8), 0..9),
         ) {
             let packet = SwimPacket {
                 kind,
-                origin: NodeId::from_bits(ids.0),
-                target: NodeId::from_bits(ids.1),
+                origin: NodeId::from_bits(origin),
+                target: NodeId::from_bits(target),
                 probe,
                 incarnation,
                 rumours: rumours.into_iter().map(|(node, incarnation, belief)| Rumour {
@@ -170,7 +173,7 @@ mod tests {
                 }).collect(),
             };
             let body = packet.encode();
-            prop_assert_eq!(body.len(), HEAD + ROW * packet.rumours.len());
+            prop_assert_eq!(body.len(), HEADER_BYTES + RUMOUR_BYTES * packet.rumours.len());
             prop_assert_eq!(SwimPacket::decode(body), Some(packet));
         }
 

@@ -9,13 +9,16 @@
 
 mod options;
 
-use super::{Build, Membership, NodeIdentity, is_member, is_peer, newcomers, sought, stagger};
+use super::{
+    Build, Membership, NodeIdentity, admit_newcomers, is_member, is_peer, maybe_pick_down_node,
+    stagger,
+};
 use crate::context::Context;
 use crate::membership::rumour::{PacketKind, Rumour, SwimPacket};
 use crate::random;
 use crate::view::PeerStatus;
 use bytes::Bytes;
-use options::{Piggyback, ProbeOrder, Swim, checked};
+use options::{Piggyback, ProbeOrder, Swim, validated};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +35,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     resolve: resolve::<Swim>,
     schema: schema::<Swim>,
     build: |options: &Options, identity: NodeIdentity| {
-        let options = checked(parse::<Swim>(options)?)?;
+        let options = validated(parse::<Swim>(options)?)?;
         Ok(Box::new(SwimState::new(options, identity)))
     },
 };
@@ -41,17 +44,18 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct SwimState {
     options: Swim,
     id: NodeId,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
+    /// This node's incarnation number. Raising it refutes all earlier rumours about this node.
     incarnation: u64,
     members: BTreeMap<NodeId, Member>,
-    /// The number of the configuration that they come from.
-    members_version: Option<u64>,
+    /// The number of the membership configuration that `members` was built from.
+    config_number: Option<u64>,
     /// Members still to be probed in this round, in reverse order.
     round: Vec<NodeId>,
     probe: Probe,
-    /// When the next period begins. `None` until the first timeout of this life.
-    period: Option<Duration>,
-    due: Duration,
+    /// When the next period begins. `None` until the first timeout after the node's start.
+    next_period_at: Option<Duration>,
+    next_timeout: Duration,
 }
 
 /// This node's belief about a member.
@@ -60,7 +64,7 @@ struct Member {
     belief: PeerStatus,
     /// When this node adopted the belief.
     since: Duration,
-    /// How many times this node has gossiped the belief.
+    /// How many times this node has gossiped the belief to other members.
     transmissions: u32,
 }
 
@@ -70,76 +74,92 @@ struct Probe {
     number: u32,
     /// The probed member, until it answers.
     target: Option<NodeId>,
-    /// When to start probing indirectly.
-    indirect: Option<Duration>,
+    /// When to ask other members to probe the target, if it has not answered by then.
+    indirect_at: Option<Duration>,
+}
+
+/// Identifies a probe in all packets that belong to it.
+#[derive(Clone, Copy)]
+struct ProbeId {
+    /// The node that started the probe.
+    origin: NodeId,
+    /// The node being probed.
+    target: NodeId,
+    number: u32,
 }
 
 impl Membership for SwimState {
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, gossip: Bytes) {
-        let packet = SwimPacket::decode(gossip).filter(|_| is_peer(context, from));
-        let Some(packet) = packet else {
-            return context.refuse(
-                OperationId::NONE,
-                "gossip from an unknown node, or not in SWIM's format",
-            );
+        let packet = match SwimPacket::decode(gossip) {
+            Some(packet) if is_peer(context, from) => packet,
+            Some(_) | None => {
+                return context.refuse(
+                    OperationId::NONE,
+                    "gossip from an unknown node, or not in SWIM's format",
+                );
+            }
         };
-        let lives = Rumour {
+        // The packet itself proves that this incarnation of its sender is up.
+        let sender_is_up = Rumour {
             node: from,
             incarnation: packet.incarnation,
             belief: PeerStatus::Up,
         };
-        for rumour in packet.rumours.iter().chain([&lives]) {
+        for rumour in packet.rumours.iter().chain([&sender_is_up]) {
             // Spares and former members get answers, since they can coordinate requests, but they cannot accuse others.
             if self.members.contains_key(&from) || rumour.node == self.id {
                 self.on_rumour(context, *rumour);
             }
         }
-        self.answer(context, from, &packet);
-        self.due = self.next_due();
+        self.on_probe_packet(context, from, &packet);
+        self.next_timeout = self.earliest_deadline();
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
         let now = context.now.elapsed;
         self.end_suspicions(context);
-        if self.probe.indirect.is_some_and(|at| at <= now) {
+        if self.probe.indirect_at.is_some_and(|at| at <= now) {
             self.probe_through_others(context);
         }
-        match self.period {
+        match self.next_period_at {
             None => {
                 self.admit(context);
-                self.period = Some(now + stagger(&mut self.chance, self.options.period.0));
+                self.next_period_at = Some(now + stagger(&mut self.rng, self.options.period.0));
             }
-            Some(period) if period <= now => {
+            Some(due) if due <= now => {
                 self.end_probe(context);
                 self.admit(context);
                 self.begin_probe(context);
-                self.seek(context);
-                self.period = Some((period + self.options.period.0).max(now));
+                self.maybe_ping_down_member(context);
+                self.next_period_at = Some((due + self.options.period.0).max(now));
             }
             Some(_) => {}
         }
-        self.due = self.next_due();
+        self.next_timeout = self.earliest_deadline();
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        Some(self.due)
+        Some(self.next_timeout)
     }
 
     fn admit(&mut self, context: &mut Context<'_>) {
-        let members_version = Some(context.view.members_config().number);
-        if std::mem::replace(&mut self.members_version, members_version) == members_version {
+        let config_number = Some(context.view.members_config().number);
+        if self.config_number == config_number {
             return;
         }
+        self.config_number = config_number;
         self.members.retain(|node, _| is_member(context, *node));
-        for node in newcomers(context, |node| self.members.contains_key(&node)) {
+        for node in admit_newcomers(context, |node| self.members.contains_key(&node)) {
             let member = Member {
-                incarnation: OperationId::first_in(1), // so that a member's first message is no news
+                // Members start with this incarnation, so a member's first message starts no rumour.
+                incarnation: OperationId::first_in(1),
                 belief: PeerStatus::Up,
                 since: context.now.elapsed,
+                // That a new member is up need not be gossiped.
                 transmissions: u32::MAX,
             };
             self.members.insert(node, member);
-            self.take_into_round(node);
+            self.insert_into_round(node);
         }
     }
 }
@@ -149,20 +169,20 @@ impl SwimState {
         Self {
             options,
             id: identity.id,
-            chance: identity.chance("swim"),
+            rng: identity.chance("swim"),
             incarnation: identity.first_number(),
             members: BTreeMap::new(),
-            members_version: None,
+            config_number: None,
             round: Vec::new(),
             probe: Probe::default(),
-            period: None,
-            due: Duration::ZERO,
+            next_period_at: None,
+            next_timeout: Duration::ZERO,
         }
     }
 
     /// Inserts a new member at a random position in the round (§4.3).
-    fn take_into_round(&mut self, node: NodeId) {
-        let index = random::below(&mut self.chance, self.round.len() + 1);
+    fn insert_into_round(&mut self, node: NodeId) {
+        let index = random::below(&mut self.rng, self.round.len() + 1);
         self.round.insert(index, node);
     }
 
@@ -177,7 +197,7 @@ impl SwimState {
         if (rumour.incarnation, rumour.belief) <= (member.incarnation, member.belief) {
             return;
         }
-        let returns = member.belief == PeerStatus::Down;
+        let was_down = member.belief == PeerStatus::Down;
         *member = Member {
             incarnation: rumour.incarnation,
             belief: rumour.belief,
@@ -185,50 +205,56 @@ impl SwimState {
             transmissions: 0,
         };
         context.believe(rumour.node, rumour.belief);
-        if returns && !self.round.contains(&rumour.node) {
-            self.take_into_round(rumour.node);
+        // Rounds leave out the members that are down, so a member that returns must be put back.
+        if was_down && !self.round.contains(&rumour.node) {
+            self.insert_into_round(rumour.node);
         }
     }
 
-    /// Refutes a false rumour about this node by starting a new incarnation (§4.2).
+    /// Handles a rumour about this node. If it is false, the node refutes it by starting a new incarnation (§4.2).
     fn on_rumour_about_self(&mut self, rumour: Rumour) {
-        let is_wrong = match rumour.belief {
+        let must_refute = match rumour.belief {
             PeerStatus::Up => false,
             PeerStatus::Suspected => self.options.refutation,
             PeerStatus::Down => true,
         };
-        let least = rumour.incarnation + u64::from(is_wrong);
-        self.incarnation = self.incarnation.max(least);
+        let min_incarnation = rumour.incarnation + u64::from(must_refute);
+        self.incarnation = self.incarnation.max(min_incarnation);
     }
 
-    fn answer(&mut self, context: &mut Context<'_>, from: NodeId, packet: &SwimPacket) {
+    /// Plays this node's part in the probe that a packet belongs to (§3.1).
+    fn on_probe_packet(&mut self, context: &mut Context<'_>, from: NodeId, packet: &SwimPacket) {
         let SwimPacket {
             kind,
             origin,
             target,
-            probe,
+            probe: number,
             ..
         } = *packet;
+        let probe = ProbeId {
+            origin,
+            target,
+            number,
+        };
         match kind {
+            // This node is being probed.
             PacketKind::Ping if target == self.id => {
-                self.send(
-                    context,
-                    from,
-                    PacketKind::Acknowledgement,
-                    (origin, target, probe),
-                );
+                self.send(context, from, PacketKind::Acknowledgement, probe);
             }
+            // The origin has had no answer, and asks this node to probe on its behalf.
             PacketKind::PingRequest if origin == from && self.members.contains_key(&target) => {
-                self.send(context, target, PacketKind::Ping, (origin, target, probe));
+                self.send(context, target, PacketKind::Ping, probe);
             }
+            // An answer to this node's own probe. An answer to an earlier probe does not end the current one.
             PacketKind::Acknowledgement if origin == self.id => {
-                if probe == self.probe.number && self.probe.target == Some(target) {
+                if number == self.probe.number && self.probe.target == Some(target) {
                     self.probe.target = None;
-                    self.probe.indirect = None;
+                    self.probe.indirect_at = None;
                 }
             }
+            // An answer to a probe on another node's behalf is passed on to that node.
             PacketKind::Acknowledgement if target == from && is_peer(context, origin) => {
-                self.send(context, origin, kind, (origin, target, probe));
+                self.send(context, origin, PacketKind::Acknowledgement, probe);
             }
             PacketKind::Ping | PacketKind::PingRequest | PacketKind::Acknowledgement => {
                 context.refuse(OperationId::NONE, "a probe that is not for this node");
@@ -236,6 +262,7 @@ impl SwimState {
         }
     }
 
+    /// Pings the next member. If that member does not answer within `rtt`, others are asked to ping it.
     fn begin_probe(&mut self, context: &mut Context<'_>) {
         let Some(target) = self.next_target() else {
             return;
@@ -244,21 +271,23 @@ impl SwimState {
         self.probe = Probe {
             number,
             target: Some(target),
-            indirect: Some(context.now.elapsed + self.options.rtt.0),
+            indirect_at: Some(context.now.elapsed + self.options.rtt.0),
         };
-        self.send(context, target, PacketKind::Ping, (self.id, target, number));
+        self.send(context, target, PacketKind::Ping, self.own_probe(target));
     }
 
+    /// Picks the member to probe in this period; `None` if all members are believed to be down.
     fn next_target(&mut self) -> Option<NodeId> {
         match self.options.probe {
             ProbeOrder::Random => {
-                let members = self.members_but(None);
-                random::draw(&mut self.chance, members, 1).pop()
+                let members = self.live_members_except(None);
+                random::draw(&mut self.rng, members, 1).pop()
             }
             ProbeOrder::RoundRobin => {
+                // The round is over. The next one goes through all members in a new random order (§4.3).
                 if !self.round.iter().any(|node| self.is_up(*node)) {
-                    let members = self.members_but(None);
-                    self.round = random::draw(&mut self.chance, members, usize::MAX);
+                    let members = self.live_members_except(None);
+                    self.round = random::draw(&mut self.rng, members, usize::MAX);
                 }
                 while let Some(node) = self.round.pop() {
                     if self.is_up(node) {
@@ -272,14 +301,18 @@ impl SwimState {
 
     /// Asks `k` other members to probe the target, if it has not answered.
     fn probe_through_others(&mut self, context: &mut Context<'_>) {
-        self.probe.indirect = None;
+        self.probe.indirect_at = None;
         let Some(target) = self.probe.target else {
             return;
         };
-        let others = self.members_but(Some(target));
-        for node in random::draw(&mut self.chance, others, self.options.k as usize) {
-            let probe = (self.id, target, self.probe.number);
-            self.send(context, node, PacketKind::PingRequest, probe);
+        let others = self.live_members_except(Some(target));
+        for node in random::draw(&mut self.rng, others, self.options.k as usize) {
+            self.send(
+                context,
+                node,
+                PacketKind::PingRequest,
+                self.own_probe(target),
+            );
         }
     }
 
@@ -305,11 +338,11 @@ impl SwimState {
 
     /// Marks members as down once their suspicion has timed out (§4.2).
     fn end_suspicions(&mut self, context: &mut Context<'_>) {
-        let last = context.now.elapsed;
+        let now = context.now.elapsed;
         let suspects = self
             .members
             .iter()
-            .filter(|(_, member)| self.end_of_suspicion(member).is_some_and(|end| end <= last));
+            .filter(|(_, member)| self.end_of_suspicion(member).is_some_and(|end| end <= now));
         let down = suspects.map(|(node, member)| Rumour {
             node: *node,
             incarnation: member.incarnation,
@@ -320,6 +353,7 @@ impl SwimState {
         }
     }
 
+    /// When a suspected member will be declared down; `None` if the member is not suspected.
     fn end_of_suspicion(&self, member: &Member) -> Option<Duration> {
         let is_suspected = member.belief == PeerStatus::Suspected;
         let length = self.options.period.0;
@@ -328,7 +362,7 @@ impl SwimState {
     }
 
     /// Occasionally pings a member that is believed to be down, so that it can refute the belief.
-    fn seek(&mut self, context: &mut Context<'_>) {
+    fn maybe_ping_down_member(&mut self, context: &mut Context<'_>) {
         let down = self
             .members
             .keys()
@@ -336,66 +370,79 @@ impl SwimState {
             .filter(|node| !self.is_up(*node));
         let down: Vec<_> = down.collect();
         let up = self.members.len() - down.len();
-        if let Some(node) = sought(&mut self.chance, up, &down) {
-            let number = self.probe.number;
-            self.send(context, node, PacketKind::Ping, (self.id, node, number));
+        if let Some(node) = maybe_pick_down_node(&mut self.rng, up, &down) {
+            self.send(context, node, PacketKind::Ping, self.own_probe(node));
         }
     }
 
-    fn send(
-        &mut self,
-        context: &mut Context<'_>,
-        to: NodeId,
-        kind: PacketKind,
-        (origin, target, probe): (NodeId, NodeId, u32),
-    ) {
+    /// The id of this node's probe of `target` in the current period.
+    fn own_probe(&self, target: NodeId) -> ProbeId {
+        ProbeId {
+            origin: self.id,
+            target,
+            number: self.probe.number,
+        }
+    }
+
+    /// Sends a packet of a probe, with rumours piggybacked on it.
+    fn send(&mut self, context: &mut Context<'_>, to: NodeId, kind: PacketKind, probe: ProbeId) {
         let packet = SwimPacket {
             kind,
-            origin,
-            target,
-            probe,
+            origin: probe.origin,
+            target: probe.target,
+            probe: probe.number,
             incarnation: self.incarnation,
-            rumours: self.rumours(to),
+            rumours: self.take_rumours_for(to),
         };
         let body = packet.encode();
         context.send(to, Message::Gossip(wire::Gossip { body }));
     }
 
-    /// The rumours to piggyback on a message. If the receiver is suspected or down, that rumour has priority.
-    fn rumours(&mut self, to: NodeId) -> Vec<Rumour> {
-        let size = (self.members.len() + 1).ilog2().max(1);
-        let most = self.options.spread.saturating_mul(size);
-        let all = self.options.piggyback == Piggyback::All;
-        let is_due = |node: NodeId, member: &Member| {
-            all || member.transmissions < most || node == to && member.belief != PeerStatus::Up
-        };
+    /// Picks the rumours to piggyback on a message to `to`, and counts them as transmitted (§4.1).
+    fn take_rumours_for(&mut self, to: NodeId) -> Vec<Rumour> {
+        let log_of_group_size = (self.members.len() + 1).ilog2().max(1);
+        let max_transmissions = self.options.spread.saturating_mul(log_of_group_size);
+        let sends_all = self.options.piggyback == Piggyback::All;
         let is_to_member = self.members.contains_key(&to);
+        // A receiver that is suspected or believed to be down is always told so, and first, so that it can refute the rumour.
+        let accuses_receiver =
+            |node: NodeId, member: &Member| node == to && member.belief != PeerStatus::Up;
+
+        let is_due = |node: NodeId, member: &Member| {
+            sends_all || member.transmissions < max_transmissions || accuses_receiver(node, member)
+        };
         let members = self.members.iter_mut();
-        let mut due: Vec<_> = members.filter(|(node, one)| is_due(**node, one)).collect();
-        if !all {
-            due.sort_by_key(|(node, member)| {
-                (
-                    **node != to || member.belief == PeerStatus::Up,
-                    member.transmissions,
-                )
+        let mut selected: Vec<_> = members
+            .filter(|(node, member)| is_due(**node, member))
+            .collect();
+        if !sends_all {
+            selected.sort_by_key(|(node, member)| {
+                (!accuses_receiver(**node, member), member.transmissions)
             });
-            due.truncate(self.options.rumours as usize);
+            selected.truncate(self.options.rumours as usize);
         }
-        let told = due.into_iter().map(|(node, member)| {
-            member.transmissions = member.transmissions.saturating_add(is_to_member.into());
-            Rumour {
+
+        let mut rumours = Vec::with_capacity(selected.len());
+        for (node, member) in selected {
+            // Members ignore rumours from spares and former members, so telling one of those does not spread a rumour.
+            if is_to_member {
+                member.transmissions = member.transmissions.saturating_add(1);
+            }
+            rumours.push(Rumour {
                 node: *node,
                 incarnation: member.incarnation,
                 belief: member.belief,
-            }
-        });
-        told.collect()
+            });
+        }
+        rumours
     }
 
-    fn members_but(&self, target: Option<NodeId>) -> Vec<NodeId> {
+    /// The members that are not believed to be down, without `excluded`.
+    fn live_members_except(&self, excluded: Option<NodeId>) -> Vec<NodeId> {
         let members = self.members.keys().copied();
-        let others = members.filter(|node| self.is_up(*node) && Some(*node) != target);
-        others.collect()
+        members
+            .filter(|node| self.is_up(*node) && Some(*node) != excluded)
+            .collect()
     }
 
     /// Whether a member is up or only suspected. Suspected members are still probed and asked to probe (§4.2).
@@ -404,10 +451,13 @@ impl SwimState {
         member.is_some_and(|member| member.belief != PeerStatus::Down)
     }
 
-    fn next_due(&self) -> Duration {
+    /// When a suspicion ends, an indirect probe starts or the next period begins, whichever comes first.
+    fn earliest_deadline(&self) -> Duration {
         let suspicions = self.members.values();
         let suspicions = suspicions.filter_map(|member| self.end_of_suspicion(member));
-        let alarms = suspicions.chain(self.period).chain(self.probe.indirect);
-        alarms.min().unwrap_or_default()
+        let deadlines = suspicions
+            .chain(self.next_period_at)
+            .chain(self.probe.indirect_at);
+        deadlines.min().unwrap_or_default()
     }
 }

@@ -77,7 +77,8 @@ impl Default for Swim {
     }
 }
 
-pub(super) fn checked(options: Swim) -> Result<Swim, OptionError> {
+/// Returns the options if they are valid.
+pub(super) fn validated(options: Swim) -> Result<Swim, OptionError> {
     let Swim { period, rtt, .. } = options;
     if rtt.0.is_zero() || rtt.0 >= period.0 {
         let reason = format!(
