@@ -7,10 +7,12 @@ use crate::view::ClusterView;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::LogShape;
 
-/// The hosts that partitions must have before the change under way can end.
+/// Decides whether the partitions have the hosts that they need before the current membership change can end.
 pub(super) struct ChangeGoal<'a> {
     view: &'a ClusterView,
+    /// Where the partitions belong once the change is complete.
     placement: Placement,
+    /// The number of hosts that each partition should have.
     n: usize,
 }
 
@@ -23,20 +25,22 @@ impl<'a> ChangeGoal<'a> {
         }
     }
 
-    /// Whether the change need not wait for a partition any longer.
+    /// True if the membership change need not wait for this partition any longer. `shape` lists the partition's current hosts.
     pub(super) fn is_met(&self, partition: u64, shape: &LogShape) -> bool {
-        let without = self.view.members_config().without();
-        if self.may_be_a_majority(without.len()) {
-            // A partition that has lost its majority cannot change, and without a leader nobody learns its latest hosts. The others go
-            // on moving after the change. So only a node that would leave with its copy is a reason to wait.
-            return hosts(shape).all(|host| without.contains(&host) || !self.view.is_leaving(host));
+        let given_up = self.view.members_config().without();
+        if self.may_cost_the_majority(given_up.len()) {
+            // So many nodes were given up that the partition may have no majority. It then cannot change its hosts, and without a leader
+            // nobody learns its latest ones. Partitions that still work go on moving after the change. So the only reason to wait is a
+            // host that would leave with its copy.
+            return hosts(shape)
+                .all(|host| given_up.contains(&host) || !self.view.is_leaving(host));
         }
         shape.hosts.len() <= self.n
             && hosts(shape).all(|host| self.view.coming().contains(&host))
             && self.missing_newcomer(partition, shape).is_none()
     }
 
-    /// Those of the `missing` members that a partition waits for.
+    /// The absent members that keep this partition from getting its new hosts. `missing` lists all absent members.
     pub(super) fn blockers(
         &self,
         partition: u64,
@@ -47,14 +51,15 @@ impl<'a> ChangeGoal<'a> {
             return Vec::new();
         }
         let is_absent = |node: &NodeId| missing.contains(node);
-        let lost = self.lost_majority(shape, missing);
-        if !lost.is_empty() {
-            return lost;
+        let lost_hosts = self.lost_majority(shape, missing);
+        if !lost_hosts.is_empty() {
+            return lost_hosts;
         }
         if let Some(newcomer) = self.missing_newcomer(partition, shape).filter(is_absent) {
             return vec![newcomer];
         }
-        // A host is removed only after another has been added, so some member that is up must not be a host yet.
+
+        // A host is removed only after another has been added. So the partition needs N members that are its hosts already, or are up.
         let members = self.view.coming().iter().copied();
         let candidates = members
             .clone()
@@ -67,33 +72,40 @@ impl<'a> ChangeGoal<'a> {
             .collect()
     }
 
-    /// The `missing` members that an operator has yet to give up, if they are enough to stop a partition.
-    pub(super) fn undecided(&self, missing: &[NodeId]) -> Vec<NodeId> {
-        let without = self.view.members_config().without();
-        let mut undecided = missing.to_vec();
-        undecided.retain(|node| self.may_be_a_majority(missing.len()) && !without.contains(node));
-        undecided
+    /// The absent (`missing`) members that an operator has not yet told the membership change to go on without. Empty if too few members
+    /// are absent to cost any partition its majority.
+    pub(super) fn not_given_up(&self, missing: &[NodeId]) -> Vec<NodeId> {
+        if !self.may_cost_the_majority(missing.len()) {
+            return Vec::new();
+        }
+        let given_up = self.view.members_config().without();
+        missing
+            .iter()
+            .copied()
+            .filter(|node| !given_up.contains(node))
+            .collect()
     }
 
-    /// The `missing` hosts of a partition, if the others cannot commit entries now, or once it is down to N hosts.
+    /// The absent (`missing`) hosts of a partition, if they leave it without a majority, either now or once it has shrunk to N hosts.
+    /// Otherwise the result is empty.
     pub(super) fn lost_majority(&self, shape: &LogShape, missing: &[NodeId]) -> Vec<NodeId> {
-        let gone: Vec<_> = hosts(shape).filter(|host| missing.contains(host)).collect();
-        if 2 * gone.len() >= shape.hosts.len().min(self.n) {
-            gone
+        let absent_hosts: Vec<_> = hosts(shape).filter(|host| missing.contains(host)).collect();
+        if 2 * absent_hosts.len() >= shape.hosts.len().min(self.n) {
+            absent_hosts
         } else {
             Vec::new()
         }
     }
 
-    /// Whether N hosts have no majority left if this many are gone.
-    fn may_be_a_majority(&self, gone: usize) -> bool {
-        2 * gone >= self.n
+    /// True if a partition with N hosts has no majority left when `absent` of them are gone.
+    fn may_cost_the_majority(&self, absent: usize) -> bool {
+        2 * absent >= self.n
     }
 
-    /// The node that joins, if it should host a partition and does not yet.
+    /// The joining node, if it should host this partition but does not yet.
     fn missing_newcomer(&self, partition: u64, shape: &LogShape) -> Option<NodeId> {
         let newcomer = self.view.members_config().newcomer()?;
-        let mut preferred = self.placement.order(partition).take(self.n);
+        let mut preferred = self.placement.preferred_hosts(partition).take(self.n);
         let is_wanted =
             preferred.any(|node| node == newcomer) && !self.view.is_dispensable(newcomer);
         (is_wanted && !is_host(shape, newcomer)).then_some(newcomer)

@@ -10,7 +10,9 @@ use std::collections::BTreeSet;
 use tidemark_core::id::OperationId;
 
 impl RaftGroup {
-    /// Up to `limit` applied changes after an index, of keys with a prefix. They end early where the partition splits.
+    /// Answers a subscriber's poll: returns up to `limit` applied writes after the index `after`, to keys that begin with `prefix`.
+    ///
+    /// The page ends early at an entry that splits the partition. Without `after`, it has no writes and only tells the current index.
     pub(super) fn changes(
         &self,
         shared: &GroupContext,
@@ -18,38 +20,41 @@ impl RaftGroup {
         after: Option<u64>,
         limit: u32,
     ) -> Result<ChangePage, Refusal> {
-        let (partition, base) = (self.partition(), self.raft_log.base_index());
+        let partition = self.partition();
+        let base_index = self.raft_log.base_index();
         let Some(after) = after else {
-            return Ok(self.beginning_now(shared));
+            return Ok(self.page_at_current_index(shared));
         };
-        if after < base {
+        if after < base_index {
             let message = format!(
-                "the position in partition {partition:016x} is {after}, but its log now begins after {base}; subscribe from now, or \
+                "the position in partition {partition:016x} is {after}, but its log now begins after {base_index}; subscribe from now, or \
                  raise `keep`"
             );
             return Err(Refusal::new(StatusCode::FailedPrecondition, message));
         }
-        let initial = Placement::new(&shared.options, &[]).ranges();
-        let mut found = ChangePage {
+        let initial_ranges = Placement::new(&shared.options, &[]).ranges();
+        let mut page = ChangePage {
             through: self.applied.max(after),
-            partitions: initial.map(|range| *range.start()).collect(),
+            partitions: initial_ranges.map(|range| *range.start()).collect(),
             ..ChangePage::default()
         };
-        let shapes = self.raft_log.shapes_from(after).windows(2);
-        let extent = |shape| Extent::of_shape(partition, shape);
-        let mut splits = shapes
-            .filter_map(|pair| Some((pair[1].index, extent(&pair[0]).beyond(&extent(&pair[1]))?)));
-        if let Some((index, child)) = splits.next().filter(|(index, _)| *index <= self.applied) {
-            (found.through, found.split) = (index, Some(child.first.partition()));
+        // The subscriber must learn of a split, because later writes to the keys that moved are in the new partition's log.
+        if let Some((split_index, child)) = self.first_split_after(after)
+            && split_index <= self.applied
+        {
+            page.through = split_index;
+            page.split = Some(child.first.partition());
         }
         let limit = match limit {
-            0 => MOST_CHANGES,
-            _ => MOST_CHANGES.min(limit as usize),
+            0 => MAX_CHANGES,
+            _ => MAX_CHANGES.min(limit as usize),
         };
         let mut bytes = 0;
-        for index in (after..found.through).map(|before| before + 1) {
-            if found.changes.len() == limit || bytes > MOST_BYTES {
-                (found.through, found.split) = (index - 1, None);
+        for previous_index in after..page.through {
+            let index = previous_index + 1;
+            if page.changes.len() == limit || bytes > MAX_PAGE_BYTES {
+                page.through = index - 1;
+                page.split = None;
                 break;
             }
             if let Some((_, write)) = self.raft_log.write_at(index)
@@ -57,7 +62,7 @@ impl RaftGroup {
                 && write.key.starts_with(prefix)
             {
                 bytes += write.key.len() + write.value.as_ref().map_or(0, Bytes::len);
-                found.changes.push(Change {
+                page.changes.push(Change {
                     index,
                     key: write.key.clone(),
                     value: reported_value(write.value.as_ref()),
@@ -65,16 +70,31 @@ impl RaftGroup {
                 });
             }
         }
-        Ok(found)
+        Ok(page)
     }
 
-    /// The directory may lack a partition, but each partition knows the one after it.
-    fn beginning_now(&self, shared: &GroupContext) -> ChangePage {
+    /// The index of the first entry after `after` that splits this partition, and the keys that it splits off.
+    fn first_split_after(&self, after: u64) -> Option<(u64, Extent)> {
+        let extent_of = |shape| Extent::of_shape(self.partition(), shape);
+        for pair in self.raft_log.shapes_from(after).windows(2) {
+            let old_shape = &pair[0];
+            let new_shape = &pair[1];
+            if let Some(child) = extent_of(old_shape).split_off_part(&extent_of(new_shape)) {
+                return Some((new_shape.index, child));
+            }
+        }
+        None
+    }
+
+    /// The first page of a subscription that starts now: no writes, but the applied index and the partitions that this node knows.
+    fn page_at_current_index(&self, shared: &GroupContext) -> ChangePage {
+        // The directory may lack a partition. But each partition knows the one after it, so the subscriber still finds them all.
         let shape = self.raft_log.shapes_from(self.applied).first();
-        let next = shape.and_then(|shape| Extent::of_shape(self.partition(), shape).until);
-        let next = next.map(|first| first.partition());
-        let known = shared.directory.all().map(|(partition, _)| partition);
-        let partitions: BTreeSet<u64> = known.chain(next).collect();
+        let next_partition =
+            shape.and_then(|shape| Extent::of_shape(self.partition(), shape).until);
+        let next_partition = next_partition.map(|first| first.partition());
+        let known_partitions = shared.directory.all().map(|(partition, _)| partition);
+        let partitions: BTreeSet<u64> = known_partitions.chain(next_partition).collect();
         ChangePage {
             through: self.applied,
             partitions: partitions.into_iter().collect(),
@@ -83,6 +103,7 @@ impl RaftGroup {
     }
 }
 
-/// The limits of one reply.
-const MOST_CHANGES: usize = 10_000;
-const MOST_BYTES: usize = 1 << 20;
+/// The most changes in one reply to a poll.
+const MAX_CHANGES: usize = 10_000;
+/// A reply to a poll takes no further change once its keys and values exceed this many bytes.
+const MAX_PAGE_BYTES: usize = 1 << 20;

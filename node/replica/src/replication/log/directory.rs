@@ -11,69 +11,86 @@ use tidemark_core::message::Message;
 use tidemark_core::rank::{KeyRank, partition_of};
 use tidemark_core::wire::{self, LogShape};
 
-/// The partitions, by their names.
+/// All partitions that this node knows of, by their names. A partition's name is a number that follows from its first key or hash.
 #[derive(Default)]
 pub(super) struct PartitionDirectory {
     known: BTreeMap<u64, PartitionInfo>,
-    /// The name of each, by its first rank.
+    /// The name of each partition, by its first rank.
     names: BTreeMap<KeyRank, u64>,
-    /// Whether waiting requests may have a new destination.
+    /// True if a shape or a leader has changed, so that waiting requests may have a new destination.
     pub(super) has_changed: bool,
 }
 
 /// What a node knows of one partition.
 pub(super) struct PartitionInfo {
-    /// The latest shape that it knows to be committed.
+    /// The latest shape (keys and hosts) that the node knows to be committed.
     pub(super) shape: LogShape,
     pub(super) leader: Option<NodeId>,
+    /// The term in which `leader` was last heard of.
     term: u64,
-    /// When it last heard of that leader.
+    /// When the node last heard of the leader.
     last_contact: Duration,
 }
 
+/// The partition that a key belongs to.
+pub(super) struct KeyPartition<'a> {
+    pub(super) name: u64,
+    pub(super) first_rank: &'a KeyRank,
+}
+
 impl PartitionDirectory {
-    /// Records a committed shape. Until an election is heard of, the first host of an initial partition counts as its leader.
-    pub(super) fn shaped(&mut self, partition: u64, shape: &LogShape) {
-        let Some(known) = self.known.get_mut(&partition) else {
-            let known = PartitionInfo {
+    /// Records a partition's committed shape, unless a later one is known. Until an election is heard of, the first host of an initial
+    /// partition counts as its leader.
+    pub(super) fn record_shape(&mut self, partition: u64, shape: &LogShape) {
+        let Some(info) = self.known.get_mut(&partition) else {
+            let is_initial = shape.index == 0;
+            let info = PartitionInfo {
                 shape: shape.clone(),
-                leader: hosts(shape).next().filter(|_| shape.index == 0),
+                leader: if is_initial {
+                    hosts(shape).next()
+                } else {
+                    None
+                },
                 term: 0,
                 last_contact: Duration::ZERO,
             };
-            self.known.insert(partition, known);
+            self.known.insert(partition, info);
             self.names
                 .insert(Extent::of_shape(partition, shape).first, partition);
             self.has_changed = true;
             return;
         };
-        if LogPosition::of(shape) > LogPosition::of(&known.shape) {
-            known.shape = shape.clone();
+        if LogPosition::of(shape) > LogPosition::of(&info.shape) {
+            info.shape = shape.clone();
             self.has_changed = true;
         }
     }
 
-    /// Records the leader of a term. An older term counts only if nothing newer was heard since `outdated`: terms start again when
-    /// hosts lose their storage.
-    pub(super) fn led(
+    /// Records the leader of a partition's term. An older term is accepted only if the known leader was last heard of before `outdated`,
+    /// because terms start again when hosts lose their storage.
+    pub(super) fn record_leader(
         &mut self,
         partition: u64,
-        (term, leader): (u64, NodeId),
+        term: u64,
+        leader: NodeId,
         now: Duration,
         outdated: Duration,
     ) {
-        if let Some(known) = self.known.get_mut(&partition)
-            && (term >= known.term || known.last_contact < outdated)
+        if let Some(info) = self.known.get_mut(&partition)
+            && (term >= info.term || info.last_contact < outdated)
         {
-            // Such a term may have had two leaders that now name each other. Following them at once would never end.
-            self.has_changed |= known.term != term || known.leader.is_none();
-            (known.term, known.leader, known.last_contact) = (term, Some(leader), now);
+            // After lost storage, one term may have had two leaders that name each other. Following them at once would never end, so
+            // another leader of the same term is no reason to send requests again.
+            self.has_changed |= info.term != term || info.leader.is_none();
+            info.term = term;
+            info.leader = Some(leader);
+            info.last_contact = now;
         }
     }
 
     pub(super) fn forget_leader(&mut self, partition: u64) {
-        if let Some(known) = self.known.get_mut(&partition) {
-            known.leader = None;
+        if let Some(info) = self.known.get_mut(&partition) {
+            info.leader = None;
         }
     }
 
@@ -81,26 +98,31 @@ impl PartitionDirectory {
         self.known.get(&partition)
     }
 
-    /// The partition with this key or, if that one is not known yet, the one that it split from. Also returns its first rank.
-    pub(super) fn find(&self, key: &Bytes) -> (u64, &KeyRank) {
-        let (first, partition) = partition_of(&self.names, key).expect("partition 0 always exists");
-        (*partition, first)
+    /// The partition that has this key or, if that one is not known yet, the partition that it split from.
+    pub(super) fn find(&self, key: &Bytes) -> KeyPartition<'_> {
+        let (first_rank, name) = partition_of(&self.names, key).expect("partition 0 always exists");
+        KeyPartition {
+            name: *name,
+            first_rank,
+        }
     }
 
-    /// The partition with this name or, if that one is not known yet, one whose hosts may know it. For hashes, that is its parent.
+    /// The name and details of the partition with this name. If it is not known yet, returns the known partition with the next lower name,
+    /// whose hosts may know it. With hash partitioning, that is its parent.
     pub(super) fn nearest(&self, partition: u64) -> (u64, &PartitionInfo) {
-        let found = self.known.range(..=partition).next_back();
-        let (partition, known) = found.expect("partition 0 always exists");
-        (*partition, known)
+        let nearest = self.known.range(..=partition).next_back();
+        let (partition, info) = nearest.expect("partition 0 always exists");
+        (*partition, info)
     }
 
+    /// The name and details of every known partition, in the order of the names.
     pub(super) fn all(&self) -> impl ExactSizeIterator<Item = (u64, &PartitionInfo)> {
-        self.known.iter().map(|(start, known)| (*start, known))
+        self.known.iter().map(|(name, info)| (*name, info))
     }
 }
 
 impl PartitionInfo {
-    /// The message that tells another node all this.
+    /// The message that announces this partition's term, leader and shape to another node.
     pub(super) fn message(&self, partition: u64) -> Message {
         Message::Leader(wire::Leader {
             partition,

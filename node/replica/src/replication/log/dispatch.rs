@@ -1,5 +1,6 @@
 //! Brings requests to the host that can serve them, and the replies back.
 
+use super::group::QueuedReply;
 use super::raft_log::{hosts, is_host};
 use super::recency::Session;
 use super::relay::Requester;
@@ -18,7 +19,7 @@ use tidemark_core::message::Message;
 use tidemark_core::wire;
 
 impl LogReplication {
-    /// Takes a client's request.
+    /// Takes a client's request, and sends it to the host that can serve it, which may be this node.
     pub(super) fn on_request(
         &mut self,
         context: &mut Context<'_>,
@@ -26,29 +27,43 @@ impl LogReplication {
         request: Request,
     ) {
         let operation = request.operation;
+        // A probe asks what this very node stores, so it does not go through the log.
         if request.call == RequestKind::Probe {
-            let known = (request.options.check(&request.call, self.takes()))
-                .and_then(|()| known_here(context, &request.key, operation));
-            let (_, partition) = self.shared.directory.nearest(self.partition_of(&request));
-            let is_off_replica = !is_host(&partition.shape, context.id);
-            let known = known.map(|known| Answer {
-                is_off_replica,
-                ..known
-            });
-            return context.reply(call_id, known.map_or_else(Reply::Refused, Reply::Got));
+            let checked = request
+                .options
+                .check(&request.call, self.supported_options());
+            let local_answer = checked.and_then(|()| known_here(context, &request.key, operation));
+            let (_, info) = self.shared.directory.nearest(self.partition_of(&request));
+            let is_off_replica = !is_host(&info.shape, context.id);
+            let reply = match local_answer {
+                Ok(answer) => Reply::Got(Answer {
+                    is_off_replica,
+                    ..answer
+                }),
+                Err(refusal) => Reply::Refused(refusal),
+            };
+            return context.reply(call_id, reply);
         }
-        let floor = match self.admit(context, &request, self.relay.len()) {
-            Ok(floor) => floor,
+        let session_index = match self.admit(context, &request, self.relay.len()) {
+            Ok(session_index) => session_index,
             Err(refusal) => {
                 return requester::Requester::Client(call_id).refuse(context, operation, refusal);
             }
         };
         let timeout = request.timeout.unwrap_or(self.shared.options.timeout.0);
-        let number = (self.relay).open(context, (call_id, request), floor, timeout, self.retry());
+        let number = self.relay.open(
+            context,
+            call_id,
+            request,
+            session_index,
+            timeout,
+            self.retry_interval(),
+        );
         self.dispatch(context, number, DispatchCondition::Always);
     }
 
-    fn takes(&self) -> SupportedOptions {
+    /// The request options that this log accepts.
+    fn supported_options(&self) -> SupportedOptions {
         SupportedOptions {
             levels: false,
             sessions: self.shared.options.session.is_some(),
@@ -56,14 +71,17 @@ impl LogReplication {
         }
     }
 
-    /// Checks that a request is valid, that a log can serve it, and that there is room for it. Returns the index that its session has seen.
+    /// Checks that a request is valid, that a log can serve it, and that there is room for it. Returns the highest log index that the
+    /// request's session has seen, or 0 without a session.
     fn admit(
         &self,
         context: &Context<'_>,
         request: &Request,
         in_flight: usize,
     ) -> Result<u64, Refusal> {
-        if let Some(scan) = RangeScan::of(request).filter(|_| self.serves_scan(request)) {
+        if let Some(scan) = RangeScan::of(request)
+            && self.serves_scan(request)
+        {
             check_key(context, "the key", &request.key)?;
             check_key(context, "from", scan.first)?;
             check_key(context, "until", scan.until.map_or(&[], |until| until))?;
@@ -75,23 +93,26 @@ impl LogReplication {
             return Err(Refusal::new(StatusCode::InvalidArgument, message));
         }
         admission::check(context, request, in_flight)?;
-        request.options.check(&request.call, self.takes())?;
+        request
+            .options
+            .check(&request.call, self.supported_options())?;
         if request.options.session.is_empty() {
             return Ok(0);
         }
-        Ok(Session::open(self.shared.tokens, &request.options.session)?.floor(&request.key))
+        Ok(Session::open(self.shared.tokens, &request.options.session)?
+            .required_index(&request.key))
     }
 
     /// The time between two attempts to reach a partition.
-    pub(super) fn retry(&self) -> Duration {
+    pub(super) fn retry_interval(&self) -> Duration {
         self.shared.options.election.0 / 2
     }
 
-    /// The partition of a request.
+    /// The name of the partition that serves a request, as far as this node's directory knows.
     fn partition_of(&self, request: &Request) -> u64 {
         match request.call {
             RequestKind::Changes { partition, .. } => partition,
-            _ => self.shared.directory.find(routing_key(request)).0,
+            _ => self.shared.directory.find(routing_key(request)).name,
         }
     }
 
@@ -99,43 +120,55 @@ impl LogReplication {
     fn destination(
         &self,
         context: &Context<'_>,
-        (request, floor): (&Request, u64),
+        request: &Request,
+        session_index: u64,
         retries: usize,
     ) -> Option<NodeId> {
-        let (id, partition) = (context.id, self.partition_of(request));
+        let id = context.id;
+        let partition = self.partition_of(request);
         let group = self.groups.get(&partition);
-        if group.is_some_and(|group| group.serves(context, &self.shared, request, floor)) {
+        if group.is_some_and(|group| group.can_serve(context, &self.shared, request, session_index))
+        {
             return Some(id);
         }
-        let (_, known) = self.shared.directory.nearest(partition);
-        let leader = known.leader.filter(|leader| *leader != id);
-        if group.is_some_and(|group| group.is_voter(id)) && is_host(&known.shape, id) {
+        let (_, info) = self.shared.directory.nearest(partition);
+        let leader = info.leader.filter(|leader| *leader != id);
+
+        // A host hears from every new leader, so it need not search for one.
+        if group.is_some_and(|group| group.is_voter(id)) && is_host(&info.shape, id) {
             return leader;
         }
-        // Every other attempt goes to another host, which serves it or says who does.
-        let mut others = hosts(&known.shape).filter(|host| *host != id).cycle();
-        let other = others.nth(retries / 2 % known.shape.hosts.len().max(1));
-        leader.filter(|_| retries.is_multiple_of(2)).or(other)
+        // This node's idea of the leader may be out of date. So every other attempt goes to one of the hosts in turn, which serves the
+        // request or names the leader.
+        if leader.is_some() && retries.is_multiple_of(2) {
+            return leader;
+        }
+        let mut other_hosts = hosts(&info.shape).filter(|host| *host != id).cycle();
+        other_hosts.nth(retries / 2 % info.shape.hosts.len().max(1))
     }
 
-    /// Sends an open request to its destination.
+    /// Serves the open request with this number here, or forwards it to the node that should serve it. Without such a node, it waits.
     pub(super) fn dispatch(
         &mut self,
         context: &mut Context<'_>,
         number: u64,
         when: DispatchCondition,
     ) {
-        let Some(open) = self.relay.find(number) else {
+        let Some(pending) = self.relay.find(number) else {
             return;
         };
-        let (request, retries, sent_to) = (open.request.clone(), open.retries, open.sent_to);
-        let floor = open.floor;
+        let request = pending.request.clone();
+        let retries = pending.retries;
+        let sent_to = pending.sent_to;
+        let session_index = pending.session_index;
+
+        // After the directory has changed, the request goes to the leader that it names, as on a first attempt.
         let retries = if when == DispatchCondition::Always {
             retries
         } else {
             0
         };
-        let Some(to) = self.destination(context, (&request, floor), retries) else {
+        let Some(to) = self.destination(context, &request, session_index, retries) else {
             return;
         };
         if when == DispatchCondition::Moved && sent_to == Some(to) && to != context.id {
@@ -144,7 +177,7 @@ impl LogReplication {
         let operation = request.operation;
         if to == context.id {
             self.relay.find(number).expect("it is open").sent_to = Some(to);
-            return self.serve(context, (to, number), request, floor);
+            return self.serve(context, to, number, request, session_index);
         }
         match wire::forward::Call::try_from(request) {
             Ok(call) => {
@@ -157,18 +190,20 @@ impl LogReplication {
             }
             Err(refusal) => {
                 let reply = Reply::Refused(refusal);
-                self.relay.close(context, (number, operation), reply);
+                self.relay.close(context, number, operation, reply);
             }
         }
     }
 
-    /// Serves a request that a node has taken, or tells that node what this one knows of the partition.
+    /// Serves a request that `node` took from a client under this `number`. If this node cannot serve it, it tells `node` which hosts and
+    /// leader it knows for the partition.
     fn serve(
         &mut self,
         context: &mut Context<'_>,
-        (node, number): (NodeId, u64),
+        node: NodeId,
+        number: u64,
         request: Request,
-        floor: u64,
+        session_index: u64,
     ) {
         let partition = self.partition_of(&request);
         let requester = Requester {
@@ -178,18 +213,19 @@ impl LogReplication {
             method: request.method(),
         };
         match self.groups.get_mut(&partition) {
-            Some(group) if group.serves(context, &self.shared, &request, floor) => {
-                group.serve(context, &mut self.shared, requester, request, floor);
+            Some(group) if group.can_serve(context, &self.shared, &request, session_index) => {
+                group.serve(context, &mut self.shared, requester, request, session_index);
                 self.advance(context, partition, BatchState::Open);
             }
             Some(_) | None => {
-                let (partition, known) = self.shared.directory.nearest(partition);
-                context.send(node, known.message(partition));
+                let (partition, info) = self.shared.directory.nearest(partition);
+                context.send(node, info.message(partition));
             }
         }
     }
 
-    pub(super) fn forwarded(
+    /// Handles a request that another node has forwarded to this one.
+    pub(super) fn on_forward(
         &mut self,
         context: &mut Context<'_>,
         from: NodeId,
@@ -198,25 +234,34 @@ impl LogReplication {
         let admitted = Request::forwarded(forward.call)
             .and_then(|request| Ok((self.admit(context, &request, 0)?, request)));
         match admitted {
-            Ok((floor, request)) => self.serve(context, (from, forward.request), request, floor),
+            Ok((session_index, request)) => {
+                self.serve(context, from, forward.request, request, session_index)
+            }
             Err(refusal) => context.refuse(OperationId::NONE, refusal.message),
         }
     }
 
-    /// Ends an input: sends requests whose partition has moved, delivers the replies, and restores damaged keys.
-    pub(super) fn finish(&mut self, context: &mut Context<'_>) {
+    /// Runs at the end of every input: sends requests again whose partition has a new leader or shape, delivers the queued replies, and
+    /// restores damaged keys.
+    pub(super) fn finish_input(&mut self, context: &mut Context<'_>) {
         while std::mem::take(&mut self.shared.directory.has_changed) {
-            self.deliver(context);
+            self.deliver_replies(context);
             for number in self.relay.numbers() {
                 self.dispatch(context, number, DispatchCondition::Moved);
             }
         }
-        self.deliver(context);
+        self.deliver_replies(context);
         self.restore_damaged(context);
     }
 
-    fn deliver(&mut self, context: &mut Context<'_>) {
-        for (requester, reply, token) in self.shared.replies.drain(..) {
+    /// Delivers the queued replies: to this node's own clients, or to the nodes that forwarded the requests.
+    fn deliver_replies(&mut self, context: &mut Context<'_>) {
+        for QueuedReply {
+            requester,
+            reply,
+            token,
+        } in self.shared.replies.drain(..)
+        {
             let Requester {
                 node,
                 number,
@@ -225,7 +270,7 @@ impl LogReplication {
             } = requester;
             if node == context.id {
                 self.relay
-                    .close(context, (number, operation), reply.with_session(token));
+                    .close(context, number, operation, reply.with_session(token));
             } else {
                 requester::Requester::Peer(node, number).answer(
                     context,
@@ -237,10 +282,11 @@ impl LogReplication {
     }
 }
 
-/// When an open request is sent.
+/// The condition under which `dispatch` sends an open request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DispatchCondition {
+    /// The request is new, or due for a retry.
     Always,
-    /// Only if it has a new destination.
+    /// The directory has changed. The request is forwarded again only if it has a new destination.
     Moved,
 }

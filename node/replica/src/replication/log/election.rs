@@ -2,7 +2,7 @@
 //!
 //! Reference: Ongaro and Ousterhout, Raft, USENIX ATC 2014, §5.2, §5.4.1, §6; Ongaro, Consensus, 2014, §4.2.3, §9.6.
 
-use super::group::{ElectionMode, GroupContext, RaftGroup, Role};
+use super::group::{ElectionMode, GrantedLease, GroupContext, RaftGroup, Role};
 use super::keys::LogPosition;
 use super::raft_log::{hosts, is_host};
 use crate::context::Context;
@@ -12,32 +12,39 @@ use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
 use tidemark_core::wire::{Vote, VoteReply};
 
-/// An election in progress.
+/// The state of a host while it asks for votes.
 pub(super) struct Candidate {
     request: Vote,
+    /// The hosts that have granted their vote, including this one.
     granted: BTreeSet<NodeId>,
     /// When to ask the hosts that have not granted their vote.
     pub(super) ask_due: Duration,
 }
 
-/// A round of voting.
+/// The kind of a round of voting.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum VoteRound {
+    /// Asks whether the hosts would vote for this node, without starting a new term.
     PreVote,
+    /// A real election in a new term.
     Vote,
-    /// A vote that the previous leader asked for.
+    /// An election that the previous leader asked for, to transfer its leadership. Hosts vote even if they have granted a lease.
     TakeOver,
 }
 
 impl RaftGroup {
-    /// Handles the alarm of a follower or candidate.
-    pub(super) fn wait_for_leader(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
+    /// Handles the timer of a follower or candidate: starts an election if one is due, and otherwise repeats unanswered vote requests.
+    pub(super) fn on_follower_timeout(
+        &mut self,
+        context: &mut Context<'_>,
+        shared: &mut GroupContext,
+    ) {
         let now = context.now.elapsed;
         if self.election_due > now {
             return self.ask_for_votes(context, shared);
         }
         self.step_down(context, shared);
-        self.election_due = now + shared.patience();
+        self.election_due = now + shared.draw_election_timeout();
         if !self.discard_if_removed(context, shared) {
             let round = match shared.election {
                 ElectionMode::Plain => VoteRound::Vote,
@@ -54,10 +61,13 @@ impl RaftGroup {
         shared: &mut GroupContext,
         round: VoteRound,
     ) {
-        let (id, last) = (context.id, self.raft_log.last());
-        // A host whose removal is not committed may have the only log that can win.
+        let id = context.id;
+        let last = self.raft_log.last();
+
+        // Any shape since the commit index counts, because a host whose removal is not committed may have the only log that can win.
         let mut shapes = self.raft_log.shapes_from(self.commit).iter();
-        if !shapes.any(|shape| is_host(shape, id)) || last < self.raft_log.vouches_for() {
+        let may_be_host = shapes.any(|shape| is_host(shape, id));
+        if !may_be_host || last < self.raft_log.min_candidate_position() {
             return;
         }
         let term = self.raft_log.term().saturating_add(1);
@@ -73,16 +83,19 @@ impl RaftGroup {
             pre_vote: round == VoteRound::PreVote,
             take_over: round == VoteRound::TakeOver,
         };
-        self.election_due = context.now.elapsed + shared.patience();
+        self.election_due = context.now.elapsed + shared.draw_election_timeout();
         self.role = Role::Candidate(Candidate {
             request,
             granted: [id].into(),
             ask_due: Duration::ZERO,
         });
         self.ask_for_votes(context, shared);
+
+        // A sole host wins with its own vote.
         self.count_votes(context, shared);
     }
 
+    /// At a candidate, asks the hosts that have not granted their vote, at most once per heartbeat interval.
     fn ask_for_votes(&mut self, context: &mut Context<'_>, shared: &GroupContext) {
         let now = context.now.elapsed;
         if let (Role::Candidate(candidate), Some(shape)) = (&mut self.role, self.raft_log.shape())
@@ -95,8 +108,8 @@ impl RaftGroup {
         }
     }
 
-    /// Answers a candidate.
-    pub(super) fn vote(
+    /// Handles a candidate's vote request. A host that still follows another leader may ignore it.
+    pub(super) fn on_vote_request(
         &mut self,
         context: &mut Context<'_>,
         shared: &mut GroupContext,
@@ -104,30 +117,34 @@ impl RaftGroup {
         vote: &Vote,
     ) {
         let now = context.now.elapsed;
-        let (leader, until) = self.promise;
-        let has_leader = self.is_leader() || now < until && leader != Some(from);
+        let has_other_leader =
+            self.is_leader() || (now < self.lease.until && self.lease.leader != Some(from));
+
         // A node that was removed must not disturb the others, whatever the kind of election.
-        if has_leader && !vote.take_over && (shared.is_loyal() || !self.is_voter(from)) {
+        if has_other_leader && !vote.take_over && (shared.protects_leader() || !self.is_voter(from))
+        {
             return;
         }
-        let last = LogPosition {
+        let candidate_last = LogPosition {
             term: vote.last_term,
             index: vote.last_index,
         };
-        let is_up_to_date = last >= self.raft_log.vouches_for() || planted!("vote-for-stale-log");
-        let granted = match vote.pre_vote {
-            true => vote.term > self.raft_log.term() && is_up_to_date,
-            false => {
-                self.observe_term(context, shared, vote.term)
-                    && is_up_to_date
-                    && self.grant(context, shared, from)
-            }
+        let is_up_to_date = candidate_last >= self.raft_log.min_candidate_position()
+            || planted!("vote-for-stale-log");
+        let granted = if vote.pre_vote {
+            // A pre-vote changes nothing on this host.
+            vote.term > self.raft_log.term() && is_up_to_date
+        } else {
+            self.observe_term(context, shared, vote.term)
+                && is_up_to_date
+                && self.grant(context, shared, from)
         };
         let reply = VoteReply {
             partition: self.partition(),
-            term: match granted {
-                true => vote.term,
-                false => self.raft_log.term(),
+            term: if granted {
+                vote.term
+            } else {
+                self.raft_log.term()
             },
             pre_vote: vote.pre_vote,
             granted,
@@ -135,23 +152,28 @@ impl RaftGroup {
         context.send(from, Message::VoteReply(reply));
     }
 
-    /// Gives this term's vote to a candidate. Returns `false` if another one has it, or the disk is full.
+    /// Gives this term's vote to the candidate `to`. Returns `false` if another candidate has it, or the disk is full.
     fn grant(&mut self, context: &mut Context<'_>, shared: &mut GroupContext, to: NodeId) -> bool {
-        let (term, storage) = (self.raft_log.term(), &mut *context.local_store.storage);
+        let term = self.raft_log.term();
+        let storage = &mut *context.local_store.storage;
         let granted = match self.raft_log.vote() {
             Some(earlier) => earlier == to || planted!("two-votes-in-a-term"),
             None => self.raft_log.set_term(storage, term, Some(to)).is_ok(),
         };
         if granted {
             let now = context.now.elapsed;
-            self.election_due = now + shared.patience();
+            self.election_due = now + shared.draw_election_timeout();
             if shared.election == ElectionMode::Lease {
-                self.promise = (Some(to), now + shared.options.election.0);
+                self.lease = GrantedLease {
+                    leader: Some(to),
+                    until: now + shared.options.election.0,
+                };
             }
         }
         granted
     }
 
+    /// Counts a vote that was granted in the current round. A refusal may tell the candidate of a later term.
     pub(super) fn on_vote_reply(
         &mut self,
         context: &mut Context<'_>,
@@ -162,13 +184,15 @@ impl RaftGroup {
         if !reply.granted {
             self.observe_term(context, shared, reply.term);
         } else if let Role::Candidate(candidate) = &mut self.role
-            && (candidate.request.term, candidate.request.pre_vote) == (reply.term, reply.pre_vote)
+            && candidate.request.term == reply.term
+            && candidate.request.pre_vote == reply.pre_vote
         {
             candidate.granted.insert(from);
             self.count_votes(context, shared);
         }
     }
 
+    /// If a majority has voted for this candidate, goes on from a pre-vote to the real election, or from that to leading.
     fn count_votes(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
         let (Role::Candidate(candidate), Some(shape)) = (&self.role, self.raft_log.shape()) else {
             return;
@@ -177,9 +201,10 @@ impl RaftGroup {
         if 2 * votes.count() <= shape.hosts.len() {
             return;
         }
-        match candidate.request.pre_vote {
-            true => self.campaign(context, shared, VoteRound::Vote),
-            false => self.take_office(context, shared),
+        if candidate.request.pre_vote {
+            self.campaign(context, shared, VoteRound::Vote)
+        } else {
+            self.become_leader(context, shared)
         }
     }
 }

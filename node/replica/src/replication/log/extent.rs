@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tidemark_core::rank::KeyRank;
 use tidemark_core::wire::{KeyRange, LogBase, LogShape};
 
-/// The keys whose ranks are from `first` up to, but not including, `until`.
+/// The keys of a partition: those whose rank (their hash, or the key itself) is from `first` up to, but not including, `until`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Extent {
     pub(super) first: KeyRank,
@@ -15,7 +15,7 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    /// Reads the fields of a shape or a base.
+    /// Builds an extent from its form on the wire: the range `keys` if there is one, and otherwise the hashes `partition..=end`.
     pub(super) fn new(partition: u64, end: u64, keys: Option<&KeyRange>) -> Self {
         let (first, until) = match keys.cloned() {
             Some(keys) => (KeyRank::Key(keys.first), keys.until.map(KeyRank::Key)),
@@ -27,25 +27,29 @@ impl Extent {
         Self { first, until }
     }
 
+    /// The keys that a shape gives to a partition.
     pub(super) fn of_shape(partition: u64, shape: &LogShape) -> Self {
         Self::new(partition, shape.end, shape.keys.as_ref())
     }
 
+    /// The keys that a partition still has, according to the base of its log.
     pub(super) fn of_base(partition: u64, base: &LogBase) -> Self {
         Self::new(partition, base.end, base.keys.as_ref())
     }
 
-    /// The smallest extent that has this rank.
+    /// The smallest extent that contains the rank `first`: a single hash, or a single key.
     pub(super) fn around(first: KeyRank) -> Self {
         let until = match &first {
             KeyRank::Hash(hash) => hash.checked_add(1).map(KeyRank::Hash),
+            // The next possible key is this one with a zero byte appended.
             KeyRank::Key(key) => Some(KeyRank::Key([key, &[0][..]].concat().into())),
         };
         Self { first, until }
     }
 
-    /// The fields `end` and `keys` of a shape or a base.
-    pub(super) fn fields(&self) -> (u64, Option<KeyRange>) {
+    /// The extent in its form on the wire, as the fields `end` (the last hash) and `keys` of a `LogShape` or `LogBase`. A range of hashes
+    /// has no `keys`, and a range of keys has 0 as its `end`.
+    pub(super) fn to_wire(&self) -> (u64, Option<KeyRange>) {
         let (end, until) = match &self.until {
             Some(KeyRank::Hash(hash)) => (hash - 1, None),
             Some(KeyRank::Key(key)) => (u64::MAX, Some(key.clone())),
@@ -57,28 +61,41 @@ impl Extent {
         }
     }
 
-    pub(super) fn has_rank(&self, rank: &KeyRank) -> bool {
+    /// The last hash of an extent that is a range of hashes.
+    pub(super) fn last_hash(&self) -> u64 {
+        let (last_hash, _) = self.to_wire();
+        last_hash
+    }
+
+    /// True if the rank lies in this extent.
+    pub(super) fn contains_rank(&self, rank: &KeyRank) -> bool {
         self.first <= *rank && self.until.as_ref().is_none_or(|until| rank < until)
     }
 
-    pub(super) fn has(&self, key: &Bytes) -> bool {
-        self.has_rank(&self.first.of_key(key))
+    /// True if the key lies in this extent.
+    pub(super) fn contains(&self, key: &Bytes) -> bool {
+        self.contains_rank(&self.first.of_key(key))
     }
 
+    /// True if every key of `other` lies in this extent.
     pub(super) fn includes(&self, other: &Self) -> bool {
-        let ends_within = |until| other.until.as_ref().is_some_and(|it| it <= until);
-        self.first <= other.first && self.until.as_ref().is_none_or(ends_within)
+        let ends_within = match (&self.until, &other.until) {
+            (None, _) => true,
+            (Some(_), None) => false,
+            (Some(until), Some(other_until)) => other_until <= until,
+        };
+        self.first <= other.first && ends_within
     }
 
-    /// The part that splits off if only `rest` stays; `None` if nothing does.
-    pub(super) fn beyond(&self, rest: &Self) -> Option<Self> {
+    /// The upper part of this extent, which splits off if the partition shrinks to `rest`; `None` if `rest` ends no earlier.
+    pub(super) fn split_off_part(&self, rest: &Self) -> Option<Self> {
         Some(Self {
-            first: rest.until.clone().filter(|rank| self.has_rank(rank))?,
+            first: rest.until.clone().filter(|rank| self.contains_rank(rank))?,
             until: self.until.clone(),
         })
     }
 
-    /// Up to `limit` of its stored keys in the order of their ranks, starting just past `after`.
+    /// Up to `limit` of the stored keys in this extent, in the order of their ranks, starting just past `after`.
     pub(super) fn keys(
         &self,
         storage: &dyn Storage,
@@ -86,10 +103,10 @@ impl Extent {
         limit: usize,
     ) -> Vec<Bytes> {
         match &self.first {
-            KeyRank::Hash(first) => storage.keys(*first..=self.fields().0, after, limit),
+            KeyRank::Hash(first) => storage.keys(*first..=self.last_hash(), after, limit),
             KeyRank::Key(first) => key_order::keys_from(storage, after.unwrap_or(first).max(first))
                 .filter(|key| Some(key) != after)
-                .take_while(|key| self.has(key))
+                .take_while(|key| self.contains(key))
                 .take(limit)
                 .collect(),
         }

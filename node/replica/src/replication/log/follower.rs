@@ -4,7 +4,8 @@
 
 use super::election::VoteRound;
 use super::extent::Extent;
-use super::group::{GroupContext, RaftGroup, Role};
+use super::group::{GrantedLease, GroupContext, IncomingSnapshot, RaftGroup, Role};
+use super::keys::LogPosition;
 use crate::context::Context;
 use crate::storage::DiskFull;
 use bytes::Bytes;
@@ -14,31 +15,35 @@ use tidemark_core::message::{Message, Method};
 use tidemark_core::wire::append_reply::Verdict;
 use tidemark_core::wire::{Append, AppendReply, Snapshot, StoredVersion};
 
-/// What a follower tells the leader, and the index that it refers to.
+/// A follower's verdict on the leader's entries or snapshot page, and the log index that the verdict refers to.
 type AppendResult = Result<(Verdict, u64), DiskFull>;
 
 impl RaftGroup {
-    pub(super) fn append(
+    /// Handles the leader's `Append` message (AppendEntries in the Raft paper): stores the entries, and replies.
+    pub(super) fn on_append(
         &mut self,
         context: &mut Context<'_>,
         shared: &mut GroupContext,
         from: NodeId,
         append: Append,
     ) {
-        let (stamp, take_over) = (append.stamp, append.take_over);
+        let stamp = append.stamp;
+        let take_over = append.take_over;
         if !self.follow(context, shared, from, append.term) {
             return;
         }
-        let (commit, complete_at) = (append.commit, append.complete_at);
-        let answer = self.store_entries(context, from, append);
+        let commit = append.commit;
+        let complete_at = append.complete_at;
+        let result = self.store_entries(context, from, append);
         self.on_complete_through(commit, complete_at);
-        self.answer(context, from, stamp, answer);
+        self.reply_to_leader(context, from, stamp, result);
         if take_over {
             self.campaign(context, shared, VoteRound::TakeOver);
         }
     }
 
-    pub(super) fn snapshot(
+    /// Handles a page of the leader's snapshot: stores its keys, and replies.
+    pub(super) fn on_snapshot_page(
         &mut self,
         context: &mut Context<'_>,
         shared: &mut GroupContext,
@@ -47,12 +52,13 @@ impl RaftGroup {
     ) {
         let stamp = page.stamp;
         if self.follow(context, shared, from, page.term) {
-            let answer = self.store_page(context, shared, page);
-            self.answer(context, from, stamp, answer);
+            let result = self.store_page(context, shared, page);
+            self.reply_to_leader(context, from, stamp, result);
         }
     }
 
-    /// Accepts the sender of a message as the leader of its term. Returns `false` if that is impossible.
+    /// Accepts the sender of a message as the leader of its term, and puts off the next election. Returns `false`, after replying, if the
+    /// term is outdated or the full disk cannot store it.
     fn follow(
         &mut self,
         context: &mut Context<'_>,
@@ -62,19 +68,29 @@ impl RaftGroup {
     ) -> bool {
         let now = context.now.elapsed;
         if !self.observe_term(context, shared, term) {
-            // The reply tells a deposed leader the new term. Its stamp must not extend anybody's lease.
-            self.answer(context, leader, 0, Err(DiskFull));
+            // The reply only serves to tell a deposed leader the new term. It has the stamp 0, so that it extends no lease.
+            self.reply_to_leader(context, leader, 0, Err(DiskFull));
             return false;
         }
         self.role = Role::Follower;
-        self.election_due = now + shared.patience();
-        self.promise = (Some(leader), now + shared.options.election.0);
-        shared.led(self.partition(), (term, leader), now);
+        self.election_due = now + shared.draw_election_timeout();
+        self.lease = GrantedLease {
+            leader: Some(leader),
+            until: now + shared.options.election.0,
+        };
+        shared.record_leader(self.partition(), term, leader, now);
         true
     }
 
-    fn answer(&self, context: &mut Context<'_>, to: NodeId, stamp: u64, answer: AppendResult) {
-        let (verdict, index) = answer.unwrap_or((Verdict::Full, 0));
+    /// Replies to the leader's message that had this stamp.
+    fn reply_to_leader(
+        &self,
+        context: &mut Context<'_>,
+        to: NodeId,
+        stamp: u64,
+        result: AppendResult,
+    ) {
+        let (verdict, index) = result.unwrap_or((Verdict::Full, 0));
         let reply = AppendReply {
             partition: self.partition(),
             term: self.raft_log.term(),
@@ -85,6 +101,7 @@ impl RaftGroup {
         context.send(to, Message::AppendReply(reply));
     }
 
+    /// Appends the leader's entries if the log matches at the entry before them, and replaces conflicting entries (Raft §5.3).
     fn store_entries(
         &mut self,
         context: &mut Context<'_>,
@@ -94,33 +111,27 @@ impl RaftGroup {
         if self.raft_log.base().is_none() {
             return Ok((Verdict::NeedsSnapshot, 0));
         }
-        let (base, mut index) = (self.raft_log.base_index(), append.previous_index);
+        let base = self.raft_log.base_index();
+        let mut index = append.previous_index;
         match self.raft_log.term_at(index) {
             // Compacted entries are committed, so they match.
             None if index < base => {}
+            // The log is too short.
             None => return Ok((Verdict::Differs, self.raft_log.last().index)),
             Some(term) if term == append.previous_term || planted!("append-without-match") => {}
-            // Possible only after most hosts lost their storage.
+            // The committed base conflicts with the leader's log. That is possible only after most hosts lost their storage.
             Some(_) if index == base => {
-                // With its base, this node would take the leader's snapshot for an old one.
-                self.note(context, MaintenanceKind::CommitUndone, from, index);
-                (self.raft_log).restart_from(
-                    &mut *context.local_store.storage,
-                    None,
-                    Vec::new(),
-                )?;
-                (self.commit, self.applied) = (0, 0);
+                // Drop the base too, or this node would take the leader's snapshot for an old one.
+                self.record_event(context, MaintenanceKind::CommitUndone, from, index);
+                self.raft_log
+                    .restart_from(&mut *context.local_store.storage, None, Vec::new())?;
+                self.commit = 0;
+                self.applied = 0;
                 return Ok((Verdict::NeedsSnapshot, 0));
             }
-            // Skip the rest of the conflicting term, so that the leader need not go back entry by entry. Going back behind what
-            // matches would undo the leader's progress, again and again if the network keeps reordering the same batch.
-            Some(term) => {
-                let agreed = Some(self.agreed).filter(|(term, _)| *term == append.term);
-                let known = agreed.map_or(0, |(_, index)| index).max(self.commit);
-                let floor = known.clamp(base, index - 1);
-                let is_other = |index: &u64| self.raft_log.term_at(*index) != Some(term);
-                let before = (floor..index).rev().find(is_other);
-                return Ok((Verdict::Differs, before.unwrap_or(floor)));
+            Some(conflicting_term) => {
+                let retry_after = self.index_before_conflict(index, conflicting_term, append.term);
+                return Ok((Verdict::Differs, retry_after));
             }
         }
         for entry in append.entries {
@@ -128,19 +139,52 @@ impl RaftGroup {
             if index <= base || self.raft_log.term_at(index) == Some(entry.term) {
                 continue;
             }
+
+            // A committed entry conflicts with the leader's. Raft rules that out unless hosts lose their storage, so it is recorded.
             if index <= self.commit {
-                self.note(context, MaintenanceKind::CommitUndone, from, index);
-                (self.commit, self.applied) = (index - 1, self.applied.min(index - 1));
+                self.record_event(context, MaintenanceKind::CommitUndone, from, index);
+                self.commit = index - 1;
+                self.applied = self.applied.min(index - 1);
             }
             let storage = &mut *context.local_store.storage;
             self.raft_log.truncate(storage, index - 1);
             self.raft_log.append(storage, entry)?;
         }
         self.commit = self.commit.max(append.commit.min(index));
-        self.agreed = self.agreed.max((append.term, index));
+        self.agreed = self.agreed.max(LogPosition {
+            term: append.term,
+            index,
+        });
         Ok((Verdict::Matches, index))
     }
 
+    /// The index after which the leader should send its entries again, because this log has `conflicting_term` at `conflict_index`.
+    fn index_before_conflict(
+        &self,
+        conflict_index: u64,
+        conflicting_term: u64,
+        leader_term: u64,
+    ) -> u64 {
+        // Never go back behind what is known to match. That would undo the leader's progress, again and again if the network keeps reordering
+        // the same batch.
+        let agreed_index = if self.agreed.term == leader_term {
+            self.agreed.index
+        } else {
+            0
+        };
+        let lowest = agreed_index
+            .max(self.commit)
+            .clamp(self.raft_log.base_index(), conflict_index - 1);
+
+        // Skip all of the conflicting term, so that the leader need not go back entry by entry.
+        let has_other_term = |index: &u64| self.raft_log.term_at(*index) != Some(conflicting_term);
+        (lowest..conflict_index)
+            .rev()
+            .find(has_other_term)
+            .unwrap_or(lowest)
+    }
+
+    /// Stores the keys in a page of a snapshot. After the last page, the snapshot's base replaces the log.
     fn store_page(
         &mut self,
         context: &mut Context<'_>,
@@ -149,43 +193,66 @@ impl RaftGroup {
     ) -> AppendResult {
         let base = page.base.unwrap_or_default();
         let index = base.index;
+
+        // The log already reaches the snapshot's base, so the snapshot is not needed.
         if self.raft_log.term_at(index) == Some(base.term) || index < self.raft_log.base_index() {
             return Ok((Verdict::Matches, index));
         }
         let extent = Extent::of_base(self.partition(), &base);
-        // Where a key comes in a snapshot.
-        let rank = |key: &Option<Bytes>| key.clone().map(|key| (extent.first.of_key(&key), key));
-        let follows = self.receiving.as_ref().is_some_and(|(term, begun, last)| {
-            (*term, begun) == (page.term, &base) && rank(&page.after) <= rank(last)
+
+        // The keys of a snapshot are ordered by rank, and then by the key itself.
+        let position =
+            |key: &Option<Bytes>| key.clone().map(|key| (extent.first.of_key(&key), key));
+
+        // Every page but the first must continue the snapshot that is arriving, without a gap.
+        let continues = self.receiving.as_ref().is_some_and(|snapshot| {
+            snapshot.term == page.term
+                && snapshot.base == base
+                && position(&page.after) <= position(&snapshot.last_key)
         });
-        if page.after.is_some() && !follows {
+        if page.after.is_some() && !continues {
             return Ok((Verdict::NeedsSnapshot, 0));
         }
         self.leftovers = None;
-        let last = page.keys.last().map(|last| last.key.clone()).or(page.after);
-        for one in page.keys {
+        let last_key = page
+            .keys
+            .last()
+            .map(|entry| entry.key.clone())
+            .or(page.after);
+        for entry in page.keys {
             let version = StoredVersion {
-                clock: one.clock,
-                value: one.value,
-                operation: one.operation,
+                clock: entry.clock,
+                value: entry.value,
+                operation: entry.operation,
             };
             Self::store(
                 context,
                 shared,
                 &extent,
-                (&one.key, version),
+                &entry.key,
+                version,
                 Method::Snapshot,
             )?;
         }
+
+        // Only the last page has the compacted operations.
         if let Some(compacted) = page.operations {
             self.restart_from(context, shared, base, compacted.operations)?;
             return Ok((Verdict::Matches, index));
         }
         // A late copy of an earlier page must not undo the progress.
-        let earlier = self.receiving.take().filter(|_| follows);
-        let earlier = earlier.and_then(|(.., last)| last);
-        let last = std::cmp::max_by(earlier, last, |a, b| rank(a).cmp(&rank(b)));
-        self.receiving = Some((page.term, base, last));
+        let earlier_last_key = match self.receiving.take() {
+            Some(snapshot) if continues => snapshot.last_key,
+            Some(_) | None => None,
+        };
+        let last_key = std::cmp::max_by(earlier_last_key, last_key, |a, b| {
+            position(a).cmp(&position(b))
+        });
+        self.receiving = Some(IncomingSnapshot {
+            term: page.term,
+            base,
+            last_key,
+        });
         Ok((Verdict::PageStored, index))
     }
 }

@@ -1,8 +1,9 @@
-//! One node's part in one partition: its role, and how committed entries are applied.
+//! One node's member of a partition's Raft group: its role, and how it applies committed entries.
 
 use super::directory::PartitionDirectory;
 use super::election::Candidate;
 use super::extent::Extent;
+use super::keys::LogPosition;
 use super::leader::Leader;
 use super::options::{LogOptions, PartitionBy, ReadMode};
 use super::raft_log::{RaftLog, hosts, is_host};
@@ -25,101 +26,155 @@ use tidemark_core::rank::KeyRank;
 use tidemark_core::wire::log_entry::Body;
 use tidemark_core::wire::{LogBase, LogShape, StoredVersion};
 
-/// A node's replica of one partition.
+/// One node's member of the Raft group that replicates a partition.
 pub(super) struct RaftGroup {
     pub(super) raft_log: RaftLog,
     pub(super) role: Role,
-    /// The last index that is known to be committed. Like `applied`, it starts from the base in every life.
+    /// The last index that is known to be committed. After a restart, it begins at the log's base, like `applied`.
     ///
-    /// Invariant: `applied <= commit <= journal.last().index`. It falls only if most hosts lost their storage, or the copy is discarded.
+    /// Invariant: `applied <= commit <= raft_log.last().index`. It falls only if most hosts lost their storage, or the copy is discarded.
     pub(super) commit: u64,
-    /// The last index whose write has reached the keys.
+    /// The last index whose write has been applied to the stored keys.
     ///
-    /// Invariant: `journal.base_index() <= applied`, so only applied entries are compacted.
+    /// Invariant: `raft_log.base_index() <= applied`, so only applied entries are compacted.
     pub(super) applied: u64,
-    /// A term, and the last index up to which the log is known to match that of its leader.
-    pub(super) agreed: (u64, u64),
+    /// The log is known to match that of the leader of `agreed.term` up to `agreed.index`.
+    pub(super) agreed: LogPosition,
     /// When to start an election.
     pub(super) election_due: Duration,
-    /// The leader that it last heard, and until when it may refuse others. After a restart, that leader is unknown.
-    pub(super) promise: (Option<NodeId>, Duration),
-    /// The snapshot that is arriving: its term, its base, and the last key so far. It outlasts a few lost heartbeats, or a long one
-    /// would never arrive on a lossy network.
-    pub(super) receiving: Option<(u64, LogBase, Option<Bytes>)>,
-    /// The keys of a discarded copy that are yet to be removed: its extent, and the last key that was looked at.
-    pub(super) leftovers: Option<(Extent, Option<Bytes>)>,
+    pub(super) lease: GrantedLease,
+    /// The snapshot that is arriving. It outlasts a few lost heartbeats, or a long snapshot would never arrive on a lossy network.
+    pub(super) receiving: Option<IncomingSnapshot>,
+    pub(super) leftovers: Option<LeftoverKeys>,
     pub(super) recency: Recency,
 }
 
+/// A host's commitment to the leader that it last heard from: for a while, the host may refuse to vote for any other node.
+#[derive(Clone, Copy, Default)]
+pub(super) struct GrantedLease {
+    /// `None` after a restart, when the host no longer knows which node it was committed to.
+    pub(super) leader: Option<NodeId>,
+    pub(super) until: Duration,
+}
+
+/// A snapshot of which a follower has stored some pages.
+pub(super) struct IncomingSnapshot {
+    /// The term of the leader that sends the snapshot.
+    pub(super) term: u64,
+    pub(super) base: LogBase,
+    /// The last key that has arrived.
+    pub(super) last_key: Option<Bytes>,
+}
+
+/// The keys that are still stored after a node has discarded its copy of a partition. They are removed in batches.
+#[derive(Clone)]
+pub(super) struct LeftoverKeys {
+    pub(super) extent: Extent,
+    /// The last key of the previous batch.
+    pub(super) after: Option<Bytes>,
+}
+
+/// A host's role in Raft.
 pub(super) enum Role {
     Follower,
     Candidate(Candidate),
     Leader(Box<Leader>),
 }
 
-/// How leaders come and go.
+/// The rules of elections, which decide when a candidate can depose a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ElectionMode {
     /// Any candidate deposes the leader.
     Plain,
     /// Hosts refuse candidates while they hear from a leader.
     PreVote,
-    /// Like `PreVote`, but a vote is a lease too, and a leader abdicates when its lease runs out.
+    /// Like `PreVote`, but a vote also grants a lease, and a leader steps down when its lease runs out.
     Lease,
 }
 
-/// What all groups of a node share.
+/// The state that all Raft groups of one node share.
 pub(super) struct GroupContext {
     pub(super) options: LogOptions,
     pub(super) tokens: TokenCodec,
     pub(super) election: ElectionMode,
-    pub(super) chance: Xoshiro256PlusPlus,
+    /// Draws the election timeouts.
+    pub(super) rng: Xoshiro256PlusPlus,
     pub(super) directory: PartitionDirectory,
-    /// Replies that the groups have made while the node handles an input, each with its session token.
-    pub(super) replies: Vec<(Requester, Reply, Bytes)>,
-    /// The keys that requests have found damaged while the node handles an input.
+    /// The replies that the groups have made during the current input. They are delivered at its end.
+    pub(super) replies: Vec<QueuedReply>,
+    /// The keys that requests have found damaged during the current input.
     pub(super) damaged: Vec<Bytes>,
 }
 
-/// A committed split, which needs a new group before the log can go on.
+/// A reply that waits for the end of the current input.
+pub(super) struct QueuedReply {
+    pub(super) requester: Requester,
+    pub(super) reply: Reply,
+    /// The session token; empty if there is none.
+    pub(super) token: Bytes,
+}
+
+/// A committed entry that splits a partition. The node must create a group for the new partition before it applies later entries.
 pub(super) struct PartitionSplit {
+    /// The first rank of the new partition.
     pub(super) first: KeyRank,
+    /// The base from which the new partition's log starts.
     pub(super) base: LogBase,
+    /// The IDs of the parent's latest writes, by which the new partition recognizes their retries.
     pub(super) operations: Vec<u64>,
 }
 
 impl GroupContext {
-    /// Whether a host refuses candidates while it hears from a leader. Lease reads depend on that.
-    pub(super) fn is_loyal(&self) -> bool {
+    /// Queues a reply with its session token, to be delivered at the end of the current input.
+    pub(super) fn queue_reply(&mut self, requester: Requester, reply: Reply, token: Bytes) {
+        self.replies.push(QueuedReply {
+            requester,
+            reply,
+            token,
+        });
+    }
+
+    /// True if a host refuses candidates while it hears from a leader. Lease reads depend on that.
+    pub(super) fn protects_leader(&self) -> bool {
         self.election != ElectionMode::Plain || self.options.reads == ReadMode::Lease
     }
 
-    /// A random time between one and two election timeouts.
-    pub(super) fn patience(&mut self) -> Duration {
-        let least = self.options.election.0;
-        least + least * below(&mut self.chance, STEPS as usize) as u32 / STEPS
+    /// Draws how long a host waits for a leader before it starts an election: one to two times the option `election`.
+    pub(super) fn draw_election_timeout(&mut self) -> Duration {
+        let shortest = self.options.election.0;
+        let step = below(&mut self.rng, ELECTION_TIMEOUT_STEPS as usize) as u32;
+        shortest + shortest * step / ELECTION_TIMEOUT_STEPS
     }
 
-    /// Records the leader of a partition's term.
-    pub(super) fn led(&mut self, partition: u64, leader: (u64, NodeId), now: Duration) {
-        let outdated = now.saturating_sub(4 * self.options.election.0);
-        self.directory.led(partition, leader, now, outdated);
+    /// Records in the directory that `leader` leads the partition in this term.
+    pub(super) fn record_leader(
+        &mut self,
+        partition: u64,
+        term: u64,
+        leader: NodeId,
+        now: Duration,
+    ) {
+        let outdated =
+            now.saturating_sub(LEADER_OUTDATED_AFTER_ELECTIONS * self.options.election.0);
+        self.directory
+            .record_leader(partition, term, leader, now, outdated);
     }
 }
 
 impl RaftGroup {
+    /// Creates a follower with this log, and adds the log's committed shapes to the directory.
     pub(super) fn new(raft_log: RaftLog, context: &Context<'_>, shared: &mut GroupContext) -> Self {
         let now = context.now.elapsed;
         for shape in raft_log.committed_shapes() {
-            shared.directory.shaped(raft_log.start, shape);
+            shared.directory.record_shape(raft_log.partition, shape);
         }
         Self {
             role: Role::Follower,
             commit: raft_log.base_index(),
             applied: raft_log.base_index(),
-            election_due: now + shared.patience(),
-            promise: (None, Duration::ZERO),
-            agreed: (0, 0),
+            election_due: now + shared.draw_election_timeout(),
+            lease: GrantedLease::default(),
+            agreed: LogPosition::default(),
             receiving: None,
             leftovers: None,
             recency: Recency::default(),
@@ -129,7 +184,8 @@ impl RaftGroup {
 
     /// Panics unless the invariants of the fields hold, as they must after every input.
     pub(super) fn assert_invariants(&self) {
-        let (base, last) = (self.raft_log.base_index(), self.raft_log.last().index);
+        let base = self.raft_log.base_index();
+        let last = self.raft_log.last().index;
         let indexes = [base, self.applied, self.commit, last];
         assert!(
             indexes.is_sorted(),
@@ -142,33 +198,40 @@ impl RaftGroup {
     }
 
     pub(super) fn partition(&self) -> u64 {
-        self.raft_log.start
+        self.raft_log.partition
     }
 
     pub(super) fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// Whether a node votes, by the latest shape in the log.
+    /// True if the node is a voting host of this partition, according to the latest shape in the log, committed or not.
     pub(super) fn is_voter(&self, node: NodeId) -> bool {
-        (self.raft_log.shape()).is_some_and(|shape| is_host(shape, node))
+        self.raft_log
+            .shape()
+            .is_some_and(|shape| is_host(shape, node))
     }
 
-    /// The extent of the copy that the node has, or is getting, if it has this key.
+    /// The extent of this node's copy of the partition, or of the snapshot that is arriving, if that extent contains `key`.
     pub(super) fn covering(&self, key: &Bytes) -> Option<Extent> {
-        let arriving = self.receiving.as_ref();
-        let arriving =
-            arriving.and_then(|(term, base, _)| (*term == self.raft_log.term()).then_some(base));
-        let bases = self.raft_log.base().into_iter().chain(arriving);
+        // A snapshot from an earlier term will never be completed.
+        let snapshot = self
+            .receiving
+            .as_ref()
+            .filter(|snapshot| snapshot.term == self.raft_log.term());
+        let snapshot_base = snapshot.map(|snapshot| &snapshot.base);
+        let bases = self.raft_log.base().into_iter().chain(snapshot_base);
         let mut extents = bases.map(|base| Extent::of_base(self.partition(), base));
-        extents.find(|extent| extent.has(key))
+        extents.find(|extent| extent.contains(key))
     }
 
+    /// True if the key belongs to this node's copy of the partition, or to the snapshot that is arriving.
     pub(super) fn covers(&self, key: &Bytes) -> bool {
         self.covering(key).is_some()
     }
 
-    /// Follows a later term that a message names. Returns `false` if the message is from an earlier term, or the disk is full.
+    /// Compares a message's term with this host's. If it is later, the host adopts it and becomes a follower. Returns `false` if the
+    /// message is from an earlier term, or the full disk cannot store the new term.
     pub(super) fn observe_term(
         &mut self,
         context: &mut Context<'_>,
@@ -183,16 +246,17 @@ impl RaftGroup {
         term == self.raft_log.term()
     }
 
-    /// Becomes a follower that knows of no leader. The nodes that took the waiting requests send them again.
+    /// Becomes a follower that knows of no leader. Requests that waited at the leader are dropped; the nodes that took them from clients
+    /// send them again.
     pub(super) fn step_down(&mut self, context: &Context<'_>, shared: &mut GroupContext) {
         if self.is_leader() {
-            self.election_due = context.now.elapsed + shared.patience();
+            self.election_due = context.now.elapsed + shared.draw_election_timeout();
         }
         self.role = Role::Follower;
         shared.directory.forget_leader(self.partition());
     }
 
-    /// Applies committed entries, until the disk is full or an entry splits the partition.
+    /// Applies committed entries in order. Stops at an entry that splits the partition, and returns that split for the caller to carry out.
     pub(super) fn apply(
         &mut self,
         context: &mut Context<'_>,
@@ -204,37 +268,46 @@ impl RaftGroup {
         );
         while self.applied < self.commit {
             let index = self.applied + 1;
-            match self.raft_log.entry(index).and_then(|it| it.body.as_ref()) {
+            match self
+                .raft_log
+                .entry(index)
+                .and_then(|entry| entry.body.as_ref())
+            {
                 Some(Body::Write(_)) => self.apply_write(context, shared, index)?,
                 Some(Body::Shape(shape)) => {
                     if let Some(split) = self.split_by(shape, shared) {
                         return Ok(Some(split));
                     }
-                    shared.directory.shaped(self.partition(), shape);
+                    shared.directory.record_shape(self.partition(), shape);
                 }
                 None => {}
             }
             self.applied = index;
-            self.has_applied(context, shared);
+            self.on_entry_applied(context, shared);
         }
         Ok(None)
     }
 
+    /// Stores the version that the entry at `index` writes, if it changes its key.
     fn apply_write(
         &self,
         context: &mut Context<'_>,
         shared: &GroupContext,
         index: u64,
     ) -> Result<(), DiskFull> {
-        let write = self.raft_log.write_at(index);
-        let Some((position, write)) = write.filter(|(_, write)| write.changes) else {
+        let Some((position, write)) = self.raft_log.write_at(index) else {
             return Ok(());
         };
+        if !write.changes {
+            return Ok(());
+        }
+
         // After a snapshot or a restart, the log may begin before a split that this copy has already made.
         let Some(extent) = self.covering(&write.key) else {
             return Ok(());
         };
-        // A run's clients report where their keys are, but only for the initial hosts.
+
+        // The history must know which nodes hold each key. A run's clients report that themselves, but only for the initial hosts.
         let issuer = OperationId::from_bits(write.operation).issuer();
         if self.is_leader()
             && context.detail >= DetailLevel::Arrivals
@@ -248,43 +321,48 @@ impl RaftGroup {
             context,
             shared,
             &extent,
-            (&write.key, version),
+            &write.key,
+            version,
             Method::Append,
         )
     }
 
-    /// Stores a version, unless the key holds a later one. A damaged key may have held one if it has since split off.
+    /// Stores a version of a key in the partition with this `extent`, unless the key already holds that version or a later one.
     pub(super) fn store(
         context: &mut Context<'_>,
         shared: &GroupContext,
         extent: &Extent,
-        (key, version): (&Bytes, StoredVersion),
+        key: &Bytes,
+        version: StoredVersion,
         by: Method,
     ) -> Result<(), DiskFull> {
-        let held = context.local_store.load(key);
-        let is_outdated = match &held {
-            Ok(held) => held.iter().any(|held| held.clock >= version.clock),
-            Err(_) => *shared.directory.find(key).1 > extent.first,
+        let stored_versions = context.local_store.load(key);
+        let is_outdated = match &stored_versions {
+            Ok(versions) => versions.iter().any(|stored| stored.clock >= version.clock),
+            // The copy is damaged. If the key has since split off, its new partition may have written a later version.
+            Err(_) => *shared.directory.find(key).first_rank > extent.first,
         };
         if is_outdated {
             return Ok(());
         }
         let operation = OperationId::from_bits(version.operation);
-        let is_new = shared.options.partition_by == PartitionBy::Range
-            && held.unwrap_or_default().is_empty()
+
+        // With ranges of keys, a new key also goes into the index of key order. That is undone if the key cannot be stored.
+        let was_added_to_index = shared.options.partition_by == PartitionBy::Range
+            && stored_versions.unwrap_or_default().is_empty()
             && key_order::insert(&mut *context.local_store.storage, key)?;
-        let stored = context.replace(key, vec![version], operation, by);
-        if is_new && stored.is_err() {
+        let result = context.replace(key, vec![version], operation, by);
+        if was_added_to_index && result.is_err() {
             key_order::remove(&mut *context.local_store.storage, key);
         }
-        stored.map_err(|_| DiskFull)
+        result.map_err(|_| DiskFull)
     }
 
-    /// The partition that a shape splits off; `None` if it splits nothing, or this copy has made the split already.
+    /// The split that a new shape causes; `None` if the shape keeps all keys, or this copy has made the split already.
     fn split_by(&self, shape: &LogShape, shared: &GroupContext) -> Option<PartitionSplit> {
         let rest = Extent::of_shape(self.partition(), shape);
-        let child = self.raft_log.held()?.beyond(&rest)?;
-        let (end, keys) = child.fields();
+        let child = self.raft_log.stored_extent()?.split_off_part(&rest)?;
+        let (end, keys) = child.to_wire();
         let base = LogBase {
             term: shape.term,
             index: shape.index,
@@ -304,7 +382,8 @@ impl RaftGroup {
         })
     }
 
-    /// Replaces the log by a base whose keys are stored.
+    /// Replaces the whole log by `base`, after a snapshot or a split. The keys must already be stored up to that base. `operations` are the
+    /// IDs of the latest writes before it.
     pub(super) fn restart_from(
         &mut self,
         context: &mut Context<'_>,
@@ -312,18 +391,20 @@ impl RaftGroup {
         base: LogBase,
         operations: Vec<u64>,
     ) -> Result<(), DiskFull> {
-        let (index, shape) = (base.index, base.shape.clone().unwrap_or_default());
+        let index = base.index;
+        let shape = base.shape.clone().unwrap_or_default();
         let storage = &mut *context.local_store.storage;
         self.raft_log
             .restart_from(storage, Some(base), operations)?;
-        (self.commit, self.applied) = (index, index);
-        (self.receiving, self.leftovers) = (None, None);
-        shared.directory.shaped(self.partition(), &shape);
+        self.commit = index;
+        self.applied = index;
+        self.receiving = None;
+        self.leftovers = None;
+        shared.directory.record_shape(self.partition(), &shape);
         Ok(())
     }
 
-    /// Removes applied entries if there are too many. Up to a limit, it keeps an awaited split, and the entries that a live follower
-    /// still needs: each compaction makes a snapshot start again.
+    /// Compacts the log if it has too many applied entries. `awaited` is the index of a split that other hosts may still need.
     pub(super) fn compact(
         &mut self,
         context: &mut Context<'_>,
@@ -331,42 +412,56 @@ impl RaftGroup {
         awaited: Option<u64>,
     ) {
         let options = &shared.options;
-        let Some(index) = self.raft_log.surplus(self.applied, options) else {
+        let Some(index) = self.raft_log.compaction_index(self.applied, options) else {
             return;
         };
         let now = context.now.elapsed;
-        let is_needed = awaited.is_some_and(|split| split <= index)
-            || matches!(&self.role, Role::Leader(leader) if leader.is_needed(index, now, options));
-        if is_needed && self.raft_log.bytes <= 4 * options.keep_bytes as usize {
+
+        // Compaction waits for such a split, and for a live follower that needs the entries: each compaction would restart its snapshot.
+        // But the log must not grow without limit.
+        let is_needed_by_peers = awaited.is_some_and(|split| split <= index)
+            || matches!(&self.role, Role::Leader(leader) if leader.is_needed_by_peers(index, now, options));
+        if is_needed_by_peers
+            && self.raft_log.bytes <= KEEP_BYTES_FACTOR_WHILE_NEEDED * options.keep_bytes as usize
+        {
             return;
         }
         // If the disk is full, a later entry tries again.
-        let _ = (self.raft_log).compact(&mut *context.local_store.storage, index, options.remember);
+        let _ = self
+            .raft_log
+            .compact(&mut *context.local_store.storage, index, options.remember);
     }
 
-    /// Records a maintenance task of this partition. Its key is the partition's label.
-    pub(super) fn note(
+    /// Records a maintenance event of this partition, such as an election, in the history. The event's key is the partition's label.
+    pub(super) fn record_event(
         &self,
         context: &mut Context<'_>,
         kind: MaintenanceKind,
         peer: NodeId,
         count: u64,
     ) {
-        let first = self.raft_log.held().map(|it| it.first);
+        let first = self.raft_log.stored_extent().map(|extent| extent.first);
         let key = first.unwrap_or(KeyRank::Hash(self.partition())).label();
-        context.note_maintenance(kind, peer, |note| (note.key, note.count) = (key, count));
+        context.note_maintenance(kind, peer, |event| {
+            event.key = key;
+            event.count = count;
+        });
     }
 
+    /// Handles the group's timer: a leader sends heartbeats, and any other host may start an election.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
         match self.role {
-            Role::Leader(_) => self.lead(context, shared),
-            Role::Follower | Role::Candidate(_) => self.wait_for_leader(context, shared),
+            Role::Leader(_) => self.on_leader_timeout(context, shared),
+            Role::Follower | Role::Candidate(_) => self.on_follower_timeout(context, shared),
         }
     }
 
+    /// When the group's timer is due. Leftover keys are removed without delay, and a follower without a copy needs no timer.
     pub(super) fn next_timeout(&self) -> Option<Duration> {
+        if self.leftovers.is_some() {
+            return Some(Duration::ZERO);
+        }
         match &self.role {
-            _ if self.leftovers.is_some() => Some(Duration::ZERO),
             Role::Leader(leader) => Some(leader.next_timeout()),
             Role::Candidate(candidate) => Some(self.election_due.min(candidate.ask_due)),
             Role::Follower => self.raft_log.base().map(|_| self.election_due),
@@ -374,5 +469,9 @@ impl RaftGroup {
     }
 }
 
-/// How many different election timeouts there are.
-const STEPS: u32 = 1_024;
+/// The number of steps into which the random part of an election timeout is divided.
+const ELECTION_TIMEOUT_STEPS: u32 = 1_024;
+/// After this many election timeouts without news of a partition's leader, the directory accepts a leader with an older term.
+const LEADER_OUTDATED_AFTER_ELECTIONS: u32 = 4;
+/// While a follower or a split needs its old entries, a log may grow to this many times `keep_bytes`.
+const KEEP_BYTES_FACTOR_WHILE_NEEDED: usize = 4;

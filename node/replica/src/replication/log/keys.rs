@@ -32,18 +32,18 @@ impl LogPosition {
     pub(super) fn index_of(version: &StoredVersion) -> u64 {
         let index = version
             .clock
-            .get(8..CLOCK)
-            .and_then(|it| it.try_into().ok());
+            .get(size_of::<u64>()..CLOCK_BYTES)
+            .and_then(|bytes| bytes.try_into().ok());
         index.map_or(0, u64::from_be_bytes)
     }
 
-    /// Clocks compare as their positions do.
+    /// Encodes the position as a version's clock: term, then index. Both are big-endian, so clocks compare as their positions do.
     fn clock(self) -> Vec<u8> {
         [self.term.to_be_bytes(), self.index.to_be_bytes()].concat()
     }
 }
 
-/// The version that a write at this position stores.
+/// The version that is stored when the log entry with this position and write is applied.
 pub(super) fn version(position: LogPosition, write: &wire::LogWrite) -> StoredVersion {
     StoredVersion {
         clock: position.clock().into(),
@@ -52,8 +52,9 @@ pub(super) fn version(position: LogPosition, write: &wire::LogWrite) -> StoredVe
     }
 }
 
-/// Stands in a snapshot for a key whose copy is damaged at this position. Reads fail until the key is restored or written.
-pub(super) fn lost(position: LogPosition) -> StoredVersion {
+/// A marker version that a snapshot carries in place of a key whose copy is damaged. Its clock is `position` with one extra byte. Reads of
+/// the marker fail until the key is restored or written.
+pub(super) fn damage_marker(position: LogPosition) -> StoredVersion {
     let mut clock = position.clock();
     clock.push(0);
     StoredVersion {
@@ -62,24 +63,26 @@ pub(super) fn lost(position: LogPosition) -> StoredVersion {
     }
 }
 
-/// Loads a key. Fails if its copy is damaged, or came from a damaged one.
+/// Loads a key's versions. Fails if this node's copy is damaged, or is the marker that a snapshot carries for a damaged copy.
 pub(super) fn load(
     context: &mut Context<'_>,
     key: &[u8],
     operation: OperationId,
 ) -> Result<Versions, Refusal> {
-    let held = context.load(key, operation)?;
-    match LogVersioning.is_lost(&held) {
-        true => Err(context.damaged(key, operation)),
-        false => Ok(held),
+    let versions = context.load(key, operation)?;
+    if LogVersioning.is_lost(&versions) {
+        Err(context.damaged(key, operation))
+    } else {
+        Ok(versions)
     }
 }
 
-/// Orders versions by their positions, for the parts of a node that compare the copies of several hosts.
+/// The versioning of a log strategy: the version with the later log position wins. It serves the parts of a node that compare the copies of
+/// several hosts, such as scans.
 pub(crate) struct LogVersioning;
 
 impl Versioning for LogVersioning {
-    /// Only the log writes.
+    /// Changes nothing, because only applied log entries create versions.
     fn update(&mut self, stored: &Versions, _: NewWrite<'_>) -> StampedWrite {
         StampedWrite {
             held: stored.clone(),
@@ -101,20 +104,25 @@ impl Versioning for LogVersioning {
         Vec::new()
     }
 
-    /// A write supersedes all earlier entries, whatever its client had read.
+    /// Accepts and ignores any context: a write supersedes all earlier entries, whatever its client had read.
     fn open(&self, _: &[u8], _: &Bytes) -> Option<Bytes> {
         Some(Bytes::new())
     }
 
     fn is_lost(&self, versions: &Versions) -> bool {
-        versions.iter().any(|version| version.clock.len() > CLOCK)
+        versions
+            .iter()
+            .any(|version| version.clock.len() > CLOCK_BYTES)
     }
 
     fn accepts_versions(&self, versions: &Versions) -> bool {
-        let is_position = |it: &StoredVersion| (CLOCK..=CLOCK + 1).contains(&it.clock.len());
+        // The marker for a damaged key has one byte more than a position.
+        let is_position = |version: &StoredVersion| {
+            (CLOCK_BYTES..=CLOCK_BYTES + 1).contains(&version.clock.len())
+        };
         versions.len() <= 1 && versions.iter().all(is_position)
     }
 }
 
-/// The length of a clock in bytes.
-const CLOCK: usize = 16;
+/// The length in bytes of a clock that encodes a log position.
+const CLOCK_BYTES: usize = 16;

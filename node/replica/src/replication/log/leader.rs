@@ -22,32 +22,41 @@ use tidemark_core::time::nanoseconds;
 use tidemark_core::wire::log_entry::Body;
 use tidemark_core::wire::{Append, AppendReply, LogEntry};
 
+/// The state that a host has only while it leads a partition.
 pub(super) struct Leader {
     id: NodeId,
     /// The other hosts, and the nodes that are catching up to become hosts.
     pub(super) followers: BTreeMap<NodeId, FollowerProgress>,
-    /// The index of this term's first entry. Once it is committed, so is everything from earlier terms.
+    /// The index of this term's first entry. Once that entry is committed, so is everything from earlier terms.
     ///
-    /// Invariant: the log ends at or after it, with an entry of this term. A leader only appends (Figure 3 of the Raft paper).
-    pub(super) first: u64,
+    /// Invariant: the log ends at or after this index, with an entry of this term. A leader only appends (Figure 3 of the Raft paper).
+    pub(super) first_index: u64,
     /// The leader's own disk has the log up to this index. Invariant: at most the last index.
     durable: u64,
     /// No follower has been sent an entry after this index. Invariant: at most the last index.
     pub(super) sent: u64,
-    /// The stamp of the latest round of messages.
+    /// The stamp of the latest round of messages: the leader's clock in nanoseconds. Replies echo it, which shows what round they answer.
     pub(super) stamp: u64,
+    /// When this node became the leader.
     elected: Duration,
     heartbeat_due: Duration,
-    /// When to tell the other nodes where the partition is.
+    /// When to tell the other nodes again which hosts and leader the partition has.
     pub(super) announcement_due: Duration,
-    /// The index of the first node to tell.
+    /// Where the next announcement begins in the list of all nodes and gateways.
     next_to_notify: usize,
-    /// Whether something waits to be sent or committed once the current batch of inputs is over.
+    /// True if something waits to be sent or committed once the current batch of inputs is over.
     has_work: bool,
     pub(super) waiting: LeaderQueue,
-    /// The host that takes over once it has the whole log, and when the leader gives up on that.
-    pub(super) successor: Option<(NodeId, Duration)>,
+    pub(super) successor: Option<Successor>,
     pub(super) load: RequestRate,
+}
+
+/// The host to which a leader transfers its leadership, as soon as that host has the whole log.
+#[derive(Clone, Copy)]
+pub(super) struct Successor {
+    pub(super) node: NodeId,
+    /// When the leader gives up on the transfer.
+    pub(super) deadline: Duration,
 }
 
 impl Leader {
@@ -59,7 +68,7 @@ impl Leader {
             "a leader's last entry is its own"
         );
         assert!(
-            self.first.max(self.durable).max(self.sent) <= last.index,
+            self.first_index.max(self.durable).max(self.sent) <= last.index,
             "a leader only appends"
         );
         for follower in self.followers.values() {
@@ -67,18 +76,27 @@ impl Leader {
         }
     }
 
-    /// Whether a live follower may need the entry at this index.
-    pub(super) fn is_needed(&self, index: u64, now: Duration, options: &LogOptions) -> bool {
+    /// True if a follower that has replied within the last election timeout may still need the entry at this index.
+    pub(super) fn is_needed_by_peers(
+        &self,
+        index: u64,
+        now: Duration,
+        options: &LogOptions,
+    ) -> bool {
         let mut followers = self.followers.values();
-        followers.any(|it| it.needs() <= index && now <= it.last_contact + options.election.0)
+        followers.any(|follower| {
+            follower.first_needed_index() <= index
+                && now <= follower.last_contact + options.election.0
+        })
     }
 
-    /// The latest stamp that most hosts have repeated. They all knew of no later term when they did.
-    pub(super) fn confirmed(&self, raft_log: &RaftLog) -> u64 {
-        self.of_most(raft_log, u64::MAX, |follower| follower.acknowledged_stamp)
+    /// The stamp of the latest round of messages that a majority of the hosts has answered; 0 if there is none. This node was still the
+    /// leader when it sent that round, because none of them knew of a later term.
+    pub(super) fn confirmed_stamp(&self, raft_log: &RaftLog) -> u64 {
+        self.reached_by_majority(raft_log, u64::MAX, |follower| follower.acknowledged_stamp)
     }
 
-    /// Whether no other leader can have been elected, even if this node's clock is slow and the others' are fast.
+    /// True if no other leader can have been elected yet, even if this node's clock is slow and the others' are fast by `max_drift`.
     pub(super) fn has_lease(
         &self,
         raft_log: &RaftLog,
@@ -86,54 +104,72 @@ impl Leader {
         options: &LogOptions,
     ) -> bool {
         let drift = planted!("lease-ignores-drift", 0.0, options.max_drift);
-        let length = options.election.0.mul_f64((1.0 - drift) / (1.0 + drift));
-        let confirmed = self.confirmed(raft_log);
-        confirmed > 0 && now < Duration::from_nanos(confirmed) + length
+
+        // A host refuses other candidates for one election timeout after it has heard from the leader.
+        let lease_duration = options.election.0.mul_f64((1.0 - drift) / (1.0 + drift));
+        let confirmed_stamp = self.confirmed_stamp(raft_log);
+        confirmed_stamp > 0 && now < Duration::from_nanos(confirmed_stamp) + lease_duration
     }
 
-    /// The last index that may be committed.
+    /// The last index that a majority has stored, if that entry is of this leader's term; otherwise 0.
     fn committable(&self, raft_log: &RaftLog) -> u64 {
-        let own = planted!("leader-skips-its-disk", raft_log.last().index, self.durable);
-        let stored = self.of_most(raft_log, own, |follower| follower.matched);
+        let own_index = planted!("leader-skips-its-disk", raft_log.last().index, self.durable);
+        let stored = self.reached_by_majority(raft_log, own_index, |follower| follower.matched);
         // A later leader may still replace an entry of an earlier term, even if most hosts have it.
-        match stored >= self.first || planted!("commit-from-an-older-term") {
-            true => stored,
-            false => 0,
+        if stored >= self.first_index || planted!("commit-from-an-older-term") {
+            stored
+        } else {
+            0
         }
     }
 
-    /// The greatest number that most hosts have reached.
-    fn of_most(&self, raft_log: &RaftLog, own: u64, of: impl Fn(&FollowerProgress) -> u64) -> u64 {
-        let number = |host| match host == self.id {
-            true => own,
-            false => self.followers.get(&host).map_or(0, &of),
+    /// The greatest value that a majority of the hosts has reached. The leader counts with `own_value`, and each follower with `value_of`.
+    fn reached_by_majority(
+        &self,
+        raft_log: &RaftLog,
+        own_value: u64,
+        value_of: impl Fn(&FollowerProgress) -> u64,
+    ) -> u64 {
+        let value_of_host = |host| {
+            if host == self.id {
+                own_value
+            } else {
+                self.followers.get(&host).map_or(0, &value_of)
+            }
         };
-        let all = raft_log.shape().into_iter().flat_map(hosts);
-        let mut numbers: SmallVec<[u64; 7]> = all.map(number).collect();
-        numbers.sort_unstable();
-        let middle = numbers.len().saturating_sub(1) / 2;
-        numbers.get(middle).copied().unwrap_or(0)
+        let voters = raft_log.shape().into_iter().flat_map(hosts);
+        let mut values: SmallVec<[u64; 7]> = voters.map(value_of_host).collect();
+        values.sort_unstable();
+
+        // More than half of the values are at least as great as the lower median.
+        let lower_median = values.len().saturating_sub(1) / 2;
+        values.get(lower_median).copied().unwrap_or(0)
     }
 
     pub(super) fn next_timeout(&self) -> Duration {
-        match self.has_work {
-            true => Duration::ZERO,
-            false => self.heartbeat_due,
+        if self.has_work {
+            Duration::ZERO
+        } else {
+            self.heartbeat_due
         }
     }
 }
 
 impl RaftGroup {
-    pub(super) fn take_office(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
-        let (now, id, term) = (context.now.elapsed, context.id, self.raft_log.term());
-        let first = self.raft_log.last().index + 1;
-        let others = self.raft_log.shape().into_iter().flat_map(hosts);
-        let others = others.filter(|host| *host != id);
-        let followers = others.map(|host| (host, FollowerProgress::new(host, first, now)));
+    /// Becomes the leader after winning an election, and sends the first heartbeats.
+    pub(super) fn become_leader(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
+        let now = context.now.elapsed;
+        let id = context.id;
+        let term = self.raft_log.term();
+        let first_index = self.raft_log.last().index + 1;
+        let other_hosts = self.raft_log.shape().into_iter().flat_map(hosts);
+        let other_hosts = other_hosts.filter(|host| *host != id);
+        let followers =
+            other_hosts.map(|host| (host, FollowerProgress::new(host, first_index, now)));
         self.role = Role::Leader(Box::new(Leader {
             id,
             followers: followers.collect(),
-            first,
+            first_index,
             durable: 0,
             sent: 0,
             stamp: 0,
@@ -146,14 +182,16 @@ impl RaftGroup {
             successor: None,
             load: RequestRate::since(now),
         }));
-        self.note(context, MaintenanceKind::Elected, id, term);
-        shared.led(self.partition(), (term, id), now);
+        self.record_event(context, MaintenanceKind::Elected, id, term);
+        shared.record_leader(self.partition(), term, id, now);
+
+        // Entries of earlier terms can only be committed through an entry of this term, so the leader appends an empty one (Raft §8).
         if self.propose(context, shared, None).is_ok() {
-            self.lead(context, shared);
+            self.on_leader_timeout(context, shared);
         }
     }
 
-    /// Appends an entry and returns its index. A leader whose disk is full steps down.
+    /// Appends an entry to the leader's log, and returns its index. If the disk is full, the leader steps down.
     pub(super) fn propose(
         &mut self,
         context: &mut Context<'_>,
@@ -163,8 +201,11 @@ impl RaftGroup {
         let term = self.raft_log.term();
         let storage = &mut *context.local_store.storage;
         let appended = self.raft_log.append(storage, LogEntry { term, body });
-        appended.inspect_err(|DiskFull| self.step_down(context, shared))?;
-        if storage_is_done(context) {
+        if appended.is_err() {
+            self.step_down(context, shared);
+            return Err(DiskFull);
+        }
+        if is_storage_synced(context) {
             self.synced();
         }
         Ok(self.raft_log.last().index)
@@ -178,6 +219,7 @@ impl RaftGroup {
         }
     }
 
+    /// Records a follower's reply to entries or to a snapshot page. A reply with a stamp that this leader has not issued is ignored.
     pub(super) fn on_follower_reply(
         &mut self,
         context: &mut Context<'_>,
@@ -195,11 +237,12 @@ impl RaftGroup {
                 ..*reply
             };
             if follower.on_append_reply(&reply, leader.stamp, context.now.elapsed) {
-                self.note(context, MaintenanceKind::SnapshotSent, from, reply.index);
+                self.record_event(context, MaintenanceKind::SnapshotSent, from, reply.index);
             }
         }
     }
 
+    /// At a leader, raises the commit index to what a majority has stored.
     pub(super) fn advance_commit(&mut self) {
         if let Role::Leader(leader) = &self.role {
             let index = leader.committable(&self.raft_log);
@@ -211,22 +254,29 @@ impl RaftGroup {
         }
     }
 
-    /// Sends what is new. A busy leader waits until the batch of inputs is over, so that it needs fewer messages.
+    /// At a leader, sends new entries and commit indexes to the followers. A busy leader waits until the batch of inputs is over, so that
+    /// it needs fewer messages.
     pub(super) fn send_news(&mut self, context: &mut Context<'_>, shared: &GroupContext) {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
         let uncommitted = self.raft_log.last().index - self.commit;
-        if uncommitted > 1 || leader.waiting.reads() > 1 {
+        if uncommitted > 1 || leader.waiting.read_count() > 1 {
             leader.has_work = true;
         } else {
             self.send(context, shared, SendReason::News);
         }
     }
 
-    /// Handles the leader's alarm.
-    pub(super) fn lead(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
-        let (now, options) = (context.now.elapsed, &shared.options);
+    /// Does the leader's periodic work, if a heartbeat is due: changes the partition's shape if need be, sends heartbeats, and announces
+    /// the partition.
+    pub(super) fn on_leader_timeout(
+        &mut self,
+        context: &mut Context<'_>,
+        shared: &mut GroupContext,
+    ) {
+        let now = context.now.elapsed;
+        let options = &shared.options;
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -234,57 +284,79 @@ impl RaftGroup {
             return;
         }
         leader.heartbeat_due = now + options.heartbeat.0;
-        let extended = Duration::from_nanos(leader.confirmed(&self.raft_log)).max(leader.elected);
-        if shared.election == ElectionMode::Lease && now >= extended + options.election.0 {
+
+        // With leases, a leader steps down if no majority has answered it for a whole election timeout.
+        let lease_renewed_at =
+            Duration::from_nanos(leader.confirmed_stamp(&self.raft_log)).max(leader.elected);
+        if shared.election == ElectionMode::Lease && now >= lease_renewed_at + options.election.0 {
             return self.step_down(context, shared);
         }
-        leader.successor.take_if(|(_, until)| *until <= now);
+        leader
+            .successor
+            .take_if(|successor| successor.deadline <= now);
         self.reshape(context, shared);
         self.send(context, shared, SendReason::Heartbeat);
         self.announce(context, shared);
     }
 
+    /// At a leader, sends one round of messages to the followers, with a new stamp.
     pub(super) fn send(
         &mut self,
         context: &mut Context<'_>,
         shared: &GroupContext,
-        occasion: SendReason,
+        reason: SendReason,
     ) {
         let complete_at = self.complete_at(context, shared);
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let occasion = match occasion {
+
+        // A waiting read needs replies to a round that was sent after it arrived, so this round must reach every follower.
+        let reason = match reason {
             SendReason::News if leader.waiting.needs_round(leader.stamp) => SendReason::Reads,
-            _ => occasion,
+            _ => reason,
         };
         leader.stamp = nanoseconds(context.now.elapsed).max(leader.stamp + 1);
         leader.has_work = false;
-        // A sole host needed no votes, so its term may not be on disk yet.
-        if leader.durable == 0 && self.raft_log.shape().is_some_and(|it| it.hosts.len() == 1) {
+
+        // A sole host needed no votes, so its term may not be on disk yet. It sends nothing before its first sync.
+        if leader.durable == 0
+            && self
+                .raft_log
+                .shape()
+                .is_some_and(|shape| shape.hosts.len() == 1)
+        {
             return;
         }
-        let sending = SendRound {
+        let round = SendRound {
             raft_log: &self.raft_log,
             options: &shared.options,
             stamp: leader.stamp,
             commit: self.commit,
             complete_at,
             applied: self.applied,
-            occasion,
+            reason,
         };
         for follower in leader.followers.values_mut() {
-            follower.send(context, &sending);
+            follower.send(context, &round);
             leader.sent = leader.sent.max(follower.sent());
         }
     }
 
-    /// Hands the partition to the successor, once it has the whole log. Stepping down first ends the lease.
-    pub(super) fn hand_over(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
+    /// Transfers the leadership to the chosen successor, once that host has the whole log. The leader steps down first, which ends its
+    /// lease.
+    pub(super) fn transfer_leadership(
+        &mut self,
+        context: &mut Context<'_>,
+        shared: &mut GroupContext,
+    ) {
         let last = self.raft_log.last();
         if let Role::Leader(leader) = &self.role
-            && let Some((successor, _)) = leader.successor
-            && (leader.followers.get(&successor)).is_some_and(|it| it.has_reached(last.index))
+            && let Some(Successor {
+                node: successor, ..
+            }) = leader.successor
+            && let Some(follower) = leader.followers.get(&successor)
+            && follower.has_reached(last.index)
         {
             let append = Append {
                 partition: self.partition(),
@@ -300,39 +372,43 @@ impl RaftGroup {
         }
     }
 
-    /// Tells the nodes that are not hosts where the partition is.
+    /// Tells other nodes and gateways which hosts and leader the partition has, if an announcement is due.
     fn announce(&mut self, context: &mut Context<'_>, shared: &GroupContext) {
-        let (now, partition) = (context.now.elapsed, self.partition());
+        let now = context.now.elapsed;
+        let partition = self.partition();
         if let Role::Leader(leader) = &mut self.role
             && leader.announcement_due <= now
-            && let Some(known) = shared.directory.of(partition)
+            && let Some(info) = shared.directory.of(partition)
         {
-            let all = context.view.known().iter().chain(context.view.gateways());
-            let count = all.clone().count();
+            let all_nodes = context.view.known().iter().chain(context.view.gateways());
+            let node_count = all_nodes.clone().count();
             // Everyone hears of a new shape. Otherwise nodes take turns, or a large cluster would send a quadratic number of messages.
-            let most = match leader.announcement_due {
-                Duration::ZERO if known.shape.index > 0 => count,
-                _ => count.min(MOST_TOLD),
+            let recipient_count = match leader.announcement_due {
+                Duration::ZERO if info.shape.index > 0 => node_count,
+                _ => node_count.min(MAX_ANNOUNCEMENT_RECIPIENTS),
             };
-            let recipients = all.cycle().skip(leader.next_to_notify % count).take(most);
-            leader.next_to_notify = (leader.next_to_notify + most) % count;
+            let recipients = all_nodes
+                .cycle()
+                .skip(leader.next_to_notify % node_count)
+                .take(recipient_count);
+            leader.next_to_notify = (leader.next_to_notify + recipient_count) % node_count;
             leader.announcement_due = now + 2 * shared.options.election.0;
             for node in recipients.copied().collect::<Vec<_>>() {
-                // A new host learns of a partition that split off from this message.
-                let is_informed = self.is_voter(node) && known.shape.index == 0;
+                // Hosts know an initial shape already. But a new host learns of a partition that split off from this message.
+                let is_informed = self.is_voter(node) && info.shape.index == 0;
                 if node != context.id && !is_informed {
-                    context.send(node, known.message(partition));
+                    context.send(node, info.message(partition));
                 }
             }
         }
     }
 }
 
-/// Whether the node's writes need not wait for the disk.
-fn storage_is_done(context: &Context<'_>) -> bool {
+/// True if the node has no writes that wait for a sync, because syncs are off or nothing is dirty.
+fn is_storage_synced(context: &Context<'_>) -> bool {
     let storage = &context.local_store.storage;
     storage.durability().sync == SyncPolicy::Off || !storage.is_dirty()
 }
 
-/// How many nodes a leader reminds of its partition at a time.
-const MOST_TOLD: usize = 32;
+/// The most nodes that get one periodic announcement of a partition's hosts and leader.
+const MAX_ANNOUNCEMENT_RECIPIENTS: usize = 32;

@@ -1,6 +1,16 @@
 //! A replicated log for each partition: the part that Raft and Harpoon share. This file routes messages to the node's
 //! groups, one for each partition that it hosts.
 //!
+//! A partition's *hosts* are the nodes that keep its log and vote in it. Its *shape* is its keys and its hosts, and changes through entries
+//! of its own log. The *base* of a log stands for the entries that compaction has removed.
+//!
+//! A write takes these steps:
+//!
+//! 1. The node that the client asked keeps the request (`relay.rs`), and sends it to the partition's leader (`dispatch.rs`).
+//! 2. The leader works out the write's effect, and appends that to its log (`serve.rs`, `writes.rs`).
+//! 3. It sends the entry to the followers (`leader.rs`, `progress.rs`), which store it (`follower.rs`).
+//! 4. Once a majority has the entry, it is committed. Each host applies it to its keys (`group.rs`), and the leader replies.
+//!
 //! Reference: Ongaro and Ousterhout, In search of an understandable consensus algorithm, USENIX ATC 2014.
 
 mod change_goal;
@@ -26,6 +36,7 @@ mod serve;
 mod shape;
 mod splits;
 mod validation;
+mod writes;
 
 pub(super) use group::ElectionMode;
 pub(crate) use key_order::check_storage;
@@ -45,7 +56,7 @@ use crate::view::ClusterView;
 use change_goal::ChangeGoal;
 use directory::PartitionDirectory;
 use dispatch::DispatchCondition;
-use group::{GroupContext, RaftGroup};
+use group::{GrantedLease, GroupContext, RaftGroup};
 use progress::SendReason;
 use raft_log::{RaftLog, hosts, is_host};
 use relay::ForwardedRequests;
@@ -66,16 +77,16 @@ pub(super) const PROMISES: &[Promise] = &[
     Promise::Converges,
 ];
 
-/// A node's part in all logs.
+/// The replication strategy of Raft and Harpoon on one node: its Raft groups, and the client requests that it relays to them.
 pub(super) struct LogReplication {
-    /// By their names.
+    /// One group for each partition that this node hosts, by the partition's name.
     groups: BTreeMap<u64, RaftGroup>,
     shared: GroupContext,
     relay: ForwardedRequests,
-    /// The cluster's initial members, until the node has read its storage.
+    /// The cluster's initial members. The first input takes them, so `None` means that the groups have been loaded.
     founders: Option<Vec<NodeId>>,
     scrubber: Scrubber,
-    /// The first input from this time on scrubs a page. Heartbeats bring enough inputs, so it needs no alarm.
+    /// The first input from this time on checks a page of keys for damage. Heartbeats bring enough inputs, so this needs no timer.
     scrub_due: Duration,
 }
 
@@ -94,7 +105,7 @@ impl LogReplication {
                 options,
                 tokens,
                 election,
-                chance: identity.chance("elections"),
+                rng: identity.chance("elections"),
                 directory: PartitionDirectory::default(),
                 replies: Vec::new(),
                 damaged: Vec::new(),
@@ -106,30 +117,37 @@ impl LogReplication {
         })
     }
 
-    /// Reads the groups from the storage, when the first input arrives.
-    fn begin(&mut self, context: &mut Context<'_>) {
+    /// On the first input, creates the groups: from the stored logs, and for the initial partitions that this node hosts.
+    fn start_once(&mut self, context: &mut Context<'_>) {
         let Some(founders) = self.founders.take() else {
             return;
         };
-        let (now, election) = (context.now.elapsed, self.shared.options.election.0);
+        let now = context.now.elapsed;
+        let election = self.shared.options.election.0;
         let by = self.shared.options.partition_by;
         let stored = RaftLog::load_all(&*context.local_store.storage, by).into_iter();
-        let mut journals: BTreeMap<_, _> = stored.map(|it| (it.start, it)).collect();
+        let mut raft_logs: BTreeMap<_, _> = stored
+            .map(|raft_log| (raft_log.partition, raft_log))
+            .collect();
         let placement = Placement::new(&self.shared.options, &founders);
+
+        // Every node can work out the initial partitions and their hosts from the initial members.
         for range in placement.ranges() {
             let (partition, end) = range.into_inner();
             let (end, keys) = match by {
                 PartitionBy::Hash => (end, None),
                 PartitionBy::Range => (0, Some(KeyRange::default())),
             };
-            let hosts = placement.order(partition).take(self.shared.options.n);
+            let hosts = placement
+                .preferred_hosts(partition)
+                .take(self.shared.options.n);
             let shape = LogShape {
                 end,
                 keys: keys.clone(),
                 hosts: hosts.map(|host| host.bits().into()).collect(),
                 ..LogShape::default()
             };
-            self.shared.directory.shaped(partition, &shape);
+            self.shared.directory.record_shape(partition, &shape);
             if is_host(&shape, context.id) {
                 let base = LogBase {
                     shape: Some(shape),
@@ -137,30 +155,33 @@ impl LogReplication {
                     keys,
                     ..LogBase::default()
                 };
-                let new = || RaftLog::new(partition, by, Some(base));
-                journals.entry(partition).or_insert_with(new);
+                let new_log = || RaftLog::new(partition, by, Some(base));
+                raft_logs.entry(partition).or_insert_with(new_log);
             }
         }
-        for (partition, raft_log) in journals {
-            let first = raft_log.shape().and_then(|shape| hosts(shape).next());
-            let is_alone = raft_log.shape().is_some_and(|shape| shape.hosts.len() == 1);
+        for (partition, raft_log) in raft_logs {
+            let first_host = raft_log.shape().and_then(|shape| hosts(shape).next());
+            let is_sole_host = raft_log.shape().is_some_and(|shape| shape.hosts.len() == 1);
             let mut group = RaftGroup::new(raft_log, context, &mut self.shared);
-            if context.life > 1 {
-                // An earlier life may have promised a lease.
-                group.promise = (
-                    None,
-                    now + planted!("lease-forgotten", Duration::ZERO, election),
-                );
+            let has_restarted = context.life > 1;
+            if has_restarted {
+                // Before it restarted, this node may have granted a lease that is still running.
+                group.lease = GrantedLease {
+                    leader: None,
+                    until: now + planted!("lease-forgotten", Duration::ZERO, election),
+                };
                 self.shared.directory.forget_leader(partition);
             }
-            // The first host begins at once, which spreads the leaders evenly.
-            if first == Some(context.id) && (context.life == 1 || is_alone) {
+
+            // The first host starts an election at once, which spreads the leaders evenly.
+            if first_host == Some(context.id) && (context.life == 1 || is_sole_host) {
                 group.election_due = now;
             }
             self.groups.insert(partition, group);
         }
     }
 
+    /// Validates a Raft message and passes it to its partition's group, which is created if this node has none yet.
     fn on_message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
         let by = self.shared.options.partition_by;
         let Some(partition) = validation::partition(context, by, &message) else {
@@ -170,27 +191,26 @@ impl LogReplication {
         let shared = &mut self.shared;
         let is_known =
             shared.directory.of(partition).is_some() || self.groups.contains_key(&partition);
-        if !is_known && shared.directory.all().len().max(self.groups.len()) >= MOST_PARTITIONS {
-            let reason =
-                format!("{from} names a new partition, but {MOST_PARTITIONS} is the limit");
+        if !is_known && shared.directory.all().len().max(self.groups.len()) >= MAX_PARTITIONS {
+            let reason = format!("{from} names a new partition, but {MAX_PARTITIONS} is the limit");
             return context.refuse(OperationId::NONE, reason);
         }
-        if let Message::Leader(told) = message {
+        if let Message::Leader(announcement) = message {
             shared
                 .directory
-                .shaped(partition, &told.shape.unwrap_or_default());
-            if let Some(leader) = told.leader.map(raft_log::node) {
-                shared.led(partition, (told.term, leader), context.now.elapsed);
+                .record_shape(partition, &announcement.shape.unwrap_or_default());
+            if let Some(leader) = announcement.leader.map(raft_log::node) {
+                shared.record_leader(partition, announcement.term, leader, context.now.elapsed);
             }
             return;
         }
-        let new = || RaftGroup::new(RaftLog::new(partition, by, None), context, shared);
-        let group = self.groups.entry(partition).or_insert_with(new);
+        let new_group = || RaftGroup::new(RaftLog::new(partition, by, None), context, shared);
+        let group = self.groups.entry(partition).or_insert_with(new_group);
         match message {
-            Message::Append(append) => group.append(context, shared, from, append),
-            Message::Snapshot(page) => group.snapshot(context, shared, from, *page),
+            Message::Append(append) => group.on_append(context, shared, from, append),
+            Message::Snapshot(page) => group.on_snapshot_page(context, shared, from, *page),
             Message::AppendReply(reply) => group.on_follower_reply(context, shared, from, &reply),
-            Message::Vote(vote) => group.vote(context, shared, from, &vote),
+            Message::Vote(vote) => group.on_vote_request(context, shared, from, &vote),
             Message::VoteReply(reply) => group.on_vote_reply(context, shared, from, &reply),
             other => context.ignore(&other),
         }
@@ -199,6 +219,7 @@ impl LogReplication {
 
     /// Does everything that an input has made possible in a group: commits, applies, replies and sends.
     fn advance(&mut self, context: &mut Context<'_>, partition: u64, batch: BatchState) {
+        // Applying stops at each split, and goes on once the new partition has its group.
         loop {
             let group = self.groups.get_mut(&partition).expect("it had the input");
             group.advance_commit();
@@ -210,9 +231,10 @@ impl LogReplication {
             }
         }
         let awaited = self.awaited_split(partition);
-        let (group, shared) = (self.groups.get_mut(&partition), &mut self.shared);
-        let group = group.expect("it had the input");
-        // The disk is full. The next input tries again, and another host should lead meanwhile.
+        let shared = &mut self.shared;
+        let group = self.groups.get_mut(&partition).expect("it had the input");
+
+        // Committed entries remain only if the disk is full. The next input tries again, and another host should lead meanwhile.
         if group.applied < group.commit && group.is_leader() {
             group.step_down(context, shared);
         }
@@ -223,7 +245,7 @@ impl LogReplication {
             BatchState::Open => group.send_news(context, shared),
             BatchState::Over => group.send(context, shared, SendReason::News),
         }
-        group.hand_over(context, shared);
+        group.transfer_leadership(context, shared);
         if crate::invariants::are_checked() {
             group.assert_invariants();
         }
@@ -245,12 +267,16 @@ impl Replication for LogReplication {
 
     fn partitions(&self) -> Vec<PartitionHosts> {
         let known = self.shared.directory.all();
-        let partitions = known.map(|(start, it)| PartitionHosts {
+        let partitions = known.map(|(start, info)| PartitionHosts {
             start,
-            hosts: hosts(&it.shape).map(|host| host.to_string()).collect(),
-            term: it.shape.term,
-            index: it.shape.index,
-            first_key: (it.shape.keys.as_ref()).map(|it| String::from_utf8_lossy(&it.first).into()),
+            hosts: hosts(&info.shape).map(|host| host.to_string()).collect(),
+            term: info.shape.term,
+            index: info.shape.index,
+            first_key: info
+                .shape
+                .keys
+                .as_ref()
+                .map(|range| String::from_utf8_lossy(&range.first).into()),
         });
         partitions.collect()
     }
@@ -270,7 +296,7 @@ impl Replication for LogReplication {
     fn has_moved(&self, view: &ClusterView) -> Option<bool> {
         let goal = ChangeGoal::new(view, &self.shared.options);
         let mut partitions = self.shared.directory.all();
-        let has_moved = partitions.all(|(partition, known)| goal.is_met(partition, &known.shape));
+        let has_moved = partitions.all(|(partition, info)| goal.is_met(partition, &info.shape));
         Some(has_moved && self.founders.is_none())
     }
 
@@ -280,43 +306,46 @@ impl Replication for LogReplication {
             return Vec::new();
         }
         let goal = ChangeGoal::new(view, &self.shared.options);
-        let mut blockers = goal.undecided(missing);
-        for (partition, known) in self.shared.directory.all() {
-            blockers.extend(goal.blockers(partition, &known.shape, missing));
+        let mut blockers = goal.not_given_up(missing);
+        for (partition, info) in self.shared.directory.all() {
+            blockers.extend(goal.blockers(partition, &info.shape, missing));
             // A host may have died just after it was added. Only the other hosts then know of it, from an entry that never commits.
-            let latest = self
+            let latest_shape = self
                 .groups
                 .get(&partition)
                 .and_then(|group| group.raft_log.shape());
-            if let Some(latest) = latest.filter(|_| !goal.is_met(partition, &known.shape)) {
-                blockers.extend(goal.lost_majority(latest, missing));
+            if let Some(latest_shape) = latest_shape
+                && !goal.is_met(partition, &info.shape)
+            {
+                blockers.extend(goal.lost_majority(latest_shape, missing));
             }
         }
         blockers
     }
 
     fn request(&mut self, context: &mut Context<'_>, call_id: CallId, request: Request) {
-        self.begin(context);
+        self.start_once(context);
         self.on_request(context, call_id, request);
-        self.finish(context);
+        self.finish_input(context);
     }
 
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
-        self.begin(context);
+        self.start_once(context);
         let operation = message.operation();
         match message {
-            Message::Forward(forward) => self.forwarded(context, from, *forward),
+            Message::Forward(forward) => self.on_forward(context, from, *forward),
             Message::ForwardReply(reply) if reply.result.is_none() => {
                 context.refuse(operation, "the leader's reply is empty");
             }
             Message::ForwardReply(reply) => {
-                (self.relay).close(context, (reply.request, operation), returned(reply.result));
+                self.relay
+                    .close(context, reply.request, operation, returned(reply.result));
             }
             Message::Fetch(fetch) => self.on_fetch(context, from, fetch),
             Message::Repair(repair) => self.on_repair(context, repair),
             other => self.on_message(context, from, other),
         }
-        self.finish(context);
+        self.finish_input(context);
     }
 
     fn serves_scan(&self, request: &Request) -> bool {
@@ -332,40 +361,51 @@ impl Replication for LogReplication {
     }
 
     fn synced(&mut self) {
-        self.groups.values_mut().for_each(RaftGroup::synced);
+        for group in self.groups.values_mut() {
+            group.synced();
+        }
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        self.begin(context);
+        self.start_once(context);
         let now = context.now.elapsed;
-        let due = self.groups.iter();
-        let due = due.filter(|(_, group)| group.next_timeout().is_some_and(|due| due <= now));
-        for partition in due.map(|(start, _)| *start).collect::<Vec<_>>() {
+        let due_partitions: Vec<u64> = self
+            .groups
+            .iter()
+            .filter(|(_, group)| group.next_timeout().is_some_and(|due| due <= now))
+            .map(|(partition, _)| *partition)
+            .collect();
+        for partition in due_partitions {
             self.remove_leftovers(context, partition);
             let group = self.groups.get_mut(&partition).expect("it is due");
             group.timeout(context, &mut self.shared);
             self.advance(context, partition, BatchState::Over);
         }
-        let retry = self.retry();
-        while let Some(number) = self.relay.next_due(context, retry) {
+        let retry_interval = self.retry_interval();
+        while let Some(number) = self.relay.next_due(context, retry_interval) {
             self.dispatch(context, number, DispatchCondition::Always);
         }
-        self.finish(context);
+        self.finish_input(context);
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        let groups = self.groups.values().filter_map(RaftGroup::next_timeout);
+        let group_timeouts = self.groups.values().filter_map(RaftGroup::next_timeout);
+
+        // A node that has not loaded its groups yet asks for an input at once.
         let start = self.founders.as_ref().map(|_| Duration::ZERO);
-        groups.chain(start).chain(self.relay.next_timeout()).min()
+        group_timeouts
+            .chain(start)
+            .chain(self.relay.next_timeout())
+            .min()
     }
 }
 
-/// Whether more inputs may follow at once.
+/// Whether the node is still in a batch of inputs. A busy leader holds its messages back until the batch is over.
 #[derive(Clone, Copy)]
 enum BatchState {
     Open,
     Over,
 }
 
-/// Twice as many as any options allow.
-const MOST_PARTITIONS: usize = 2_048;
+/// The most partitions that peers can make a node keep track of: twice as many as any options allow.
+const MAX_PARTITIONS: usize = 2_048;

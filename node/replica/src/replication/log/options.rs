@@ -166,13 +166,14 @@ pub enum CollectionMode {
 }
 
 impl LogOptions {
-    /// Whether every key is linearizable, as long as disks and clocks work.
+    /// True if these options make every key linearizable, as long as disks and clocks work.
     #[must_use]
     pub fn is_linearizable(&self) -> bool {
-        let is_plain = |it: &Collection| it.mode == CollectionMode::Consensus;
-        self.wait && self.reads != ReadMode::Any && self.collections.iter().all(is_plain)
+        let uses_consensus = |collection: &Collection| collection.mode == CollectionMode::Consensus;
+        self.wait && self.reads != ReadMode::Any && self.collections.iter().all(uses_consensus)
     }
 
+    /// Refuses values that are out of range, or do not fit together.
     pub(super) fn check(&self) -> Result<(), OptionError> {
         let counts = [
             ("n", self.n),
@@ -192,7 +193,8 @@ impl LogOptions {
             );
             return Err(OptionError::of("partitions", reason));
         }
-        let (heartbeat, election) = (Span(self.heartbeat.0), Span(self.election.0));
+        let heartbeat = Span(self.heartbeat.0);
+        let election = Span(self.election.0);
         if heartbeat.0 >= election.0 {
             let reason = format!(
                 "heartbeat is {heartbeat}, but election is {election}, so no leader would last; choose a shorter heartbeat"
@@ -209,26 +211,26 @@ impl LogOptions {
             );
             return Err(OptionError::of("reassign_after", reason));
         }
-        for (place, collection) in self.collections.iter().enumerate() {
+        for (index, collection) in self.collections.iter().enumerate() {
             let prefix = &collection.prefix;
-            let mut earlier = self.collections[..place].iter();
+            let mut earlier = self.collections[..index].iter();
             if earlier.any(|other| other.prefix == *prefix) {
                 let reason = format!("prefix is {prefix:?} in two collections; name it once");
-                let option = format!("collections[{place}].prefix");
+                let option = format!("collections[{index}].prefix");
                 return Err(OptionError::of(option, reason));
             }
         }
         Ok(())
     }
 
-    /// What a put of this key does.
+    /// The kind of the collection that a key belongs to, which decides what a put does; `Kv` for a key outside all collections.
     pub(super) fn kind(&self, key: &[u8]) -> CollectionKind {
         self.collection(key)
-            .map_or(CollectionKind::Kv, |it| it.kind)
+            .map_or(CollectionKind::Kv, |collection| collection.kind)
     }
 
-    /// How a get or a scan is read; `None` for other requests. A scan can span collections, so their modes do not count for it.
-    pub(super) fn reads_of(&self, request: &Request) -> Option<ReadMode> {
+    /// The read mode of a get or a scan; `None` for other requests. A scan can span collections, so it ignores their modes.
+    pub(super) fn read_mode_of(&self, request: &Request) -> Option<ReadMode> {
         match request.call {
             RequestKind::Get { .. } if self.is_asynchronous(&request.key) => Some(ReadMode::Any),
             RequestKind::Get { .. } | RequestKind::Scan(_) => Some(self.reads),
@@ -236,22 +238,25 @@ impl LogOptions {
         }
     }
 
-    /// Whether a write of this key is acknowledged only once it is committed.
+    /// True if a write of this key is acknowledged only once it is committed.
     pub(super) fn waits_for(&self, key: &[u8]) -> bool {
         self.wait && !self.is_asynchronous(key)
     }
 
     fn is_asynchronous(&self, key: &[u8]) -> bool {
-        (self.collection(key)).is_some_and(|it| it.mode == CollectionMode::Asynchronous)
+        self.collection(key)
+            .is_some_and(|collection| collection.mode == CollectionMode::Asynchronous)
     }
 
+    /// The collection with the longest prefix that matches the key.
     fn collection(&self, key: &[u8]) -> Option<&Collection> {
         let matching = self.collections.iter();
-        let matching = matching.filter(|it| key.starts_with(it.prefix.as_bytes()));
-        matching.max_by_key(|it| it.prefix.len())
+        let matching = matching.filter(|collection| key.starts_with(collection.prefix.as_bytes()));
+        matching.max_by_key(|collection| collection.prefix.len())
     }
 }
 
+/// A default value for serde, which takes defaults only as functions.
 fn number<const N: u32>() -> u32 {
     N
 }

@@ -8,16 +8,18 @@ use crate::partitioner::{Partitioner, PreferenceList};
 use std::ops::RangeInclusive;
 use tidemark_core::id::NodeId;
 
-/// The initial partitions, laid over a list of members.
+/// Decides which members should host each partition of a log strategy.
 pub struct Placement {
+    /// The number of initial partitions.
     partitions: u32,
     by: PartitionBy,
+    /// The number of hosts of each partition.
     n: usize,
     members: Vec<NodeId>,
 }
 
 impl Placement {
-    /// Lays the partitions of a log strategy over these members.
+    /// Creates the placement of a log strategy's partitions on these members.
     #[must_use]
     pub fn new(options: &LogOptions, members: &[NodeId]) -> Self {
         Self {
@@ -28,31 +30,34 @@ impl Placement {
         }
     }
 
-    /// The key hashes of each initial partition.
+    /// The range of key hashes of each initial partition. The ranges divide the hash space evenly.
     pub(super) fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u64>> + use<> {
         let count = u128::from(self.partitions);
         let start = move |number: u128| (number << u64::BITS).div_ceil(count);
         (0..count).map(move |number| start(number) as u64..=(start(number + 1) - 1) as u64)
     }
 
-    /// All members, in the order in which the partition with this name or key hash prefers them.
-    pub(super) fn order(&self, place: u64) -> impl Iterator<Item = NodeId> + '_ {
-        let choices = match self.by {
+    /// All members, in the order in which a partition prefers them as hosts. `place` is the partition's name, or the hash of a key in it.
+    pub(super) fn preferred_hosts(&self, place: u64) -> impl Iterator<Item = NodeId> + '_ {
+        // The hash space is divided into equal slots. Each slot's hosts begin N members after those of the slot before.
+        let slots = match self.by {
             PartitionBy::Hash => self.partitions,
             PartitionBy::Range => u16::MAX.into(),
         };
-        let number = ((u128::from(place) * u128::from(choices)) >> u64::BITS) as usize;
-        let count = self.members.len();
-        // If N divides the number of members, only every Nth member would ever come first, and lead.
-        let turn = number * gcd(self.n, count) / count.max(1);
-        let hosts = self.n.min(count);
-        (0..count).map(move |rank| {
-            let rank = if rank < hosts {
-                (rank + turn) % hosts
+        let slot = ((u128::from(place) * u128::from(slots)) >> u64::BITS) as usize;
+        let member_count = self.members.len();
+
+        // The hosts are rotated among themselves. Otherwise, if N divides the number of members, only every Nth member would ever come
+        // first, and lead.
+        let rotation = slot * gcd(self.n, member_count) / member_count.max(1);
+        let host_count = self.n.min(member_count);
+        (0..member_count).map(move |rank| {
+            let offset = if rank < host_count {
+                (rank + rotation) % host_count
             } else {
                 rank
             };
-            self.members[(number * self.n + rank) % count]
+            self.members[(slot * self.n + offset) % member_count]
         })
     }
 }
@@ -63,14 +68,15 @@ impl Partitioner for Placement {
             PartitionBy::Hash => place(key),
             PartitionBy::Range => 0,
         };
-        self.order(initial).take(n).collect()
+        self.preferred_hosts(initial).take(n).collect()
     }
 }
 
-fn gcd(one: usize, other: usize) -> usize {
-    match other {
-        0 => one,
-        _ => gcd(other, one % other),
+/// The greatest common divisor.
+fn gcd(a: usize, b: usize) -> usize {
+    match b {
+        0 => a,
+        _ => gcd(b, a % b),
     }
 }
 
@@ -89,18 +95,19 @@ mod tests {
                 n,
                 members: members.clone(),
             };
-            let hosts = |place| placement.order(place).take(n).collect::<Vec<_>>();
-            let (mut next, mut all) = (0_u64, Vec::new());
+            let hosts = |place| placement.preferred_hosts(place).take(n).collect::<Vec<_>>();
+            let mut next_hash = 0_u64;
+            let mut all_hosts = Vec::new();
             for range in placement.ranges() {
-                assert_eq!(*range.start(), next);
+                assert_eq!(*range.start(), next_hash);
                 assert_eq!(hosts(*range.start()), hosts(*range.end()));
-                next = range.end().wrapping_add(1);
-                all.extend(hosts(*range.start()));
+                next_hash = range.end().wrapping_add(1);
+                all_hosts.extend(hosts(*range.start()));
             }
-            assert_eq!(next, 0);
+            assert_eq!(next_hash, 0);
             let share = partitions as usize * n / members.len();
             for member in members {
-                let hosted = all.iter().filter(|host| **host == member).count();
+                let hosted = all_hosts.iter().filter(|host| **host == member).count();
                 assert!(hosted == share || hosted == share + 1, "{member}: {hosted}");
             }
         }

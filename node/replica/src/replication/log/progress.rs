@@ -15,7 +15,8 @@ use tidemark_core::message::Message;
 use tidemark_core::wire::append_reply::Verdict;
 use tidemark_core::wire::{Append, AppendReply, LogBase, LogOperations, Snapshot, SnapshotKey};
 
-/// A follower is in one of three states, which etcd calls probe, replicate and snapshot:
+/// A leader's record of how far one follower has got. The follower is in one of three states, which etcd calls probe, replicate and
+/// snapshot:
 ///
 /// - Until `is_matching`, the leader sends one batch at a time to find where the logs agree. A refusal leads back here.
 /// - With `is_matching`, it keeps up to `pipeline` batches in flight.
@@ -28,41 +29,51 @@ pub(super) struct FollowerProgress {
     next: u64,
     /// The last index of each unanswered batch. Invariant: ascending, and before `next`.
     in_flight: VecDeque<u64>,
-    /// Whether the last reply said that the logs match. Until then, only one batch is in flight.
+    /// True if the last reply said that the logs match. Until then, only one batch is in flight.
     is_matching: bool,
-    /// The latest stamp that the follower has repeated.
+    /// The latest stamp that the follower has echoed in a reply. A stamp is the leader's clock when it sent a round of messages.
     pub(super) acknowledged_stamp: u64,
-    /// Refusals with this stamp or an earlier one are out of date.
-    restarted: u64,
+    /// The leader's stamp when it last started over with this follower. Refusals with this stamp or an earlier one are out of date.
+    restart_stamp: u64,
     /// When the follower last replied, or was first asked.
     pub(super) last_contact: Duration,
-    /// The commit index that it was last told.
+    /// The commit index that the follower was last sent.
     sent_commit: u64,
     transfer: Option<SnapshotTransfer>,
 }
 
-/// A snapshot on its way.
+/// The progress of sending a snapshot to a follower, one page at a time.
 #[derive(Default)]
 struct SnapshotTransfer {
+    /// The log position that the snapshot stands for.
     base: LogBase,
-    /// The last key of the stored pages.
+    /// The last key that the follower has confirmed; the next page begins after it.
     after: Option<Bytes>,
-    /// The stamp with which the current page was first sent, and the last key in its latest copy.
-    sent: Option<(u64, Option<Bytes>)>,
+    /// The page that the follower has not confirmed yet.
+    page_in_flight: Option<SentPage>,
 }
 
-/// One round of messages from a leader.
+/// A snapshot page that was sent, perhaps several times.
+struct SentPage {
+    /// The stamp with which a page that ends at `last_key` was first sent. A reply with this stamp or a later one confirms it.
+    first_stamp: u64,
+    last_key: Option<Bytes>,
+}
+
+/// The leader's state for one round of messages to its followers.
 pub(super) struct SendRound<'a> {
     pub(super) raft_log: &'a RaftLog,
     pub(super) options: &'a LogOptions,
+    /// The leader's clock in nanoseconds. It grows with every round, and replies echo it.
     pub(super) stamp: u64,
     pub(super) commit: u64,
+    /// Every write that was committed before this wall time is within `commit`; 0 if unknown.
     pub(super) complete_at: u64,
     pub(super) applied: u64,
-    pub(super) occasion: SendReason,
+    pub(super) reason: SendReason,
 }
 
-/// Why a leader sends.
+/// Why a leader sends a round of messages. The reason decides which followers get one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SendReason {
     /// Followers get a message only if there is something new for them.
@@ -82,13 +93,14 @@ impl FollowerProgress {
             in_flight: VecDeque::new(),
             is_matching: false,
             acknowledged_stamp: 0,
-            restarted: 0,
+            restart_stamp: 0,
             last_contact: now,
             sent_commit: 0,
             transfer: None,
         }
     }
 
+    /// Panics unless the invariants of the fields hold. `last` is the leader's last index.
     pub(super) fn assert_invariants(&self, last: u64) {
         let indexes = [self.matched, self.sent(), last];
         assert!(
@@ -101,13 +113,13 @@ impl FollowerProgress {
         );
     }
 
-    /// The last index that was sent since the follower last differed.
+    /// The last index that was sent to the follower. It falls when the leader starts over after a mismatch.
     pub(super) fn sent(&self) -> u64 {
         self.next - 1
     }
 
     /// The first index that the follower may still need.
-    pub(super) fn needs(&self) -> u64 {
+    pub(super) fn first_needed_index(&self) -> u64 {
         match &self.transfer {
             Some(transfer) => transfer.base.index + 1,
             None if self.is_matching => self.matched + 1,
@@ -115,48 +127,54 @@ impl FollowerProgress {
         }
     }
 
-    /// Whether the follower has a copy that reaches this index.
+    /// True if the follower's log is known to match the leader's up to this index.
     pub(super) fn has_reached(&self, index: u64) -> bool {
         self.is_matching && self.matched >= index
     }
 
-    /// Handles a reply. `stamp` is that of the leader's latest round. Returns `true` if the reply completes a snapshot.
+    /// Updates the follower's progress from its reply. `stamp` is the stamp of the leader's latest round. Returns `true` if the reply
+    /// completes a snapshot.
     pub(super) fn on_append_reply(
         &mut self,
         reply: &AppendReply,
         stamp: u64,
         now: Duration,
     ) -> bool {
-        let is_news = reply.stamp > self.restarted && reply.stamp >= self.acknowledged_stamp;
-        (self.last_contact, self.acknowledged_stamp) =
-            (now, self.acknowledged_stamp.max(reply.stamp));
+        // Replies can be reordered. A refusal counts only if it is the latest reply, and answers a message sent since the last restart.
+        let is_current = reply.stamp > self.restart_stamp && reply.stamp >= self.acknowledged_stamp;
+        self.last_contact = now;
+        self.acknowledged_stamp = self.acknowledged_stamp.max(reply.stamp);
         match reply.verdict() {
             Verdict::Matches if reply.index >= self.matched => {
-                let is_past = |transfer: &mut SnapshotTransfer| reply.index >= transfer.base.index;
-                let completes = self.transfer.take_if(is_past).is_some();
+                let covers_snapshot =
+                    |transfer: &mut SnapshotTransfer| reply.index >= transfer.base.index;
+                let completes_snapshot = self.transfer.take_if(covers_snapshot).is_some();
                 if self.transfer.is_none() {
                     self.in_flight.retain(|last| *last > reply.index);
-                    (self.matched, self.is_matching) = (reply.index, true);
-                    self.next = match completes {
-                        true => reply.index + 1,
-                        false => self.next.max(reply.index + 1),
+                    self.matched = reply.index;
+                    self.is_matching = true;
+                    self.next = if completes_snapshot {
+                        reply.index + 1
+                    } else {
+                        self.next.max(reply.index + 1)
                     };
                 }
-                return completes;
+                return completes_snapshot;
             }
-            Verdict::Differs if is_news && self.transfer.is_none() => {
+            Verdict::Differs if is_current && self.transfer.is_none() => {
                 self.start_over(reply.index, stamp);
             }
-            Verdict::NeedsSnapshot if is_news => {
+            Verdict::NeedsSnapshot if is_current => {
                 self.start_over(0, stamp);
                 self.transfer = Some(SnapshotTransfer::default());
             }
             Verdict::PageStored => {
-                let is_answered = |(first, _): &mut (u64, _)| reply.stamp >= *first;
                 if let Some(transfer) = &mut self.transfer
-                    && let Some((_, last)) = transfer.sent.take_if(is_answered)
+                    && let Some(page) = transfer
+                        .page_in_flight
+                        .take_if(|page| reply.stamp >= page.first_stamp)
                 {
-                    transfer.after = last;
+                    transfer.after = page.last_key;
                 }
             }
             // The next heartbeat finds out where a follower with a full disk stopped.
@@ -165,36 +183,46 @@ impl FollowerProgress {
         false
     }
 
-    /// Sends everything after an index again. `matched` falls only if the follower has lost its storage, or replies were reordered.
+    /// Goes back to probing, so that everything after `index` is sent again. `matched` falls only if the follower has lost its storage, or
+    /// replies were reordered.
     fn start_over(&mut self, index: u64, stamp: u64) {
-        (self.matched, self.next) = (self.matched.min(index), index + 1);
-        (self.is_matching, self.restarted) = (false, stamp);
+        self.matched = self.matched.min(index);
+        self.next = index + 1;
+        self.is_matching = false;
+        self.restart_stamp = stamp;
         self.in_flight.clear();
     }
 
-    pub(super) fn send(&mut self, context: &mut Context<'_>, sending: &SendRound<'_>) {
-        let raft_log = sending.raft_log;
+    /// Sends the follower its share of a round: as many batches of new entries as the pipeline allows, or a page of a snapshot.
+    pub(super) fn send(&mut self, context: &mut Context<'_>, round: &SendRound<'_>) {
+        let raft_log = round.raft_log;
+
+        // The entries up to the base are compacted, so a follower that needs them must get a snapshot.
         if self.transfer.is_some() || self.next <= raft_log.base_index() {
-            return self.send_page(context, sending);
+            return self.send_page(context, round);
         }
-        let window = match self.is_matching {
-            true => sending.options.pipeline as usize,
-            false => 1,
+        let max_in_flight = if self.is_matching {
+            round.options.pipeline as usize
+        } else {
+            1
         };
-        let mut must_send = sending.occasion != SendReason::News
-            || self.in_flight.is_empty() && self.sent_commit < sending.commit.min(self.matched);
+        // Even without entries, a message is due as a heartbeat, for waiting reads, or to tell an idle follower of a new commit index.
+        let lacks_commit_index =
+            self.in_flight.is_empty() && self.sent_commit < round.commit.min(self.matched);
+        let mut must_send = round.reason != SendReason::News || lacks_commit_index;
         loop {
-            let mut append = self.empty(sending);
-            let room = match self.in_flight.len() < window {
-                true => sending.options.batch as usize,
-                false => 0,
+            let mut append = self.empty_append(round);
+            let max_entries = if self.in_flight.len() < max_in_flight {
+                round.options.batch as usize
+            } else {
+                0
             };
             let unsent = (self.next..).map_while(|index| raft_log.entry(index));
             let mut bytes = 0;
-            for entry in unsent.take(room) {
+            for entry in unsent.take(max_entries) {
                 append.entries.push(entry.clone());
                 bytes += entry.encoded_len();
-                if bytes > FULL_MESSAGE {
+                if bytes > FULL_MESSAGE_BYTES {
                     break;
                 }
             }
@@ -204,33 +232,40 @@ impl FollowerProgress {
             } else if !must_send {
                 return;
             }
-            (must_send, self.sent_commit) = (false, sending.commit);
+            must_send = false;
+            self.sent_commit = round.commit;
             context.send(self.node, Message::Append(append));
         }
     }
 
-    /// A message without entries.
-    fn empty(&self, sending: &SendRound<'_>) -> Append {
+    /// An `Append` message that has no entries yet, and continues after the last entry that was sent.
+    fn empty_append(&self, round: &SendRound<'_>) -> Append {
         let previous_index = self.next - 1;
         Append {
-            partition: sending.raft_log.start,
-            term: sending.raft_log.term(),
-            stamp: sending.stamp,
-            previous_term: sending.raft_log.term_at(previous_index).unwrap_or(0),
+            partition: round.raft_log.partition,
+            term: round.raft_log.term(),
+            stamp: round.stamp,
+            previous_term: round.raft_log.term_at(previous_index).unwrap_or(0),
             previous_index,
-            commit: sending.commit,
-            complete_at: sending.complete_at,
+            commit: round.commit,
+            complete_at: round.complete_at,
             ..Append::default()
         }
     }
 
-    fn send_page(&mut self, context: &mut Context<'_>, sending: &SendRound<'_>) {
-        let (raft_log, options) = (sending.raft_log, sending.options);
+    /// Sends the next page of a snapshot, and starts the snapshot if need be.
+    fn send_page(&mut self, context: &mut Context<'_>, round: &SendRound<'_>) {
+        let raft_log = round.raft_log;
+        let options = round.options;
         let base = raft_log.base().expect("a leader has a copy");
         let transfer = self.transfer.get_or_insert_default();
-        if transfer.sent.is_some() && sending.occasion != SendReason::Heartbeat {
+
+        // Only one page is in flight, and only heartbeats send it again.
+        if transfer.page_in_flight.is_some() && round.reason != SendReason::Heartbeat {
             return;
         }
+
+        // The snapshot is new, or the leader has compacted its log since it began. Either way it starts from the first page.
         if transfer.base != *base {
             *transfer = SnapshotTransfer::default();
             transfer.base = base.clone();
@@ -238,61 +273,76 @@ impl FollowerProgress {
         self.is_matching = false;
         self.in_flight.clear();
         let mut page = Snapshot {
-            partition: raft_log.start,
+            partition: raft_log.partition,
             term: raft_log.term(),
-            stamp: sending.stamp,
+            stamp: round.stamp,
             base: Some(base.clone()),
             after: transfer.after.clone(),
             ..Snapshot::default()
         };
         // A silent follower gets no keys until it replies.
         let is_silent = context.now.elapsed > self.last_contact + options.election.0;
-        if !is_silent && fill(&mut page, context, sending) {
+        if !is_silent && fill_page(&mut page, context, round) {
+            // The last page carries the IDs of the compacted writes, so that the follower can recognize their retries.
             let operations = raft_log.operations_through(base.index, options.remember);
             page.operations = Some(LogOperations { operations });
         }
-        let last = page.keys.last().map(|last| last.key.clone());
-        let last = last.or_else(|| page.after.clone());
-        let first = match &transfer.sent {
-            Some((first, earlier)) if *earlier == last => *first,
-            Some(_) | None => sending.stamp,
+        let last_key = page
+            .keys
+            .last()
+            .map(|entry| entry.key.clone())
+            .or_else(|| page.after.clone());
+
+        // A reply to an earlier copy of the page confirms this copy only if both end at the same key.
+        let first_stamp = match &transfer.page_in_flight {
+            Some(earlier) if earlier.last_key == last_key => earlier.first_stamp,
+            Some(_) | None => round.stamp,
         };
-        transfer.sent = Some((first, last));
+        transfer.page_in_flight = Some(SentPage {
+            first_stamp,
+            last_key,
+        });
         context.send(self.node, Message::Snapshot(Box::new(page)));
     }
 }
 
-/// Adds the next keys to a page. Returns `true` if they are the last ones.
-fn fill(page: &mut Snapshot, context: &Context<'_>, sending: &SendRound<'_>) -> bool {
-    let (raft_log, storage) = (sending.raft_log, &context.local_store.storage);
-    let extent = raft_log.held().expect("a leader has a copy");
-    let most = sending.options.batch as usize;
+/// Adds the partition's next stored keys to a snapshot page. Returns `true` if this is the last page.
+fn fill_page(page: &mut Snapshot, context: &Context<'_>, round: &SendRound<'_>) -> bool {
+    let raft_log = round.raft_log;
+    let storage = &context.local_store.storage;
+    let extent = raft_log.stored_extent().expect("a leader has a copy");
+    let max_keys = round.options.batch as usize;
     let applied = LogPosition {
-        term: raft_log.term_at(sending.applied).unwrap_or(0),
-        index: sending.applied,
+        term: raft_log.term_at(round.applied).unwrap_or(0),
+        index: round.applied,
     };
     let mut bytes = 0;
-    let listed = extent.keys(&**storage, page.after.as_ref(), most);
-    let is_last = listed.len() < most;
-    for key in listed {
-        if bytes > FULL_MESSAGE {
+    let page_keys = extent.keys(&**storage, page.after.as_ref(), max_keys);
+    let is_last = page_keys.len() < max_keys;
+    for key in page_keys {
+        if bytes > FULL_MESSAGE_BYTES {
             return false;
         }
-        let held = storage.load(&key).ok().and_then(|mut held| held.pop());
-        let version = held.unwrap_or_else(|| keys::lost(applied));
-        let one = SnapshotKey {
+
+        // A damaged key is sent as a marker, which makes reads at the follower fail until the key is restored.
+        let stored = storage
+            .load(&key)
+            .ok()
+            .and_then(|mut versions| versions.pop());
+        let version = stored.unwrap_or_else(|| keys::damage_marker(applied));
+        let entry = SnapshotKey {
             key,
             clock: version.clock,
             value: version.value,
             operation: version.operation,
         };
-        bytes += one.encoded_len();
-        if one.value.is_some() || !planted!("snapshot-without-deletes") {
-            page.keys.push(one);
+        bytes += entry.encoded_len();
+        if entry.value.is_some() || !planted!("snapshot-without-deletes") {
+            page.keys.push(entry);
         }
     }
     is_last
 }
 
 /// A message takes no more entries or keys once it has this many bytes.
-const FULL_MESSAGE: usize = 1 << 20;
+const FULL_MESSAGE_BYTES: usize = 1 << 20;

@@ -16,39 +16,44 @@ use tidemark_core::rank::KeyRank;
 use tidemark_core::wire::log_entry::Body;
 use tidemark_core::wire::{LogBase, LogEntry, LogOperations, LogShape, LogState, LogWrite};
 
-/// A partition's log, in memory and in the storage.
+/// One node's copy of a partition's Raft log, with its term and vote. It is kept both in memory and in the storage.
 pub(super) struct RaftLog {
     /// The partition's name, which is its first key hash unless it is a range of keys.
-    pub(super) start: u64,
+    pub(super) partition: u64,
     by: PartitionBy,
     state: LogState,
     /// The entries after the base, without gaps. Invariant: there are none without a base.
     entries: VecDeque<LogEntry>,
-    /// Their encoded size. Invariant: 0 if there are none.
+    /// The encoded size of `entries`. Invariant: 0 if there are none.
     pub(super) bytes: usize,
     /// The shape at the base, then those of the entries. Invariant: sorted by index, and none is beyond the last entry.
     shapes: Vec<LogShape>,
-    /// The latest compacted operations, oldest first.
+    /// The operation IDs of the latest compacted writes, oldest first. They are kept so that a late retry is not applied again.
     compacted: VecDeque<u64>,
     /// The index of each operation's entry; 0 if it is compacted. Never iterated.
     indexes: HashMap<u64, u64, FixedState>,
 }
 
 impl RaftLog {
-    /// A journal that is not stored yet. Without a base, the node has no copy of the partition.
-    pub(super) fn new(start: u64, by: PartitionBy, base: Option<LogBase>) -> Self {
+    /// Creates a log that is not stored yet. Without a base, the node has no copy of the partition.
+    pub(super) fn new(partition: u64, by: PartitionBy, base: Option<LogBase>) -> Self {
         let state = LogState {
             base,
             ..LogState::default()
         };
-        Self::of(start, by, state, Vec::new())
+        Self::of(partition, by, state, Vec::new())
     }
 
-    fn of(start: u64, by: PartitionBy, state: LogState, compacted: Vec<u64>) -> Self {
+    /// Creates a log without entries. `compacted` has the operation IDs of the latest compacted writes.
+    fn of(partition: u64, by: PartitionBy, state: LogState, compacted: Vec<u64>) -> Self {
         Self {
-            start,
+            partition,
             by,
-            shapes: state.base.iter().flat_map(|it| it.shape.clone()).collect(),
+            shapes: state
+                .base
+                .iter()
+                .flat_map(|base| base.shape.clone())
+                .collect(),
             state,
             entries: VecDeque::new(),
             bytes: 0,
@@ -57,29 +62,32 @@ impl RaftLog {
         }
     }
 
-    /// Reads all journals from a storage.
+    /// Reads the logs of all partitions from a storage. A log that cannot be decoded is left out.
     pub(super) fn load_all(storage: &dyn Storage, by: PartitionBy) -> Vec<Self> {
         let states = storage
             .records(state_prefix(by), None, usize::MAX)
             .into_iter();
-        let journals = states.filter_map(|(name, state)| {
-            let start = u64::from_be_bytes(*name.last_chunk()?);
-            let compacted = storage.record(&name_of(COMPACTED, start));
+        let logs = states.filter_map(|(name, state)| {
+            let partition = u64::from_be_bytes(*name.last_chunk()?);
+            let compacted = storage.record(&name_of(COMPACTED_PREFIX, partition));
             let compacted = LogOperations::decode(compacted.unwrap_or_default()).ok()?;
             let mut raft_log = Self::of(
-                start,
+                partition,
                 by,
                 LogState::decode(state).ok()?,
                 compacted.operations,
             );
-            for (name, entry) in storage.records(&name_of(ENTRY, start), None, usize::MAX) {
+            for (name, entry) in
+                storage.records(&name_of(ENTRY_PREFIX, partition), None, usize::MAX)
+            {
+                // The log must have no gaps, so an entry counts only if it follows the last one.
                 if name == raft_log.entry_name(raft_log.last().index + 1) {
                     raft_log.push(LogEntry::decode(entry).ok()?);
                 }
             }
             Some(raft_log)
         });
-        journals.collect()
+        logs.collect()
     }
 
     pub(super) fn assert_invariants(&self) {
@@ -107,7 +115,7 @@ impl RaftLog {
         self.state.vote.map(node)
     }
 
-    /// `None` if the node has no copy of the partition.
+    /// The base of the log, which stands for all compacted entries; `None` if the node has no copy of the partition.
     pub(super) fn base(&self) -> Option<&LogBase> {
         self.state.base.as_ref()
     }
@@ -117,19 +125,21 @@ impl RaftLog {
         self.base().map_or(0, |base| base.index)
     }
 
+    /// The position of the last entry, or of the base if there are no entries.
     pub(super) fn last(&self) -> LogPosition {
         let index = self.base_index() + self.entries.len() as u64;
         let term = self.term_at(index).unwrap_or(0);
         LogPosition { term, index }
     }
 
-    /// How far a candidate's log must reach to get this node's vote.
-    pub(super) fn vouches_for(&self) -> LogPosition {
+    /// The position that a candidate's log must reach to get this node's vote: the end of this log, or the entry that removed this node
+    /// from the partition if that is later.
+    pub(super) fn min_candidate_position(&self) -> LogPosition {
         let removal = self.state.removal.as_ref().map(LogPosition::of);
         self.last().max(removal.unwrap_or_default())
     }
 
-    /// `None` if the entry is missing, or lies before the base.
+    /// The term of the entry or base at this index; `None` if the index is before the base or beyond the last entry.
     pub(super) fn term_at(&self, index: u64) -> Option<u64> {
         match self.base()? {
             base if base.index == index => Some(base.term),
@@ -137,6 +147,7 @@ impl RaftLog {
         }
     }
 
+    /// The entry at this index; `None` if it is compacted or beyond the end of the log.
     pub(super) fn entry(&self, index: u64) -> Option<&LogEntry> {
         let offset = index.checked_sub(self.base_index() + 1)?;
         self.entries.get(usize::try_from(offset).ok()?)
@@ -158,38 +169,45 @@ impl RaftLog {
         self.indexes.get(&operation).copied()
     }
 
-    /// The latest shape, committed or not. It decides who votes.
+    /// The partition's latest shape (its keys and hosts), committed or not. It decides which nodes vote.
     pub(super) fn shape(&self) -> Option<&LogShape> {
         self.shapes.last()
     }
 
-    /// The shapes that the node knows to be committed when it starts.
+    /// The shapes that are known to be committed without asking a leader: that of the base, and the one that removed this node.
     pub(super) fn committed_shapes(&self) -> impl Iterator<Item = &LogShape> {
         self.shapes.first().into_iter().chain(&self.state.removal)
     }
 
-    /// The shape that holds at an index, and all later ones.
+    /// The shape (keys and hosts) that is in force at this index, followed by all later shapes.
     pub(super) fn shapes_from(&self, index: u64) -> &[LogShape] {
         let later = self.shapes.partition_point(|shape| shape.index <= index);
         &self.shapes[later.saturating_sub(1)..]
     }
 
-    /// The keys that this copy has; `None` if there is no copy.
-    pub(super) fn held(&self) -> Option<Extent> {
-        Some(Extent::of_base(self.start, self.base()?))
+    /// The keys that this node's copy of the partition covers; `None` if the node has no copy.
+    pub(super) fn stored_extent(&self) -> Option<Extent> {
+        Some(Extent::of_base(self.partition, self.base()?))
     }
 
-    /// Those of them that it is not about to split off.
-    pub(super) fn kept(&self) -> Option<Extent> {
-        let (held, latest) = (self.held()?, Extent::of_shape(self.start, self.shape()?));
-        Some(if held.includes(&latest) { latest } else { held })
+    /// The keys that this node's copy will still cover once all splits in its log are applied; `None` if the node has no copy.
+    pub(super) fn extent_after_splits(&self) -> Option<Extent> {
+        let current = self.stored_extent()?;
+        let latest = Extent::of_shape(self.partition, self.shape()?);
+        Some(if current.includes(&latest) {
+            latest
+        } else {
+            current
+        })
     }
 
-    /// Whether the partition has a key, and is not about to split it off.
-    pub(super) fn has(&self, key: &Bytes) -> bool {
-        self.kept().is_some_and(|kept| kept.has(key))
+    /// True if this copy of the partition covers the key, and is not about to split it off.
+    pub(super) fn contains(&self, key: &Bytes) -> bool {
+        self.extent_after_splits()
+            .is_some_and(|kept| kept.contains(key))
     }
 
+    /// A key's position in the order by which partitions are divided: its hash, or the key itself.
     pub(super) fn rank(&self, key: &Bytes) -> KeyRank {
         match self.by {
             PartitionBy::Hash => KeyRank::Hash(place(key)),
@@ -197,16 +215,17 @@ impl RaftLog {
         }
     }
 
-    /// The operations up to an index that a retry must not repeat, oldest first. At most `most` of them.
-    pub(super) fn operations_through(&self, index: u64, most: u32) -> Vec<u64> {
+    /// The operation IDs of the last `limit` writes up to `index`, compacted or not, oldest first. A retry must not repeat these writes.
+    pub(super) fn operations_through(&self, index: u64, limit: u32) -> Vec<u64> {
         let logged = (self.base_index() + 1..=index).filter_map(|index| self.write_at(index));
-        let all = self.compacted.iter().copied();
-        let all = all.chain(logged.map(|(_, write)| write.operation));
-        let mut latest: Vec<u64> = all.rev().take(most as usize).collect();
+        let operations = self.compacted.iter().copied();
+        let operations = operations.chain(logged.map(|(_, write)| write.operation));
+        let mut latest: Vec<u64> = operations.rev().take(limit as usize).collect();
         latest.reverse();
         latest
     }
 
+    /// Stores the current term, and the node that this one has voted for in it.
     pub(super) fn set_term(
         &mut self,
         storage: &mut dyn Storage,
@@ -219,8 +238,11 @@ impl RaftLog {
             "a host votes for one candidate in a term"
         );
         let vote = vote.map(|node| node.bits().into());
-        let stored = planted!("vote-not-durable", None, vote);
-        self.change(storage, |state| (state.term, state.vote) = (term, stored))?;
+        let stored_vote = planted!("vote-not-durable", None, vote);
+        self.change_state(storage, |state| {
+            state.term = term;
+            state.vote = stored_vote;
+        })?;
         self.state.vote = vote;
         Ok(())
     }
@@ -232,14 +254,19 @@ impl RaftLog {
         until: KeyRank,
     ) -> Result<(), DiskFull> {
         let until = Some(until);
-        let rest = self.held().map(|held| Extent { until, ..held });
-        self.change(storage, |state| {
-            if let Some((base, rest)) = state.base.as_mut().zip(rest) {
-                (base.end, base.keys) = rest.fields();
+        let rest = self
+            .stored_extent()
+            .map(|extent| Extent { until, ..extent });
+        self.change_state(storage, |state| {
+            if let Some(base) = &mut state.base
+                && let Some(rest) = rest
+            {
+                (base.end, base.keys) = rest.to_wire();
             }
         })
     }
 
+    /// Adds an entry at the end of the log.
     pub(super) fn append(
         &mut self,
         storage: &mut dyn Storage,
@@ -251,7 +278,7 @@ impl RaftLog {
         Ok(())
     }
 
-    /// Removes the entries after an index.
+    /// Removes the entries after the index `keep`, because they conflict with the leader's log.
     pub(super) fn truncate(&mut self, storage: &mut dyn Storage, keep: u64) {
         invariant!(
             keep >= self.base_index(),
@@ -261,31 +288,37 @@ impl RaftLog {
             if let Some(operation) = self.write_at(index).map(|(_, write)| write.operation) {
                 self.indexes.remove(&operation);
             }
-            self.bytes -= self.entries.pop_back().map_or(0, |it| it.encoded_len());
+            self.bytes -= self
+                .entries
+                .pop_back()
+                .map_or(0, |entry| entry.encoded_len());
             remove(storage, &self.entry_name(index));
         }
         self.shapes.retain(|shape| shape.index <= keep);
     }
 
-    /// The index up to which the log has grown too long, if it has. Compaction waits until it can remove a fifth of the log.
-    pub(super) fn surplus(&self, applied: u64, options: &LogOptions) -> Option<u64> {
-        let (keep, keep_bytes) = (u64::from(options.keep), options.keep_bytes as usize);
-        let length = applied.saturating_sub(self.base_index());
-        if length > keep + keep / 4 {
+    /// The index up to which the log should be compacted; `None` if it is within `keep` and `keep_bytes`. Each compaction removes at least
+    /// about a fifth of the applied entries.
+    pub(super) fn compaction_index(&self, applied: u64, options: &LogOptions) -> Option<u64> {
+        let keep = u64::from(options.keep);
+        let keep_bytes = options.keep_bytes as usize;
+        let applied_entries = applied.saturating_sub(self.base_index());
+        if applied_entries > keep + keep / 4 {
             return Some(applied - keep);
         }
-        let is_large = self.bytes > keep_bytes && length > 0;
-        is_large.then(|| self.base_index() + length.div_ceil(5))
+        let is_too_large = self.bytes > keep_bytes && applied_entries > 0;
+        is_too_large.then(|| self.base_index() + applied_entries.div_ceil(5))
     }
 
-    /// Removes the entries up to an index, which must be applied.
+    /// Moves the base up to `index`, which must be applied, and removes the entries before it. The operation IDs of the last `remember`
+    /// writes are kept.
     pub(super) fn compact(
         &mut self,
         storage: &mut dyn Storage,
         index: u64,
         remember: u32,
     ) -> Result<(), DiskFull> {
-        let (Some(old), Some(term)) = (self.base().cloned(), self.term_at(index)) else {
+        let (Some(old_base), Some(term)) = (self.base().cloned(), self.term_at(index)) else {
             return Ok(());
         };
         let shapes = self.shapes_from(index).to_vec();
@@ -293,15 +326,15 @@ impl RaftLog {
             term,
             index,
             shape: shapes.first().cloned(),
-            end: old.end,
-            keys: old.keys,
+            end: old_base.end,
+            keys: old_base.keys,
         };
         let operations = self.operations_through(index, remember);
         self.store_base(storage, Some(base), &operations)?;
         for operation in self.compacted.drain(..) {
             self.indexes.remove(&operation);
         }
-        for index in old.index + 1..=index {
+        for index in old_base.index + 1..=index {
             let entry = self.entries.pop_front().expect("the index has a term");
             self.bytes -= entry.encoded_len();
             if let Some(Body::Write(write)) = entry.body {
@@ -309,35 +342,41 @@ impl RaftLog {
             }
             remove(storage, &self.entry_name(index));
         }
-        self.indexes.extend(operations.iter().map(|it| (*it, 0)));
-        (self.compacted, self.shapes) = (operations.into(), shapes);
+        self.indexes
+            .extend(operations.iter().map(|operation| (*operation, 0)));
+        self.compacted = operations.into();
+        self.shapes = shapes;
         Ok(())
     }
 
-    /// Replaces the whole log by a base.
+    /// Drops all entries, and starts the log again from `base`; `None` leaves the node without a copy. `operations` are the IDs of the
+    /// latest writes before the base.
     pub(super) fn restart_from(
         &mut self,
         storage: &mut dyn Storage,
         base: Option<LogBase>,
         operations: Vec<u64>,
     ) -> Result<(), DiskFull> {
-        let old = self.base_index() + 1..=self.last().index;
+        let old_indexes = self.base_index() + 1..=self.last().index;
         self.store_base(storage, base, &operations)?;
-        old.for_each(|index| remove(storage, &self.entry_name(index)));
-        *self = Self::of(self.start, self.by, self.state.clone(), operations);
+        for index in old_indexes {
+            remove(storage, &self.entry_name(index));
+        }
+        *self = Self::of(self.partition, self.by, self.state.clone(), operations);
         Ok(())
     }
 
-    /// Gives up the log, because a committed shape has removed this node.
+    /// Discards the log, because the committed shape `removal` no longer has this node as a host.
     pub(super) fn discard(
         &mut self,
         storage: &mut dyn Storage,
         removal: LogShape,
     ) -> Result<(), DiskFull> {
-        self.change(storage, |state| state.removal = Some(removal))?;
+        self.change_state(storage, |state| state.removal = Some(removal))?;
         self.restart_from(storage, None, Vec::new())
     }
 
+    /// Stores a new base, with the operation IDs of the latest writes before it.
     fn store_base(
         &mut self,
         storage: &mut dyn Storage,
@@ -347,30 +386,33 @@ impl RaftLog {
         let operations = LogOperations {
             operations: operations.to_vec(),
         };
-        let name = name_of(COMPACTED, self.start);
+        let name = name_of(COMPACTED_PREFIX, self.partition);
         storage.write_record(&name, Some(operations.encode_to_vec().into()))?;
-        self.change(storage, |state| {
+        self.change_state(storage, |state| {
             // A partition that splits off continues its parent's terms.
             if let Some(base) = base.as_ref().filter(|base| base.term > state.term) {
-                (state.term, state.vote) = (base.term, None);
+                state.term = base.term;
+                state.vote = None;
             }
             state.base = base;
         })
     }
 
-    fn change(
+    /// Changes the term, vote or base: first in the storage, and in memory only if that succeeds.
+    fn change_state(
         &mut self,
         storage: &mut dyn Storage,
         change: impl FnOnce(&mut LogState),
     ) -> Result<(), DiskFull> {
         let mut state = self.state.clone();
         change(&mut state);
-        let name = name_of(state_prefix(self.by), self.start);
+        let name = name_of(state_prefix(self.by), self.partition);
         storage.write_record(&name, Some(state.encode_to_vec().into()))?;
         self.state = state;
         Ok(())
     }
 
+    /// Adds an entry to the log in memory only.
     fn push(&mut self, entry: LogEntry) {
         match &entry.body {
             Some(Body::Write(write)) => {
@@ -383,13 +425,18 @@ impl RaftLog {
         self.entries.push_back(entry);
     }
 
+    /// The name of an entry's record. The numbers are big-endian, so a partition's entries are listed in order.
     fn entry_name(&self, index: u64) -> Bytes {
-        let name = [ENTRY, &self.start.to_be_bytes(), &index.to_be_bytes()];
+        let name = [
+            ENTRY_PREFIX,
+            &self.partition.to_be_bytes(),
+            &index.to_be_bytes(),
+        ];
         name.concat().into()
     }
 }
 
-/// The hosts of a shape.
+/// The nodes that host a partition with this shape.
 pub(super) fn hosts(shape: &LogShape) -> impl ExactSizeIterator<Item = NodeId> + Clone + '_ {
     shape.hosts.iter().copied().map(node)
 }
@@ -398,13 +445,14 @@ pub(super) fn is_host(shape: &LogShape, node: NodeId) -> bool {
     shape.hosts.contains(&node.bits().into())
 }
 
-/// The node that a message names.
+/// Converts a node ID from its form on the wire.
 pub(super) fn node(bits: u32) -> NodeId {
     NodeId::from_bits(bits as u16)
 }
 
-fn name_of(prefix: &[u8], start: u64) -> Vec<u8> {
-    [prefix, &start.to_be_bytes()].concat()
+/// The name of the record with this prefix for the partition with this name.
+fn name_of(prefix: &[u8], partition: u64) -> Vec<u8> {
+    [prefix, &partition.to_be_bytes()].concat()
 }
 
 fn remove(storage: &mut dyn Storage, name: &[u8]) {
@@ -412,6 +460,7 @@ fn remove(storage: &mut dyn Storage, name: &[u8]) {
     removed.expect("a removal needs no room");
 }
 
-/// The prefixes of the other records' names.
-const COMPACTED: &[u8] = b"log compacted ";
-const ENTRY: &[u8] = b"log entry ";
+/// The prefix of the record that holds the operation IDs of a partition's compacted writes.
+const COMPACTED_PREFIX: &[u8] = b"log compacted ";
+/// The prefix of the records that hold log entries.
+const ENTRY_PREFIX: &[u8] = b"log entry ";

@@ -1,8 +1,8 @@
-//! Reads at followers that are recent enough: for a session, or within a bound.
+//! Follower reads: a host answers from its own copy if that is recent enough for the client's session, or within `max_staleness`.
 //!
-//! A session's token has an index for each partition, and a host answers once it has applied that index. For a bound, the leader says
-//! with each message up to which time its commit index covers all writes: the time of the last round that most hosts answered. A leader
-//! that is behind itself reads as with `read-index`.
+//! A session's token has an index for each partition, and a host answers once it has applied that index. For `max_staleness`, each message
+//! of the leader says up to which time its commit index covers all writes: the time of the last round that a majority answered. A leader
+//! that is too stale itself reads as with `read-index`.
 //!
 //! Reference: Ongaro, Consensus: bridging theory and practice, 2014, §6.4.1; Terry et al., Consistency-based service level agreements for
 //! cloud storage, SOSP 2013, §3.2.
@@ -25,11 +25,14 @@ use tidemark_core::wire::{KeyRange, SessionMark};
 impl LogOptions {
     /// Refuses `session` and `max_staleness` where they would have no effect.
     pub(super) fn check_follower_reads(&self) -> Result<(), OptionError> {
-        let set = [
+        let follower_read_options = [
             ("session", self.session.is_some()),
             ("max_staleness", self.max_staleness.is_some()),
         ];
-        let Some((name, _)) = set.into_iter().find(|(_, is_set)| *is_set) else {
+        let Some((name, _)) = follower_read_options
+            .into_iter()
+            .find(|(_, is_set)| *is_set)
+        else {
             return Ok(());
         };
         let reason = match (self.reads, self.wait) {
@@ -46,31 +49,41 @@ impl LogOptions {
     }
 }
 
-/// A session: for extents of keys, the index that it has seen. An index holds for the partitions that split off later too.
+/// A decoded session token: for each extent of keys, the highest log index that the client has seen. The index also applies to partitions
+/// that split off that extent later.
 #[derive(Default)]
-pub(super) struct Session(BTreeMap<Extent, u64>);
+pub(super) struct Session {
+    seen: BTreeMap<Extent, u64>,
+}
 
 impl Session {
+    /// Decodes a client's token. Fails if the token is not from this cluster. [`Session::seal`] describes the format.
     pub(super) fn open(tokens: TokenCodec, token: &Bytes) -> Result<Self, Refusal> {
         let mut session = Self::default();
         for mark in tokens.open(token)? {
-            let range = u128::from_be_bytes(mark.name[..].try_into().map_err(|_| foreign())?);
+            let hashes = u128::from_be_bytes(mark.name[..].try_into().map_err(|_| foreign())?);
+            let first_hash = (hashes >> u64::BITS) as u64;
+            let last_hash = hashes as u64;
             let keys = match mark.clock.split_first() {
-                Some((_, keys)) => Some(KeyRange::decode(keys).map_err(|_| foreign())?),
+                Some((_marker, keys)) => Some(KeyRange::decode(keys).map_err(|_| foreign())?),
                 None => None,
             };
             session.add(
-                Extent::new((range >> 64) as u64, range as u64, keys.as_ref()),
+                Extent::new(first_hash, last_hash, keys.as_ref()),
                 mark.number,
             );
         }
         Ok(session)
     }
 
-    /// A mark's name has the first and the last hash. For a range of keys, its clock has one byte and then the range, which may be empty.
+    /// Encodes the session as a token, with one mark for each extent.
+    ///
+    /// A mark's `name` holds the extent's first and last hash, and its `number` the index. If the extent is a range of keys, `clock` holds
+    /// a marker byte and then the range. The marker is needed because the encoded range may be empty.
     pub(super) fn seal(&self, tokens: TokenCodec) -> Bytes {
         let mark = |(extent, index): (&Extent, &u64)| {
-            let (first, (last, keys)) = (extent.first.partition(), extent.fields());
+            let first = extent.first.partition();
+            let (last, keys) = extent.to_wire();
             let clock = keys.map(|keys| [vec![1], keys.encode_to_vec()].concat());
             SessionMark {
                 name: [first.to_be_bytes(), last.to_be_bytes()].concat().into(),
@@ -78,23 +91,27 @@ impl Session {
                 number: *index,
             }
         };
-        tokens.seal(self.0.iter().map(mark).collect())
+        tokens.seal(self.seen.iter().map(mark).collect())
     }
 
     /// The index that a host must have applied to answer a read of this key.
-    pub(super) fn floor(&self, key: &Bytes) -> u64 {
-        let extents = self.0.iter().filter(|(extent, _)| extent.has(key));
+    pub(super) fn required_index(&self, key: &Bytes) -> u64 {
+        let extents = self.seen.iter().filter(|(extent, _)| extent.contains(key));
         extents.map(|(_, index)| *index).max().unwrap_or(0)
     }
 
+    /// Records that the client has seen `extent` up to `index`. Entries that another entry implies are left out.
     fn add(&mut self, extent: Extent, index: u64) {
-        let mut known = self.0.iter();
-        if known.any(|(it, seen)| it.includes(&extent) && index <= *seen) {
+        let is_implied = self
+            .seen
+            .iter()
+            .any(|(known, seen_index)| known.includes(&extent) && index <= *seen_index);
+        if is_implied {
             return;
         }
-        self.0
-            .retain(|it, seen| !(extent.includes(it) && *seen <= index));
-        self.0.insert(extent, index);
+        self.seen
+            .retain(|known, seen_index| !(extent.includes(known) && *seen_index <= index));
+        self.seen.insert(extent, index);
     }
 }
 
@@ -103,24 +120,39 @@ impl Session {
 pub(super) struct Recency {
     /// The copy has every write that was committed before this wall time.
     complete_at: u64,
-    /// The copy will be complete at this wall time once this index is applied.
-    next: Option<(u64, u64)>,
-    /// Each with the index that it needs, and its deadline.
-    waiting: Vec<(Requester, Request, u64, Duration)>,
+    /// A later time up to which the copy will be complete, once more entries are applied.
+    next: Option<CompletenessPoint>,
+    parked_reads: Vec<ParkedRead>,
+}
+
+/// A leader's statement that the log up to `index` has every write that was committed before the wall time `complete_at`.
+struct CompletenessPoint {
+    index: u64,
+    complete_at: u64,
+}
+
+/// A read that waits until this host has caught up with the read's session.
+struct ParkedRead {
+    requester: Requester,
+    request: Request,
+    /// The index that must be applied first.
+    session_index: u64,
+    deadline: Duration,
 }
 
 impl RaftGroup {
-    /// Whether this host has applied what a session has seen.
-    pub(super) fn has_reached(&self, floor: u64) -> bool {
-        self.applied >= floor || planted!("follower-ignores-session")
+    /// True if this host has applied the log up to `session_index`, the highest index that a client's session has seen.
+    pub(super) fn has_reached(&self, session_index: u64) -> bool {
+        self.applied >= session_index || planted!("follower-ignores-session")
     }
 
-    /// Whether this host's copy is within the bound on staleness.
+    /// True if this host's copy is recent enough for `max_staleness`, or if that option is not set.
     pub(super) fn is_within_bound(&self, context: &Context<'_>, shared: &GroupContext) -> bool {
         let Some(bound) = shared.options.max_staleness else {
             return true;
         };
         let complete_at = match self.role {
+            // The copy lacks writes that are committed.
             Role::Leader(_) if self.applied < self.commit => 0,
             Role::Leader(_) => self.complete_at(context, shared),
             Role::Follower | Role::Candidate(_) => self.recency.complete_at,
@@ -128,74 +160,103 @@ impl RaftGroup {
         complete_at.saturating_add(nanoseconds(bound.0)) >= context.now.wall.0
     }
 
-    /// At a leader: the wall time before which every committed write is within its commit index; 0 if it knows of none.
+    /// The wall time before which every committed write is within this leader's commit index, in nanoseconds since 1970. Returns 0 if there
+    /// is no such time yet, if this host is not the leader, or if `max_staleness` is not set.
     pub(super) fn complete_at(&self, context: &Context<'_>, shared: &GroupContext) -> u64 {
         let (Role::Leader(leader), Some(_)) = (&self.role, shared.options.max_staleness) else {
             return 0;
         };
-        let confirmed = planted!(
+        let confirmed_stamp = planted!(
             "deposed-leader-vouches",
             u64::MAX,
-            leader.confirmed(&self.raft_log)
+            leader.confirmed_stamp(&self.raft_log)
         );
-        if self.commit < leader.first || confirmed == 0 {
+
+        // Until its first entry is committed, a leader does not know how far its predecessors got.
+        if self.commit < leader.first_index || confirmed_stamp == 0 {
             return 0;
         }
-        let ago = nanoseconds(context.now.elapsed).saturating_sub(confirmed);
-        context.now.wall.0.saturating_sub(ago)
+
+        // A stamp is a reading of the leader's monotonic clock, which must be converted to wall time.
+        let age_ns = nanoseconds(context.now.elapsed).saturating_sub(confirmed_stamp);
+        context.now.wall.0.saturating_sub(age_ns)
     }
 
-    /// Takes in what a leader says about its commit index.
+    /// Records the leader's statement that its log up to `commit` has every write committed before the wall time `complete_at`.
     pub(super) fn on_complete_through(&mut self, commit: u64, complete_at: u64) {
-        let is_due = |(index, _): &(u64, u64)| commit <= *index || commit <= self.commit;
-        if complete_at > 0 && self.recency.next.as_ref().is_none_or(is_due) {
-            self.recency.next = Some((commit, complete_at));
+        // Keep an earlier point that is still awaited, unless the new one can be reached as soon.
+        let replaces =
+            |pending: &CompletenessPoint| commit <= pending.index || commit <= self.commit;
+        if complete_at > 0 && self.recency.next.as_ref().is_none_or(replaces) {
+            self.recency.next = Some(CompletenessPoint {
+                index: commit,
+                complete_at,
+            });
         }
     }
 
-    /// Keeps a read until this host has applied an index.
+    /// Keeps a read until this host has applied `session_index`. The read is dropped if too many are waiting already.
     pub(super) fn park(
         &mut self,
         context: &Context<'_>,
         shared: &GroupContext,
         requester: Requester,
         request: Request,
-        floor: u64,
+        session_index: u64,
     ) {
         let now = context.now.elapsed;
         let deadline = now + request.timeout.unwrap_or(shared.options.timeout.0);
-        let waiting = &mut self.recency.waiting;
-        waiting.retain(|(other, .., deadline)| *other != requester && now < *deadline);
-        if waiting.len() < context.limits.requests as usize {
-            waiting.push((requester, request, floor, deadline));
+        let parked_reads = &mut self.recency.parked_reads;
+
+        // Requests are sent again until they are answered, so an earlier copy of this one may be waiting.
+        parked_reads.retain(|read| read.requester != requester && now < read.deadline);
+        if parked_reads.len() < context.limits.requests as usize {
+            parked_reads.push(ParkedRead {
+                requester,
+                request,
+                session_index,
+                deadline,
+            });
         }
     }
 
-    /// Acts on the entries that were applied.
+    /// Called after entries were applied: updates how recent the copy is, and serves the parked reads that need not wait any longer.
     pub(super) fn catch_up(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
-        let (applied, recency) = (self.applied, &mut self.recency);
-        if let Some((_, at)) = recency.next.take_if(|(index, _)| *index <= applied) {
-            recency.complete_at = at;
+        let applied = self.applied;
+        let recency = &mut self.recency;
+        if let Some(reached) = recency.next.take_if(|point| point.index <= applied) {
+            recency.complete_at = reached.complete_at;
         }
-        let ready = recency
-            .waiting
-            .extract_if(.., |(_, _, floor, _)| *floor <= applied);
-        for (requester, request, floor, _) in ready.collect::<Vec<_>>() {
-            if self.serves(context, shared, &request, floor) {
-                self.serve(context, shared, requester, request, floor);
+        let ready_reads: Vec<_> = recency
+            .parked_reads
+            .extract_if(.., |read| read.session_index <= applied)
+            .collect();
+        for read in ready_reads {
+            if self.can_serve(context, shared, &read.request, read.session_index) {
+                self.serve(
+                    context,
+                    shared,
+                    read.requester,
+                    read.request,
+                    read.session_index,
+                );
             }
         }
     }
 
-    /// The token of a session that has seen a key as of this index; empty if there are no sessions.
+    /// The session token for a client that has seen `key` as of the log index `index`; empty if sessions are off.
     pub(super) fn token(&self, shared: &GroupContext, key: &Bytes, index: u64) -> Bytes {
         if shared.options.session.is_none() {
             return Bytes::new();
         }
-        // Only keys that stay in this partition up to the index are sure to reach it.
-        let is_sure = |kept: &Extent| kept.has(key) && index <= self.raft_log.last().index;
-        let kept = self.raft_log.kept().filter(is_sure);
+
+        // The token may cover the whole partition only if its keys are sure to stay in it up to `index`. Otherwise it covers just this key.
+        let is_sure = |kept: &Extent| kept.contains(key) && index <= self.raft_log.last().index;
+        let kept = self.raft_log.extent_after_splits().filter(is_sure);
         let extent = kept.unwrap_or_else(|| Extent::around(self.raft_log.rank(key)));
-        Session([(extent, index)].into()).seal(shared.tokens)
+        let session = Session {
+            seen: [(extent, index)].into(),
+        };
+        session.seal(shared.tokens)
     }
 }

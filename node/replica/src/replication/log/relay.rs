@@ -12,45 +12,49 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 
-/// The node that took a request from a client, and what it needs to match the reply.
+/// Identifies a request by the node that took it from a client. The reply goes back to that node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Requester {
     pub(super) node: NodeId,
+    /// That node's number for the request.
     pub(super) number: u64,
     pub(super) operation: OperationId,
     pub(super) method: Method,
 }
 
-/// The open requests, by number.
+/// The client requests that this node has taken and not yet answered, by their numbers.
 pub(super) struct ForwardedRequests {
     open: BTreeMap<u64, PendingRequest>,
-    /// When each request needs attention.
+    /// When each request is to be sent again or refused, with the request's number.
     alarms: BTreeSet<(Duration, u64)>,
-    /// The latest number. It also names the operations that have no ID.
-    last: u64,
+    /// The number of the latest request. A request without an operation ID gets one that is made from its number.
+    last_number: u64,
     tokens: TokenCodec,
 }
 
+/// A client's request that waits for the reply of its partition.
 pub(super) struct PendingRequest {
     call_id: CallId,
     pub(super) request: Request,
-    /// The index that its session has seen.
-    pub(super) floor: u64,
+    /// The highest log index that the client's session has seen; 0 without a session.
+    pub(super) session_index: u64,
     timeout: Duration,
     deadline: Duration,
+    /// When the request is sent again, or refused if that is its deadline.
     alarm: Duration,
-    /// How often its alarm has rung.
+    /// How often the request was due to be sent again.
     pub(super) retries: usize,
-    /// Where it was last sent; `None` if no leader was known yet.
+    /// The node that the request was last sent to; `None` if no leader was known yet.
     pub(super) sent_to: Option<NodeId>,
 }
 
 impl ForwardedRequests {
+    /// Creates an empty table. Requests are numbered from `first + 1` on.
     pub(super) fn new(first: u64, tokens: TokenCodec) -> Self {
         Self {
             open: BTreeMap::new(),
             alarms: BTreeSet::new(),
-            last: first,
+            last_number: first,
             tokens,
         }
     }
@@ -67,77 +71,90 @@ impl ForwardedRequests {
         self.open.get_mut(&number)
     }
 
-    /// Takes a request, and returns its number.
+    /// Adds a client's request, and returns its number. The request is due to be sent again after `retry_interval`, and fails after `timeout`.
     pub(super) fn open(
         &mut self,
         context: &Context<'_>,
-        (call_id, mut request): (CallId, Request),
-        floor: u64,
+        call_id: CallId,
+        mut request: Request,
+        session_index: u64,
         timeout: Duration,
-        retry: Duration,
+        retry_interval: Duration,
     ) -> u64 {
-        self.last += 1;
+        self.last_number += 1;
         if request.operation.is_none() {
-            request.operation = OperationId::new(context.id, self.last);
+            request.operation = OperationId::new(context.id, self.last_number);
         }
         let now = context.now.elapsed;
-        let open = PendingRequest {
+        let pending = PendingRequest {
             call_id,
             request,
-            floor,
+            session_index,
             timeout,
             deadline: now + timeout,
-            alarm: now + timeout.min(retry),
+            alarm: now + timeout.min(retry_interval),
             retries: 0,
             sent_to: None,
         };
-        self.alarms.insert((open.alarm, self.last));
-        self.open.insert(self.last, open);
-        self.last
+        self.alarms.insert((pending.alarm, self.last_number));
+        self.open.insert(self.last_number, pending);
+        self.last_number
     }
 
     /// Passes a reply to the client, and joins its token with that of the request. Late and duplicate replies are ignored.
     pub(super) fn close(
         &mut self,
         context: &mut Context<'_>,
-        (number, operation): (u64, OperationId),
+        number: u64,
+        operation: OperationId,
         mut reply: Reply,
     ) {
-        let is_meant = |open: &PendingRequest| open.request.operation == operation;
-        if self.open.get(&number).is_some_and(is_meant)
-            && let Some(open) = self.open.remove(&number)
+        let is_same_operation = |pending: &PendingRequest| pending.request.operation == operation;
+        if self.open.get(&number).is_some_and(is_same_operation)
+            && let Some(pending) = self.open.remove(&number)
         {
-            self.alarms.remove(&(open.alarm, number));
-            // A page from a peer does not repeat the end of the scan.
+            self.alarms.remove(&(pending.alarm, number));
+
+            // A scan page from a peer does not repeat the scan's upper bound, so that is restored from the request.
             if let Reply::Scanned(page) = &mut reply
                 && let Some(ScanFrom::Key { until, .. }) = &mut page.next
             {
-                *until = RangeScan::of(&open.request).and_then(|scan| scan.until.cloned());
+                *until = RangeScan::of(&pending.request).and_then(|scan| scan.until.cloned());
             }
+
+            // The reply's token covers only this request. The client's new token must also cover what its old one did.
             let mut token = reply.take_session();
             if !token.is_empty() {
-                let both = [open.request.options.session, token].concat().into();
-                let session = Session::open(self.tokens, &both);
-                token = session.map_or(both, |session| session.seal(self.tokens));
+                let joined_tokens = [pending.request.options.session, token].concat().into();
+                let session = Session::open(self.tokens, &joined_tokens);
+                token = session.map_or(joined_tokens, |session| session.seal(self.tokens));
             }
-            context.reply(open.call_id, reply.with_session(token));
+            context.reply(pending.call_id, reply.with_session(token));
         }
     }
 
     /// Refuses the requests whose time is up, and returns the next one that should be sent again.
-    pub(super) fn next_due(&mut self, context: &mut Context<'_>, retry: Duration) -> Option<u64> {
+    pub(super) fn next_due(
+        &mut self,
+        context: &mut Context<'_>,
+        retry_interval: Duration,
+    ) -> Option<u64> {
         let now = context.now.elapsed;
         loop {
             let (_, number) = *self.alarms.first().filter(|(due, _)| *due <= now)?;
             self.alarms.pop_first();
-            let open = self.open.get_mut(&number).expect("an alarm has a request");
-            if now < open.deadline {
-                (open.alarm, open.retries) = (open.deadline.min(now + retry), open.retries + 1);
-                self.alarms.insert((open.alarm, number));
+            let pending = self.open.get_mut(&number).expect("an alarm has a request");
+            if now < pending.deadline {
+                pending.alarm = pending.deadline.min(now + retry_interval);
+                pending.retries += 1;
+                self.alarms.insert((pending.alarm, number));
                 return Some(number);
             }
-            let (timeout, operation) = (Span(open.timeout), open.request.operation);
-            let refusal = match open.sent_to {
+
+            // The deadline has passed. A request that was sent somewhere may have taken effect, so it gets another status code.
+            let timeout = Span(pending.timeout);
+            let operation = pending.request.operation;
+            let refusal = match pending.sent_to {
                 Some(node) => Refusal::new(
                     StatusCode::DeadlineExceeded,
                     format!("the partition did not answer within {timeout}; {node} was asked last"),
@@ -147,7 +164,7 @@ impl ForwardedRequests {
                     format!("{} found no leader within {timeout}", context.id),
                 ),
             };
-            self.close(context, (number, operation), Reply::Refused(refusal));
+            self.close(context, number, operation, Reply::Refused(refusal));
         }
     }
 

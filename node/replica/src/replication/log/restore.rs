@@ -18,12 +18,11 @@ use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
 
 impl LogReplication {
-    /// Starts to restore the keys that requests found damaged. Once per election timeout, it also scrubs a page of keys.
+    /// Starts to restore the keys that requests found damaged. Once per election timeout, it also checks the next page of stored keys for
+    /// damage.
     pub(super) fn restore_damaged(&mut self, context: &mut Context<'_>) {
-        let (now, mut damaged) = (
-            context.now.elapsed,
-            std::mem::take(&mut self.shared.damaged),
-        );
+        let now = context.now.elapsed;
+        let mut damaged = std::mem::take(&mut self.shared.damaged);
         if self.scrub_due <= now {
             self.scrub_due = now + self.shared.options.election.0;
             for key in self.scrubber.step(context.local_store) {
@@ -39,9 +38,11 @@ impl LogReplication {
                 restore(context, &key, versions);
                 continue;
             }
+
+            // The log no longer has the key's last write, so the other hosts are asked for their copies.
             let id = context.id;
-            let all = group.raft_log.shape().into_iter().flat_map(hosts);
-            for host in all.filter(|host| *host != id) {
+            let partition_hosts = group.raft_log.shape().into_iter().flat_map(hosts);
+            for host in partition_hosts.filter(|host| *host != id) {
                 let fetch = wire::Fetch {
                     request: group.raft_log.base_index(),
                     key: key.clone(),
@@ -52,12 +53,15 @@ impl LogReplication {
         }
     }
 
-    /// Sends an intact copy to a host whose own is damaged. In both messages, `request` is an index: the asker's base in the fetch, and
-    /// the last one that this host has applied in the repair.
+    /// Answers a host whose copy of a key is damaged with this host's copy, if that is intact and recent enough.
+    ///
+    /// In both messages, the field `request` holds a log index: the asking host's base in the fetch, and this host's applied index in the
+    /// repair.
     pub(super) fn on_fetch(&self, context: &mut Context<'_>, from: NodeId, fetch: wire::Fetch) {
         let group = self.group_of(&fetch.key);
         if let Some(group) = group.filter(|group| group.applied >= fetch.request)
-            && let Some(versions) = intact(context, &fetch.key).filter(|it| !it.is_empty())
+            && let Some(versions) =
+                intact_versions(context, &fetch.key).filter(|versions| !versions.is_empty())
         {
             let repair = wire::Repair {
                 key: fetch.key,
@@ -69,11 +73,13 @@ impl LogReplication {
         }
     }
 
-    /// Takes another host's copy, unless it may be outdated by now.
+    /// Restores a damaged key from the copy that another host sent, unless that copy may be outdated.
     pub(super) fn on_repair(&self, context: &mut Context<'_>, repair: wire::Repair) {
         let Some(group) = self.restoring_group(context, &repair.key) else {
             return;
         };
+
+        // This host may have applied a new write of the key since it asked.
         if let Some(versions) = group.last_applied_write(&repair.key) {
             restore(context, &repair.key, versions);
         } else if repair.request >= group.raft_log.base_index()
@@ -84,30 +90,33 @@ impl LogReplication {
         }
     }
 
-    /// The group that has a key. A parent that lags may still cover it, so the last one counts.
+    /// The group whose partition has this key; `None` if this node has no copy of it, or the key is about to split off.
     fn group_of(&self, key: &Bytes) -> Option<&RaftGroup> {
-        let covering = self
+        // A parent that has not applied a split yet still covers the key. So the extent that begins last counts.
+        let covering_groups = self
             .groups
             .values()
-            .filter_map(|it| Some((it.covering(key)?, it)));
-        let (_, group) = covering.max_by(|one, other| one.0.first.cmp(&other.0.first))?;
-        group.raft_log.has(key).then_some(group)
+            .filter_map(|group| Some((group.covering(key)?, group)));
+        let (_, group) = covering_groups.max_by(|(a, _), (b, _)| a.first.cmp(&b.first))?;
+        group.raft_log.contains(key).then_some(group)
     }
 
-    /// The group that may restore a key now; `None` if the key is intact. A snapshot that is arriving may have passed the key, and would
-    /// leave an older version in place.
+    /// The group that may restore this key now; `None` if the key is intact, or must wait for a snapshot.
     fn restoring_group(&self, context: &Context<'_>, key: &Bytes) -> Option<&RaftGroup> {
         let group = self.group_of(key)?;
-        let awaits_snapshot = group.receiving.as_ref().is_some_and(|(term, base, _)| {
-            *term == group.raft_log.term() && base.index > group.applied
+
+        // A snapshot that is arriving may have passed the key already, and would leave an older restored version in place.
+        let awaits_snapshot = group.receiving.as_ref().is_some_and(|snapshot| {
+            snapshot.term == group.raft_log.term() && snapshot.base.index > group.applied
         });
-        let is_damaged = intact(context, key).is_none() && !planted!("damage-not-restored");
+        let is_damaged =
+            intact_versions(context, key).is_none() && !planted!("damage-not-restored");
         (is_damaged && !awaits_snapshot).then_some(group)
     }
 }
 
 impl RaftGroup {
-    /// The version that the applied part of the log leaves a key with; `None` if that part does not write it.
+    /// The version from the last applied entry that writes this key; `None` if the log has no such entry any more.
     fn last_applied_write(&self, key: &Bytes) -> Option<Versions> {
         let indexes = (self.raft_log.base_index() + 1..=self.applied).rev();
         let mut writes = indexes.filter_map(|index| self.raft_log.write_at(index));
@@ -116,12 +125,13 @@ impl RaftGroup {
     }
 }
 
-/// A key's versions; `None` if its copy is damaged, or came from a damaged one.
-fn intact(context: &Context<'_>, key: &[u8]) -> Option<Versions> {
-    let held = context.local_store.storage.load(key).ok()?;
-    (!LogVersioning.is_lost(&held)).then_some(held)
+/// A key's stored versions; `None` if this node's copy is damaged, or came in a snapshot from a damaged copy.
+fn intact_versions(context: &Context<'_>, key: &[u8]) -> Option<Versions> {
+    let versions = context.local_store.storage.load(key).ok()?;
+    (!LogVersioning.is_lost(&versions)).then_some(versions)
 }
 
+/// Overwrites the damaged copy of a key with these versions.
 fn restore(context: &mut Context<'_>, key: &Bytes, versions: Versions) {
     // If the disk is full, the next pass of the scrubber tries again.
     let _ = context.replace(key, versions, OperationId::NONE, Method::Repair);

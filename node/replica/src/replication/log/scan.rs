@@ -1,5 +1,7 @@
-//! Scans of ranges. A page is a read of one partition: that which has its first key. It ends with that partition at the latest, and says
-//! where the next page begins. So only the host's own extent decides what a page covers, and never the asking node's directory.
+//! Scans in key order, on a log that is partitioned by ranges of keys.
+//!
+//! Each page is a read of the one partition that has the page's first key. The page ends with that partition at the latest, and says where
+//! the next page begins. So only the host's own extent decides what a page covers, and never the asking node's directory.
 //!
 //! Reference: Chang et al., Bigtable, OSDI 2006, §2, §5.1.
 
@@ -12,17 +14,18 @@ use crate::request::{
 };
 use bytes::Bytes;
 
-/// A request for a page in key order.
+/// A request for one page of a scan in key order.
 pub(super) struct RangeScan<'a> {
     request: &'a Request,
     scan: &'a Scan,
-    /// No key before this one is wanted.
+    /// The lowest key that the page may have: the scan's start or its prefix, whichever is greater.
     pub(super) first: &'a Bytes,
+    /// The scan ends before this key; `None` if it has no upper bound.
     pub(super) until: Option<&'a Bytes>,
 }
 
 impl<'a> RangeScan<'a> {
-    /// `None` for any other request.
+    /// Views a request as a scan in key order; `None` if it is any other request.
     pub(super) fn of(request: &'a Request) -> Option<Self> {
         let RequestKind::Scan(scan) = &request.call else {
             return None;
@@ -38,7 +41,8 @@ impl<'a> RangeScan<'a> {
         })
     }
 
-    /// Reads the page from a partition that has its first key. A damaged key fails the page, and is added to `damaged`.
+    /// Reads the page from the partition with this `extent`, which must contain the page's first key. A damaged key fails the page, and is
+    /// added to `damaged`.
     pub(super) fn page(
         &self,
         context: &mut Context<'_>,
@@ -50,36 +54,44 @@ impl<'a> RangeScan<'a> {
             0 => limits.page_keys,
             limit => limit.min(limits.page_keys),
         };
-        let (limit, most_bytes) = (limit.max(1) as usize, limits.page_bytes.max(1) as usize);
+        let limit = limit.max(1) as usize;
+        let max_bytes = limits.page_bytes.max(1) as usize;
         let is_wanted = |key: &Bytes| {
             key.starts_with(&self.request.key) && self.until.is_none_or(|until| key < until)
         };
         let stored = key_order::keys_from(&*context.local_store.storage, self.first);
-        let stored = stored.take_while(|key| is_wanted(key) && extent.has(key));
+        let stored = stored.take_while(|key| is_wanted(key) && extent.contains(key));
         let stored: Vec<Bytes> = stored.take(limit + 1).collect();
-        let mut next = extent
-            .fields()
-            .1
-            .and_then(|keys| keys.until)
-            .filter(is_wanted);
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+
+        // Unless this page fills up first, the next one begins with the next partition, if the scan reaches that far.
+        let (_, key_range) = extent.to_wire();
+        let mut next = key_range.and_then(|range| range.until).filter(is_wanted);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for (count, key) in stored.into_iter().enumerate() {
-            if count == limit || bytes >= most_bytes {
+            if count == limit || bytes >= max_bytes {
                 next = Some(key);
                 break;
             }
-            let held = keys::load(context, &key, self.request.operation);
-            let held = held.inspect_err(|_| damaged.push(key.clone()))?;
-            let found = answer(context, &key, &held, Bytes::new(), Vec::new());
+            let versions = keys::load(context, &key, self.request.operation);
+            let versions = versions.inspect_err(|_| damaged.push(key.clone()))?;
+            let full_answer = answer(context, &key, &versions, Bytes::new(), Vec::new());
+            if full_answer.versions.is_empty() {
+                // The key is deleted or expired.
+                continue;
+            }
             let answer = match self.scan.values {
-                _ if found.versions.is_empty() => continue,
                 ScanValues::Omitted => Answer::default(),
                 ScanValues::Returned => Answer {
                     coordinator: None,
-                    ..found
+                    ..full_answer
                 },
             };
-            bytes += key.len() + answer.versions.first().map_or(0, |it| it.value.len());
+            bytes += key.len()
+                + answer
+                    .versions
+                    .first()
+                    .map_or(0, |version| version.value.len());
             entries.push(ScanEntry { key, answer });
         }
         let until = self.until.cloned();
@@ -92,7 +104,7 @@ impl<'a> RangeScan<'a> {
     }
 }
 
-/// The key whose partition serves a request.
+/// The key that decides which partition serves a request: the first key of a scan in key order, or else the request's own key.
 pub(super) fn routing_key(request: &Request) -> &Bytes {
     RangeScan::of(request).map_or(&request.key, |scan| scan.first)
 }

@@ -6,7 +6,8 @@
 //! Raft paper, §6: changing one host at a time needs no joint consensus.
 
 use super::extent::Extent;
-use super::group::{GroupContext, RaftGroup, Role};
+use super::group::{GroupContext, LeftoverKeys, RaftGroup, Role};
+use super::leader::Successor;
 use super::placement::Placement;
 use super::progress::FollowerProgress;
 use super::raft_log::{hosts, is_host};
@@ -20,29 +21,31 @@ use tidemark_core::rank::KeyRank;
 use tidemark_core::wire::LogShape;
 use tidemark_core::wire::log_entry::Body;
 
-/// The requests that a leader has had in the current period.
+/// A leader's measurement of its load since it last considered a split. It decides whether and where a busy partition splits.
 pub(super) struct RequestRate {
     since: Duration,
     requests: u32,
     /// The ranks of the latest requests' keys.
     ranks: VecDeque<KeyRank>,
-    /// The index at which the keys were last counted.
-    counted: u64,
+    /// The applied index when a split was last considered. The keys need not be counted again until more is applied.
+    counted_at_index: u64,
 }
 
 impl RequestRate {
+    /// Starts a new measurement at `now`.
     pub(super) fn since(now: Duration) -> Self {
         Self {
             since: now,
             requests: 0,
             ranks: VecDeque::new(),
-            counted: 0,
+            counted_at_index: 0,
         }
     }
 
+    /// Counts a request for the key with this rank.
     pub(super) fn add(&mut self, rank: KeyRank) {
         self.requests = self.requests.saturating_add(1);
-        if self.ranks.len() == SAMPLE {
+        if self.ranks.len() == SAMPLE_SIZE {
             self.ranks.pop_front();
         }
         self.ranks.push_back(rank);
@@ -50,91 +53,121 @@ impl RequestRate {
 }
 
 impl RaftGroup {
-    /// Takes the next step towards the shape that the partition should have. Called with every heartbeat.
+    /// At a leader, takes one step towards the hosts and size that the partition should have: removes a host, transfers the leadership,
+    /// adds a host, or splits. Called with every heartbeat.
     pub(super) fn reshape(&mut self, context: &mut Context<'_>, shared: &mut GroupContext) {
-        let wanted = self.recruit(context, shared);
+        let wanted_hosts = self.choose_hosts(context, shared);
         let (Role::Leader(leader), Some(shape)) = (&mut self.role, self.raft_log.shape()) else {
             return;
         };
-        // Without an entry of its own term, a leader could commit a change beside one that it has never seen.
-        if self.applied < leader.first.max(shape.index) || leader.successor.is_some() {
+
+        // Changes go one at a time. And without a committed entry of its own term, a leader could commit a change beside one that it has
+        // never seen.
+        if self.applied < leader.first_index.max(shape.index) || leader.successor.is_some() {
             return;
         }
-        let (id, now) = (context.id, context.now.elapsed);
-        let is_ready = |node: &&NodeId| {
-            let follower = leader.followers.get(node);
-            let is_live =
-                |it: &&FollowerProgress| now <= it.last_contact + shared.options.election.0;
-            let close = self.commit.saturating_sub(shared.options.batch.into());
-            (follower.filter(is_live)).is_some_and(|it| it.has_reached(close))
+        let id = context.id;
+        let now = context.now.elapsed;
+
+        // A node can become a host or the leader once it replies, and is at most one batch behind the commit index.
+        let min_index = self.commit.saturating_sub(shared.options.batch.into());
+        let is_caught_up = |node: &&NodeId| {
+            leader.followers.get(node).is_some_and(|follower| {
+                now <= follower.last_contact + shared.options.election.0
+                    && follower.has_reached(min_index)
+            })
         };
         let mut shape = shape.clone();
-        let mut ready = wanted.iter().filter(is_ready);
-        let newcomer = ready.clone().find(|node| !is_host(&shape, **node));
-        let unwanted = || hosts(&shape).filter(|host| !wanted.contains(host));
-        let is_crowded = shape.hosts.len() > shared.options.n;
-        // A silent host goes first, so that the others keep their majority.
-        let others = unwanted().filter(|host| *host != id);
-        let outgoing =
-            others.min_by_key(|host| leader.followers.get(host).map(|it| it.last_contact));
-        if let Some(host) = outgoing.filter(|_| is_crowded) {
-            shape.hosts.retain(|it| *it != u32::from(host.bits()));
-        } else if !is_host(&shape, id) || is_crowded && !wanted.contains(&id) {
-            let successor = ready.find(|node| is_host(&shape, **node));
-            leader.successor = successor.map(|node| (*node, now + shared.options.election.0));
+        let mut caught_up = wanted_hosts.iter().filter(is_caught_up);
+        let newcomer = caught_up.clone().find(|node| !is_host(&shape, **node));
+        let has_too_many_hosts = shape.hosts.len() > shared.options.n;
+        let leader_must_go =
+            !is_host(&shape, id) || (has_too_many_hosts && !wanted_hosts.contains(&id));
+
+        // The host that has been silent longest goes first, so that the others keep their majority.
+        let outgoing = hosts(&shape)
+            .filter(|host| !wanted_hosts.contains(host) && *host != id)
+            .min_by_key(|host| {
+                leader
+                    .followers
+                    .get(host)
+                    .map(|follower| follower.last_contact)
+            });
+
+        if has_too_many_hosts && let Some(host) = outgoing {
+            shape.hosts.retain(|bits| *bits != u32::from(host.bits()));
+        } else if leader_must_go {
+            // A leader does not remove itself. Its successor does that.
+            let successor = caught_up.find(|node| is_host(&shape, **node));
+            leader.successor = successor.map(|node| Successor {
+                node: *node,
+                deadline: now + shared.options.election.0,
+            });
             return;
         } else if let Some(node) = newcomer {
             shape.hosts.push(node.bits().into());
         } else if let Some(rank) = self.split_point(context, shared) {
             let mut rest = Extent::of_shape(self.partition(), &shape);
             rest.until = Some(rank);
-            (shape.end, shape.keys) = rest.fields();
+            (shape.end, shape.keys) = rest.to_wire();
         } else {
             return;
         }
-        (shape.term, shape.index) = (self.raft_log.term(), self.raft_log.last().index + 1);
+        shape.term = self.raft_log.term();
+        shape.index = self.raft_log.last().index + 1;
         // If the disk is full, the next leader tries.
         let _ = self.propose(context, shared, Some(Body::Shape(shape)));
     }
 
-    /// Returns the nodes that should be hosts, and makes followers of them. Silent nodes stay followers, so their return is noticed.
-    fn recruit(&mut self, context: &Context<'_>, shared: &GroupContext) -> Vec<NodeId> {
-        let (now, options) = (context.now.elapsed, &shared.options);
+    /// At a leader, returns the nodes that should host the partition, and starts to replicate to them. A preferred node that was passed
+    /// over stays a follower, so that its return is noticed.
+    fn choose_hosts(&mut self, context: &Context<'_>, shared: &GroupContext) -> Vec<NodeId> {
+        let now = context.now.elapsed;
+        let options = &shared.options;
         let Role::Leader(leader) = &mut self.role else {
             return Vec::new();
         };
         let placement = Placement::new(options, context.view.coming());
-        let (mut wanted, mut asked) = (Vec::new(), Vec::new());
-        for node in placement.order(self.raft_log.start) {
-            if wanted.len() == options.n {
+        let mut wanted_hosts = Vec::new();
+        let mut followers = Vec::new();
+        for node in placement.preferred_hosts(self.raft_log.partition) {
+            if wanted_hosts.len() == options.n {
                 break;
             }
-            let silence = leader.followers.get(&node).map(|it| now - it.last_contact);
-            let limit = options.reassign_after.zip(silence);
+            let silence = leader
+                .followers
+                .get(&node)
+                .map(|follower| now - follower.last_contact);
+            let is_silent_too_long = options
+                .reassign_after
+                .zip(silence)
+                .is_some_and(|(limit, silence)| silence >= limit.0);
             // During a membership change, the next member takes the place of an absent one, or a host that leaves could never go.
             let is_hosting = self
                 .raft_log
                 .shape()
                 .is_some_and(|shape| is_host(shape, node));
             let is_passed_over = !is_hosting && context.view.is_dispensable(node);
-            if !is_passed_over && limit.is_none_or(|(limit, silence)| silence < limit.0) {
-                wanted.push(node);
+            if !is_passed_over && !is_silent_too_long {
+                wanted_hosts.push(node);
             }
-            asked.push(node);
+            followers.push(node);
         }
-        asked.extend(self.raft_log.shape().into_iter().flat_map(hosts));
-        leader.followers.retain(|node, _| asked.contains(node));
+        followers.extend(self.raft_log.shape().into_iter().flat_map(hosts));
+        leader.followers.retain(|node, _| followers.contains(node));
         let next = self.raft_log.last().index + 1;
-        for node in asked.into_iter().filter(|node| *node != context.id) {
-            let new = || FollowerProgress::new(node, next, now);
-            leader.followers.entry(node).or_insert_with(new);
+        for node in followers.into_iter().filter(|node| *node != context.id) {
+            let new_follower = || FollowerProgress::new(node, next, now);
+            leader.followers.entry(node).or_insert_with(new_follower);
         }
-        wanted
+        wanted_hosts
     }
 
-    /// The first rank of the half that should split off, if the partition is too large or too busy.
+    /// At a leader, decides whether the partition should split because it is too busy or too large. Returns the first rank of the upper
+    /// half, which splits off. The decision is made at most once in two election timeouts.
     fn split_point(&mut self, context: &Context<'_>, shared: &GroupContext) -> Option<KeyRank> {
-        let (now, options) = (context.now.elapsed, &shared.options);
+        let now = context.now.elapsed;
+        let options = &shared.options;
         let Role::Leader(leader) = &mut self.role else {
             return None;
         };
@@ -143,64 +176,81 @@ impl RaftGroup {
             return None;
         }
         let load = std::mem::replace(&mut leader.load, RequestRate::since(now));
-        leader.load.counted = self.applied;
+        leader.load.counted_at_index = self.applied;
         if shared.directory.all().len() >= options.max_partitions as usize {
             return None;
         }
         let rate = f64::from(load.requests) / period.as_secs_f64();
-        let mut ranks: Vec<KeyRank> = load.ranks.into();
-        if !options
+        let is_too_busy = options
             .split_rate
-            .is_some_and(|most| rate > f64::from(most))
-        {
-            let most = options.split_keys.filter(|_| load.counted < self.applied)? as usize;
-            let held = self.raft_log.held()?;
-            let keys = held.keys(&*context.local_store.storage, None, 2 * most + 1);
-            ranks = match held.first {
-                _ if keys.len() <= most => return None,
-                KeyRank::Hash(first) if keys.len() > 2 * most => {
-                    [first, first.midpoint(held.fields().0)]
-                        .map(KeyRank::Hash)
-                        .into()
-                }
-                // A range of keys has no middle. If it is far too large, it keeps `most` keys, and the rest splits again.
-                _ => keys.iter().map(|key| held.first.of_key(key)).collect(),
-            };
-        }
-        let kept = self.raft_log.kept()?;
-        ranks.retain(|rank| kept.has_rank(rank));
+            .is_some_and(|max_rate| rate > f64::from(max_rate));
+        let mut ranks: Vec<KeyRank> = if is_too_busy {
+            load.ranks.into()
+        } else if load.counted_at_index < self.applied {
+            self.ranks_if_too_large(context, options.split_keys? as usize)?
+        } else {
+            return None;
+        };
+        let kept = self.raft_log.extent_after_splits()?;
+        ranks.retain(|rank| kept.contains_rank(rank));
         ranks.sort_unstable();
-        // A single hot key cannot be split. Two keys with the same hash cannot both name a partition.
-        let (lowest, upper) = (ranks.first()?, &ranks[ranks.len() / 2..]);
-        let is_unused = |rank: &KeyRank| {
+
+        // Split at the median, or at the next rank that works. It must be above the lowest rank, so a single hot key cannot be split off.
+        // And a range of keys is named by the hash of its first key, which no other partition may have as its name.
+        let lowest = ranks.first()?;
+        let upper_half = &ranks[ranks.len() / 2..];
+        let has_unused_name = |rank: &KeyRank| {
             matches!(rank, KeyRank::Hash(_)) || shared.directory.of(rank.partition()).is_none()
         };
-        upper
+        upper_half
             .iter()
-            .find(|rank| *rank > lowest && is_unused(rank))
+            .find(|rank| *rank > lowest && has_unused_name(rank))
             .cloned()
     }
 
-    /// Tells the history where the keys are, after the leader has applied a new shape or the first entry of its term.
+    /// If the partition has more than `max_keys` keys, returns ranks whose median is the place to split it.
+    fn ranks_if_too_large(&self, context: &Context<'_>, max_keys: usize) -> Option<Vec<KeyRank>> {
+        let extent = self.raft_log.stored_extent()?;
+        let keys = extent.keys(&*context.local_store.storage, None, 2 * max_keys + 1);
+        if keys.len() <= max_keys {
+            return None;
+        }
+
+        // If not all keys were listed, their median is unknown. A range of hashes then splits in its middle.
+        if let KeyRank::Hash(first) = extent.first
+            && keys.len() > 2 * max_keys
+        {
+            let middle = first.midpoint(extent.last_hash());
+            return Some(vec![KeyRank::Hash(first), KeyRank::Hash(middle)]);
+        }
+
+        // A range of keys has no middle. If it is far too large, it keeps `max_keys` keys, and the rest splits again.
+        Some(keys.iter().map(|key| extent.first.of_key(key)).collect())
+    }
+
+    /// If the leader has just applied a new shape or the first entry of its term, records in the history which hosts hold the keys, and has
+    /// the shape announced to all nodes. The initial shape needs neither.
     pub(super) fn report_shape(&mut self, context: &mut Context<'_>) {
-        let (Role::Leader(leader), Some(held)) = (&mut self.role, self.raft_log.held()) else {
+        let (Role::Leader(leader), Some(extent)) = (&mut self.role, self.raft_log.stored_extent())
+        else {
             return;
         };
         let shape = self.raft_log.shapes_from(self.applied).first();
-        let is_new =
-            |it: &&LogShape| it.index > 0 && [it.index, leader.first].contains(&self.applied);
+        let is_new = |shape: &&LogShape| {
+            shape.index > 0 && (self.applied == shape.index || self.applied == leader.first_index)
+        };
         let Some(shape) = shape.filter(is_new) else {
             return;
         };
         leader.announcement_due = Duration::ZERO;
         let hosts: Vec<_> = hosts(shape).collect();
         if context.detail >= DetailLevel::Arrivals {
-            for key in held.keys(&*context.local_store.storage, None, usize::MAX) {
+            for key in extent.keys(&*context.local_store.storage, None, usize::MAX) {
                 context.place(&key, &hosts);
             }
         }
         if shape.index == self.applied {
-            self.note(
+            self.record_event(
                 context,
                 MaintenanceKind::Reshaped,
                 context.id,
@@ -209,38 +259,49 @@ impl RaftGroup {
         }
     }
 
-    /// Gives up the copy if a committed shape excludes this node, and is later than all in the log that include it. Returns `true`
-    /// if the node is no host any more.
+    /// Discards this node's copy of the partition if the node has been removed from its hosts. Returns `true` if the node is not a host,
+    /// even if it keeps the copy for now.
     pub(super) fn discard_if_removed(
         &mut self,
         context: &mut Context<'_>,
         shared: &GroupContext,
     ) -> bool {
         let id = context.id;
-        let known = shared.directory.of(self.partition());
-        let (Some(known), Some(held)) = (known, self.raft_log.held()) else {
+        let info = shared.directory.of(self.partition());
+        let (Some(info), Some(extent)) = (info, self.raft_log.stored_extent()) else {
             return true;
         };
+
+        // The directory's shape is committed. It removes this node only if it is later than every logged shape that includes the node.
         let mut shapes = self.raft_log.shapes_from(0).iter();
-        let hosted = shapes.rfind(|shape| is_host(shape, id));
-        if is_host(&known.shape, id) || hosted.is_some_and(|it| it.index >= known.shape.index) {
+        let last_as_host = shapes.rfind(|shape| is_host(shape, id));
+        if is_host(&info.shape, id)
+            || last_as_host.is_some_and(|shape| shape.index >= info.shape.index)
+        {
             return false;
         }
-        // A node that is catching up keeps what it has through a few elections.
-        let (_, promised) = self.promise;
-        if context.now.elapsed < promised + ELECTIONS * shared.options.election.0 {
+
+        // A node that is catching up to become a host keeps its copy through a few elections.
+        if context.now.elapsed
+            < self.lease.until + KEEP_COPY_FOR_ELECTIONS * shared.options.election.0
+        {
             return true;
         }
         let storage = &mut *context.local_store.storage;
-        if self.raft_log.discard(storage, known.shape.clone()).is_ok() {
-            (self.commit, self.applied) = (0, 0);
-            (self.receiving, self.leftovers) = (None, Some((held, None)));
+        if self.raft_log.discard(storage, info.shape.clone()).is_ok() {
+            self.commit = 0;
+            self.applied = 0;
+            self.receiving = None;
+            self.leftovers = Some(LeftoverKeys {
+                extent,
+                after: None,
+            });
         }
         true
     }
 }
 
-/// For how many election timeouts a node that is no host keeps its copy without a leader.
-const ELECTIONS: u32 = 5;
-/// How many requests decide where a busy partition splits.
-const SAMPLE: usize = 64;
+/// For how many election timeouts a node that is not a host keeps its copy of a partition without hearing from a leader.
+const KEEP_COPY_FOR_ELECTIONS: u32 = 5;
+/// How many of the latest requests' keys are kept, to decide where a busy partition splits.
+const SAMPLE_SIZE: usize = 64;

@@ -1,7 +1,7 @@
-//! How the groups of one node share its keys: partitions split, and discarded copies leave keys behind.
+//! Work that concerns several Raft groups of one node: splitting a partition, and removing the keys of a discarded copy.
 
 use super::extent::Extent;
-use super::group::{PartitionSplit, RaftGroup};
+use super::group::{LeftoverKeys, PartitionSplit, RaftGroup};
 use super::options::PartitionBy;
 use super::raft_log::RaftLog;
 use super::{LogReplication, key_order};
@@ -13,41 +13,51 @@ use tidemark_core::message::Method;
 use tidemark_core::wire::LogShape;
 
 impl LogReplication {
-    /// Makes a group of the keys that split off. Returns `None` if the disk is full.
+    /// Carries out a committed split: creates the group of the new partition, and takes its keys away from `parent`. Returns `None` if the
+    /// disk is full.
     pub(super) fn split(
         &mut self,
         context: &mut Context<'_>,
         parent: u64,
         split: PartitionSplit,
     ) -> Option<()> {
-        let (partition, shared) = (split.first.partition(), &mut self.shared);
+        let partition = split.first.partition();
+        let shared = &mut self.shared;
         let by = shared.options.partition_by;
         let was_leader = self.groups[&parent].is_leader();
         shared
             .directory
-            .shaped(partition, split.base.shape.as_ref()?);
-        let new = || RaftGroup::new(RaftLog::new(partition, by, None), context, shared);
-        let child = self.groups.entry(partition).or_insert_with(new);
-        // The new partition's leader may have been faster.
-        if child.raft_log.vouches_for().index == 0 {
-            (child.restart_from(context, shared, split.base, split.operations)).ok()?;
-            let patience = match was_leader {
-                true => Duration::ZERO,
-                false => shared.patience(),
+            .record_shape(partition, split.base.shape.as_ref()?);
+        let new_group = || RaftGroup::new(RaftLog::new(partition, by, None), context, shared);
+        let child = self.groups.entry(partition).or_insert_with(new_group);
+
+        // The new partition may already have a leader, which has sent this node a snapshot. That copy must not be replaced.
+        if child.raft_log.min_candidate_position().index == 0 {
+            child
+                .restart_from(context, shared, split.base, split.operations)
+                .ok()?;
+
+            // The parent's leader starts the first election of the new partition at once.
+            let election_delay = if was_leader {
+                Duration::ZERO
+            } else {
+                shared.draw_election_timeout()
             };
-            child.election_due = context.now.elapsed + patience;
+            child.election_due = context.now.elapsed + election_delay;
         }
         let raft_log = &mut self.groups.get_mut(&parent)?.raft_log;
-        (raft_log.narrow(&mut *context.local_store.storage, split.first)).ok()
+        raft_log
+            .narrow(&mut *context.local_store.storage, split.first)
+            .ok()
     }
 
-    /// Removes the next keys of a copy that was discarded. Keys that another group has stay.
+    /// Removes the next batch of stored keys of a partition whose copy this node has discarded. Keys that another group covers stay.
     pub(super) fn remove_leftovers(&mut self, context: &mut Context<'_>, partition: u64) {
-        let Some((extent, after)) = self.groups[&partition].leftovers.clone() else {
+        let Some(LeftoverKeys { extent, after }) = self.groups[&partition].leftovers.clone() else {
             return;
         };
-        let most = self.shared.options.batch as usize;
-        let keys = extent.keys(&*context.local_store.storage, after.as_ref(), most);
+        let batch_size = self.shared.options.batch as usize;
+        let keys = extent.keys(&*context.local_store.storage, after.as_ref(), batch_size);
         for key in &keys {
             if !self.groups.values().any(|group| group.covers(key)) {
                 // A removal needs no room.
@@ -58,18 +68,25 @@ impl LogReplication {
             }
         }
         let group = self.groups.get_mut(&partition).expect("it has leftovers");
-        group.leftovers = keys.last().map(|last| (extent, Some(last.clone())));
+        group.leftovers = keys.last().map(|last_key| LeftoverKeys {
+            extent,
+            after: Some(last_key.clone()),
+        });
     }
 
-    /// The index of a partition's first split whose new partition has committed nothing. Until it has, it may exist only on this node,
-    /// and the other hosts need that entry to create it.
+    /// The index of the first entry in `parent`'s log that split off a partition which has not committed anything yet. Until it has, the
+    /// new partition may exist only on this node, and the other hosts need that entry to create it.
     pub(super) fn awaited_split(&self, parent: u64) -> Option<u64> {
         let is_awaited = |shape: &&LogShape| {
             let until = Extent::of_shape(parent, shape).until;
-            let child = until.and_then(|it| self.groups.get(&it.partition()));
-            child.is_some_and(|it| [it.raft_log.base_index(), it.commit] == [shape.index; 2])
+            let child = until.and_then(|first_rank| self.groups.get(&first_rank.partition()));
+            child.is_some_and(|child| {
+                child.raft_log.base_index() == shape.index && child.commit == shape.index
+            })
         };
-        let mut logged = self.groups[&parent].raft_log.shapes_from(0).iter().skip(1);
-        logged.find(is_awaited).map(|shape| shape.index)
+
+        // The first shape is that of the base, and has no entry.
+        let mut logged_shapes = self.groups[&parent].raft_log.shapes_from(0).iter().skip(1);
+        logged_shapes.find(is_awaited).map(|shape| shape.index)
     }
 }

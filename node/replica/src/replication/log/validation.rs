@@ -10,72 +10,111 @@ use tidemark_core::id::OperationId;
 use tidemark_core::message::Message;
 use tidemark_core::rank::KeyRank;
 use tidemark_core::wire::log_entry::Body;
-use tidemark_core::wire::{LogShape, SnapshotKey, StoredVersion};
+use tidemark_core::wire::{Append, Leader, LogShape, Snapshot, SnapshotKey, StoredVersion};
 
 /// Returns the partition that a message is about; `None` if the message is malformed or not about a log.
 pub(super) fn partition(context: &Context<'_>, by: PartitionBy, message: &Message) -> Option<u64> {
-    let is_known = |operation| OperationId::from_bits(operation).is_known();
-    let is_extent = |extent: &Extent, partition| {
-        matches!(extent.first, KeyRank::Key(_)) == (by == PartitionBy::Range)
-            && extent.first.partition() == partition
-            && extent.has_rank(&extent.first)
-    };
-    let is_shape = |shape: &LogShape, partition| {
-        let mut hosts = hosts(shape);
-        hosts.len() > 0
-            && hosts.all(|host| context.view.known().contains(&host))
-            && is_extent(&Extent::of_shape(partition, shape), partition)
-            && shape.index < LARGEST
-    };
-    let (partition, term, is_sound) = match message {
-        Message::Append(append) => {
-            let first = append.previous_index.min(LARGEST) + 1;
-            let mut entries = (first..).zip(&append.entries);
-            let is_sound = entries.all(|(index, entry)| match &entry.body {
-                Some(Body::Write(write)) => is_known(write.operation) && is_known(write.read),
-                Some(Body::Shape(it)) => it.index == index && is_shape(it, append.partition),
-                None => true,
-            });
-            (append.partition, append.term, is_sound && first < LARGEST)
-        }
-        Message::Snapshot(page) => {
-            let is_key = |key: &SnapshotKey| {
-                let version = StoredVersion {
-                    clock: key.clock.clone(),
-                    ..StoredVersion::default()
-                };
-                is_known(key.operation) && LogVersioning.accepts_versions(&vec![version])
-            };
-            let base = page.base.as_ref()?;
-            let shape = base.shape.as_ref()?;
-            let held = Extent::of_base(page.partition, base);
-            let is_base = (shape.index..LARGEST).contains(&base.index)
-                && is_extent(&held, page.partition)
-                && Extent::of_shape(page.partition, shape).includes(&held)
-                && is_shape(shape, page.partition);
-            (
-                page.partition,
-                page.term,
-                is_base && page.keys.iter().all(is_key),
-            )
-        }
-        Message::Leader(told) => {
-            let is_sound = is_shape(told.shape.as_ref()?, told.partition);
-            let mut known = context.view.known().iter();
-            let is_node = |bits| known.any(|node| u32::from(node.bits()) == bits);
-            (
-                told.partition,
-                told.term,
-                is_sound && told.leader.is_none_or(is_node),
-            )
-        }
+    let (partition, term, is_valid) = match message {
+        Message::Append(append) => (
+            append.partition,
+            append.term,
+            is_valid_append(context, by, append),
+        ),
+        Message::Snapshot(page) => (page.partition, page.term, is_valid_page(context, by, page)),
+        Message::Leader(announcement) => (
+            announcement.partition,
+            announcement.term,
+            is_valid_announcement(context, by, announcement),
+        ),
         Message::AppendReply(reply) => (reply.partition, reply.term, true),
         Message::Vote(vote) => (vote.partition, vote.term, true),
         Message::VoteReply(reply) => (reply.partition, reply.term, true),
         _ => return None,
     };
-    (is_sound && term < LARGEST).then_some(partition)
+    (is_valid && term < TERM_AND_INDEX_LIMIT).then_some(partition)
 }
 
-/// Terms and indexes stay below this, so that counting on cannot overflow.
-const LARGEST: u64 = 1 << 62;
+/// True if the indexes cannot overflow, the writes have valid operation IDs, and each shape is valid and names its own index.
+fn is_valid_append(context: &Context<'_>, by: PartitionBy, append: &Append) -> bool {
+    let first_index = append.previous_index.min(TERM_AND_INDEX_LIMIT) + 1;
+    let mut entries = (first_index..).zip(&append.entries);
+    let are_entries_valid = entries.all(|(index, entry)| match &entry.body {
+        Some(Body::Write(write)) => {
+            is_valid_operation(write.operation) && is_valid_operation(write.read)
+        }
+        Some(Body::Shape(shape)) => {
+            shape.index == index && is_valid_shape(context, by, shape, append.partition)
+        }
+        None => true,
+    });
+    are_entries_valid && first_index < TERM_AND_INDEX_LIMIT
+}
+
+/// True if a snapshot page has a base that agrees with its own shape, and only valid keys.
+fn is_valid_page(context: &Context<'_>, by: PartitionBy, page: &Snapshot) -> bool {
+    let Some(base) = &page.base else { return false };
+    let Some(shape) = &base.shape else {
+        return false;
+    };
+    let base_extent = Extent::of_base(page.partition, base);
+
+    // A later split may have made the base's extent smaller than that of its shape, but never larger.
+    (shape.index..TERM_AND_INDEX_LIMIT).contains(&base.index)
+        && is_valid_extent(by, &base_extent, page.partition)
+        && Extent::of_shape(page.partition, shape).includes(&base_extent)
+        && is_valid_shape(context, by, shape, page.partition)
+        && page.keys.iter().all(is_valid_key)
+}
+
+/// True if a key in a snapshot has a valid operation ID, and a log position as its clock.
+fn is_valid_key(key: &SnapshotKey) -> bool {
+    let version = StoredVersion {
+        clock: key.clock.clone(),
+        ..StoredVersion::default()
+    };
+    is_valid_operation(key.operation) && LogVersioning.accepts_versions(&vec![version])
+}
+
+/// True if the announcement has a valid shape, and its leader, if it names one, is a known node.
+fn is_valid_announcement(context: &Context<'_>, by: PartitionBy, announcement: &Leader) -> bool {
+    let Some(shape) = &announcement.shape else {
+        return false;
+    };
+    let is_known_node = |bits| {
+        context
+            .view
+            .known()
+            .iter()
+            .any(|node| u32::from(node.bits()) == bits)
+    };
+    is_valid_shape(context, by, shape, announcement.partition)
+        && announcement.leader.is_none_or(is_known_node)
+}
+
+/// True if the shape has at least one host, only known nodes as hosts, a valid extent, and an index that cannot overflow.
+fn is_valid_shape(
+    context: &Context<'_>,
+    by: PartitionBy,
+    shape: &LogShape,
+    partition: u64,
+) -> bool {
+    !shape.hosts.is_empty()
+        && hosts(shape).all(|host| context.view.known().contains(&host))
+        && is_valid_extent(by, &Extent::of_shape(partition, shape), partition)
+        && shape.index < TERM_AND_INDEX_LIMIT
+}
+
+/// True if the extent is of the configured kind (hashes or keys), begins where the partition does, and is not empty.
+fn is_valid_extent(by: PartitionBy, extent: &Extent, partition: u64) -> bool {
+    let is_range_of_keys = matches!(extent.first, KeyRank::Key(_));
+    is_range_of_keys == (by == PartitionBy::Range)
+        && extent.first.partition() == partition
+        && extent.contains_rank(&extent.first)
+}
+
+fn is_valid_operation(bits: u64) -> bool {
+    OperationId::from_bits(bits).is_known()
+}
+
+/// Terms and indexes in messages must be below this, so that incrementing them cannot overflow.
+const TERM_AND_INDEX_LIMIT: u64 = 1 << 62;

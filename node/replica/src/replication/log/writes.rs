@@ -1,0 +1,222 @@
+//! How a leader serves writes. It works out a write's effect when it appends the entry, and replies once that entry is applied.
+//!
+//! Reference: Ongaro and Ousterhout, Raft, USENIX ATC 2014, §8. Departs from it: clients have no sessions. A partition remembers
+//! the IDs of its latest operations instead.
+
+use super::group::{GroupContext, RaftGroup, Role};
+use super::keys;
+use super::options::CollectionKind;
+use super::relay::Requester;
+use crate::context::Context;
+use crate::datatype::{self, UpdateWrite};
+use crate::replication::answer::answer;
+use crate::request::{
+    Condition, ConditionalPut, Expiry, ListEnd, ListUpdate, Refusal, Reply, Request, RequestKind,
+    StatusCode, Update, UpdateResult,
+};
+use crate::versioning::Versions;
+use bytes::Bytes;
+use tidemark_core::id::{Actor, NodeId, OperationId};
+use tidemark_core::message::Method;
+use tidemark_core::wire::log_entry::Body;
+use tidemark_core::wire::{self, LogWrite};
+
+impl RaftGroup {
+    /// At the leader, appends a write to the log, and replies or queues the requester until the entry is applied.
+    pub(super) fn write(
+        &mut self,
+        context: &mut Context<'_>,
+        shared: &mut GroupContext,
+        requester: Requester,
+        request: Request,
+    ) {
+        let key = request.key.clone();
+
+        // A retry of a write that the log already knows must not be appended again.
+        let known_index = self.raft_log.index_of(request.operation.bits());
+        let index = match planted!("retry-applied-again", None, known_index) {
+            Some(index) => index,
+            None => {
+                let write = Body::Write(self.effect(context, shared, request));
+                let Ok(index) = self.propose(context, shared, Some(write)) else {
+                    return;
+                };
+                index
+            }
+        };
+        let reply = match self.raft_log.write_at(index) {
+            Some((_, write)) if write.key != key => {
+                let operation = requester.operation;
+                let message = format!("{operation} has already written another key; use a new ID");
+                Reply::Refused(Refusal::new(StatusCode::InvalidArgument, message))
+            }
+            Some(_) if index > self.applied && shared.options.waits_for(&key) => {
+                if let Role::Leader(leader) = &mut self.role {
+                    let waiting = leader.waiting.writes.entry(index).or_default();
+                    waiting.retain(|other| *other != requester);
+                    waiting.push(requester);
+                }
+                return;
+            }
+            Some((_, write)) => write_reply(context, requester, write),
+            // This is a retry of a compacted write. Only a plain put or delete can be answered without its result.
+            None if requester.method == Method::Update
+                || shared.options.kind(&key) != CollectionKind::Kv =>
+            {
+                Reply::Refused(Refusal::new(StatusCode::Unavailable, RESULT_COMPACTED))
+            }
+            None => write_reply(context, requester, &LogWrite::default()),
+        };
+
+        // A compacted write has the index 0, so the token names the base, which includes that write.
+        let token = self.token(shared, &key, index.max(self.raft_log.base_index()));
+        shared.queue_reply(requester, reply, token);
+    }
+
+    /// Turns a request into a log entry, by working out its effect after all entries that are in the log. A refusal is logged too, so that
+    /// a retry gets the same answer.
+    fn effect(
+        &self,
+        context: &mut Context<'_>,
+        shared: &mut GroupContext,
+        request: Request,
+    ) -> LogWrite {
+        let mut write = LogWrite {
+            key: request.key,
+            operation: request.operation.bits(),
+            ..LogWrite::default()
+        };
+        let kind = shared.options.kind(&write.key);
+        let key_text = || String::from_utf8_lossy(&write.key).into_owned();
+        let result = match (request.call, kind) {
+            (RequestKind::Put { value, .. }, CollectionKind::Kv) => {
+                write.changes = true;
+                write.value = Some(value);
+                Ok(())
+            }
+            (RequestKind::Put { value, .. }, CollectionKind::Log) => {
+                let push = Update::List(ListUpdate::Push(ListEnd::Back, vec![value]));
+                self.update(context, &push, &mut write)
+            }
+            (RequestKind::Put { value, .. }, CollectionKind::Object) => {
+                let exists_message = format!("the object {:?} exists; delete it first", key_text());
+                let create = Update::Put(ConditionalPut {
+                    value,
+                    condition: Condition::Absent,
+                    expiry: Expiry::Never,
+                });
+                let result = self.update(context, &create, &mut write);
+                let refusal = Refusal::new(StatusCode::FailedPrecondition, exists_message);
+                result.and(if write.changes { Ok(()) } else { Err(refusal) })
+            }
+            (RequestKind::Update { update, .. }, _)
+                if kind == CollectionKind::Kv || update.deletes() =>
+            {
+                self.update(context, &update, &mut write)
+            }
+            (RequestKind::Update { .. }, _) => {
+                let message = format!(
+                    "{:?} is in a collection that allows only get, put and delete",
+                    key_text()
+                );
+                Err(Refusal::new(StatusCode::FailedPrecondition, message))
+            }
+            (call, _) => {
+                write.changes = matches!(call, RequestKind::Delete { .. });
+                Ok(())
+            }
+        };
+        if let Err(refusal) = result {
+            if refusal.code == StatusCode::DataLoss {
+                shared.damaged.push(write.key.clone());
+            }
+            write.code = refusal.code as u32;
+            write.refusal = refusal.message.into_owned();
+        }
+        write
+    }
+
+    /// Applies an update to the latest value of `write.key`, and fills in `write` with the new value and the outcome.
+    fn update(
+        &self,
+        context: &mut Context<'_>,
+        update: &Update,
+        write: &mut LogWrite,
+    ) -> Result<(), Refusal> {
+        let versions = self.latest(context, &write.key, OperationId::from_bits(write.operation))?;
+        // The log orders all updates, so one actor is enough.
+        let actor = Actor::new(NodeId::node(1), 1, 0);
+        let effect = datatype::apply(update, &versions, actor, context.now.wall)?;
+        let effect = effect.within(context.limits.value_bytes)?;
+        (write.changes, write.value) = match effect.write {
+            UpdateWrite::Keep => (false, None),
+            UpdateWrite::Value(value) => (true, Some(value)),
+            UpdateWrite::Delete => (true, effect.emptied),
+        };
+        write.outcome = Some(effect.outcome.into());
+        write.read = versions.first().map_or(0, |version| version.operation);
+        Ok(())
+    }
+
+    /// The versions that a key will hold once the whole log is applied, including uncommitted entries.
+    fn latest(
+        &self,
+        context: &mut Context<'_>,
+        key: &Bytes,
+        operation: OperationId,
+    ) -> Result<Versions, Refusal> {
+        let unapplied = (self.applied + 1..=self.raft_log.last().index).rev();
+        let mut writes = unapplied.filter_map(|index| self.raft_log.write_at(index));
+        match writes.find(|(_, write)| write.changes && write.key == key) {
+            Some((position, write)) => Ok(vec![keys::version(position, write)]),
+            None => keys::load(context, key, operation),
+        }
+    }
+
+    /// Called after each entry is applied. A leader reports a new shape, or replies to the requesters that wait for the entry's write.
+    pub(super) fn on_entry_applied(
+        &mut self,
+        context: &mut Context<'_>,
+        shared: &mut GroupContext,
+    ) {
+        self.report_shape(context);
+        if let Role::Leader(leader) = &mut self.role
+            && let Some(requesters) = leader.waiting.writes.remove(&self.applied)
+            && let Some((_, write)) = self.raft_log.write_at(self.applied)
+        {
+            let token = self.token(shared, &write.key, self.applied);
+            for requester in requesters {
+                shared.queue_reply(
+                    requester,
+                    write_reply(context, requester, write),
+                    token.clone(),
+                );
+            }
+        }
+    }
+}
+
+/// Builds the client's reply from a write's log entry: the refusal that the entry records, an acknowledgement, or an update's result.
+fn write_reply(context: &Context<'_>, requester: Requester, write: &LogWrite) -> Reply {
+    if !write.refusal.is_empty() {
+        let code = write.code;
+        let message = write.refusal.clone();
+        return Reply::Refused(wire::Refusal { code, message }.into());
+    }
+    let no_versions = Versions::new();
+    let answered_by = vec![context.id];
+    let answer = answer(context, &write.key, &no_versions, Bytes::new(), answered_by);
+    if requester.method != Method::Update {
+        return Reply::Written(answer);
+    }
+    let read = Some(OperationId::from_bits(write.read)).filter(|read| !read.is_none());
+    Reply::Updated(Box::new(UpdateResult {
+        outcome: write.outcome.clone().unwrap_or_default().into(),
+        read: read.into_iter().collect(),
+        answer,
+    }))
+}
+
+/// The refusal of a retry whose result can no longer be looked up in the log.
+const RESULT_COMPACTED: &str =
+    "the operation was carried out earlier, and compaction has removed its result; raise `keep`";
