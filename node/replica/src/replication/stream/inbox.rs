@@ -1,7 +1,9 @@
-//! The receiving end of the streams: it takes stretches in order, and shows a write once the whole site has its causes.
+//! The receiving end of the streams. It takes batches in order. With causal replication, it makes a write visible only once the whole site
+//! has the write's causes.
 //!
-//! The *stable* number of another site's node is the one up to which every node of this site has that node's writes. A write is shown
-//! once the stable numbers cover its past, which includes itself. Whoever sees it then finds its causes at any node of the site.
+//! The *stable* number of a node in another site is the number up to which every node of this site has that node's writes. A write becomes
+//! visible once the stable numbers cover its causal past, which includes the write itself. A client that sees the write then finds its
+//! causes at any node of the site.
 //!
 //! Reference: Du, Iorgulescu, Roy, Zwaenepoel, GentleRain, SoCC 2014.
 
@@ -11,20 +13,43 @@ use super::records::UNSHOWN;
 use super::{Member, StreamReplication, records};
 use crate::context::Context;
 use crate::storage::DiskFull;
-use tidemark_core::id::OperationId;
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::wire::{StoredVersion, Stream, StreamWrite};
 
+/// Identifies a hidden write among those that wait for one member. The order of the fields puts the write that can be shown soonest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WaitKey {
+    /// The write waits until the member's stable number reaches this.
+    needed: u64,
+    /// The index of the member that made the write.
+    writer: usize,
+    /// The write's own number.
+    number: u64,
+}
+
+/// A part of a causal past that is not stable in this site yet.
+pub(super) struct MissingCause {
+    /// The index of the member whose writes are missing.
+    pub(super) member: usize,
+    /// The number that the member's stable number must reach.
+    needed: u64,
+}
+
 impl StreamReplication {
-    /// Takes in a stretch of another site's node.
+    /// Handles a batch of writes from the member with the index `from`, which is in another site, and acknowledges what has arrived in
+    /// order.
     pub(super) fn on_stream_batch(
         &mut self,
         context: &mut Context<'_>,
         from: usize,
-        stretch: Stream,
+        batch: Stream,
     ) {
-        let (before, acknowledged) = (self.received[from], stretch.acknowledged);
-        if acknowledged > before {
+        let received_before = self.received[from];
+        let acknowledged = batch.acknowledged;
+
+        // The sender no longer has the writes that this node once acknowledged, so the stream must continue after them.
+        if acknowledged > received_before {
             let node = self.members[from].id;
             let reason = format!(
                 "{} has lost writes of {node} with its storage; their keys are behind until they are written again",
@@ -33,30 +58,37 @@ impl StreamReplication {
             context.refuse(OperationId::NONE, reason);
             self.received[from] = acknowledged;
         }
-        let early = &mut self.members[from].early;
-        early.insert(stretch.after, stretch);
-        if early.len() > MOST_EARLY {
-            early.pop_last();
+
+        // Batches are taken in order. One that comes after a gap waits until the gap is filled.
+        let early_batches = &mut self.members[from].early_batches;
+        early_batches.insert(batch.after, batch);
+        if early_batches.len() > MAX_EARLY_BATCHES {
+            early_batches.pop_last();
         }
-        while let Some(first) = self.members[from].early.first_entry()
-            && (*first.key() <= self.received[from] || planted!("stream-skips-gaps"))
+        while let Some(earliest) = self.members[from].early_batches.first_entry()
+            && (*earliest.key() <= self.received[from] || planted!("stream-skips-gaps"))
         {
-            let stretch = first.remove();
-            self.take_stretch(context, from, stretch);
+            let batch = earliest.remove();
+            self.take_batch(context, from, batch);
         }
-        if self.received[from] != before && self.keep_received(context).is_err() {
-            self.received[from] = before;
+
+        // Only what is stored may be acknowledged. If the disk is full, the sender tries again.
+        if self.received[from] != received_before && self.persist_received(context).is_err() {
+            self.received[from] = received_before;
             return;
         }
-        let index = self.received[from];
-        if index > acknowledged {
-            context.send(self.members[from].id, StreamMessage::Ack(index).into_wire());
+        let received = self.received[from];
+        if received > acknowledged {
+            context.send(
+                self.members[from].id,
+                StreamMessage::Ack(received).into_wire(),
+            );
         }
     }
 
-    /// Takes as much of a stretch as there is room for.
-    fn take_stretch(&mut self, context: &mut Context<'_>, from: usize, stretch: Stream) {
-        for write in stretch.writes {
+    /// Takes the new writes of a batch in order, and stops at the first for which there is no room.
+    fn take_batch(&mut self, context: &mut Context<'_>, from: usize, batch: Stream) {
+        for write in batch.writes {
             let number = write.number;
             if number > self.received[from] {
                 if self.take_write(context, from, write).is_err() {
@@ -65,14 +97,18 @@ impl StreamReplication {
                 self.received[from] = number;
             }
         }
-        if stretch.through >= self.received[from] {
-            self.received[from] = stretch.through;
-            if stretch.complete_at > 0 {
-                self.members[from].complete_at = stretch.complete_at;
+
+        // The batch may reach beyond its last write, because the sender leaves out writes to keys that this node does not hold.
+        if batch.through >= self.received[from] {
+            self.received[from] = batch.through;
+            if batch.complete_at > 0 {
+                self.members[from].complete_at = batch.complete_at;
             }
         }
     }
 
+    /// Stores a write from the member with the index `from`. With causal replication, the write stays hidden at first. Fails if the disk or
+    /// the backlog is full.
     fn take_write(
         &mut self,
         context: &mut Context<'_>,
@@ -86,96 +122,129 @@ impl StreamReplication {
             return Err(DiskFull);
         }
         if !planted!("unshown-write-not-durable") {
-            UNSHOWN.keep(&mut *context.local_store.storage, from, &write)?;
+            UNSHOWN.persist(&mut *context.local_store.storage, from, &write)?;
         }
         self.hold_back(from, write);
         Ok(())
     }
 
-    /// Keeps a write until the stable numbers cover its past.
+    /// Hides a write from the member with the index `from` until [`Self::stabilize`] finds all its causes stable.
     pub(super) fn hold_back(&mut self, from: usize, write: StreamWrite) {
-        let key = (write.number, from, write.number);
+        // A write's causal past includes the write itself, so it first waits for its own number.
+        let key = WaitKey {
+            needed: write.number,
+            writer: from,
+            number: write.number,
+        };
         // A full disk may have made this node take the write twice.
         if self.members[from].awaited_by.insert(key, write).is_none() {
             self.members[from].unshown += 1;
         }
     }
 
-    /// Raises the stable numbers to what all nodes of this site have, and shows the writes that they cover.
+    /// With causal replication, raises the stable numbers to what all nodes of this site have received, and makes the writes that they
+    /// cover visible.
     pub(super) fn stabilize(&mut self, context: &mut Context<'_>) {
         if !self.is_causal() {
             return;
         }
-        for node in 0..self.members.len() {
-            let near = self
+        self.raise_stable_numbers(context.id);
+        self.is_stuck = self.show_stable_writes(context).is_err();
+    }
+
+    /// Raises each member's stable number to the lowest number up to which any node of this site has that member's writes.
+    fn raise_stable_numbers(&mut self, own_id: NodeId) {
+        for index in 0..self.members.len() {
+            let site_peers = self
                 .members
                 .iter()
-                .filter(|it| it.is_near && it.id != context.id);
-            let has = near.map(|it| it.has.get(node).copied().unwrap_or(0));
-            let all_have = has.fold(self.received[node], u64::min);
-            self.members[node].stable = self.members[node].stable.max(all_have);
+                .filter(|peer| peer.is_same_site && peer.id != own_id);
+            let received_by_peers =
+                site_peers.map(|peer| peer.received.get(index).copied().unwrap_or(0));
+            let received_by_all = received_by_peers.fold(self.received[index], u64::min);
+            self.members[index].stable = self.members[index].stable.max(received_by_all);
         }
-        self.is_stuck = false;
-        for node in 0..self.members.len() {
-            while let Member {
-                awaited_by, stable, ..
-            } = &mut self.members[node]
-                && let Some(first) = awaited_by.first_entry().filter(|it| it.key().0 <= *stable)
-            {
-                let ((awaited, from, number), write) = first.remove_entry();
-                let past =
-                    CausalPast::read(&write.clock).filter(|_| !planted!("causes-not-awaited"));
-                if let Some((other, needed)) = self.first_missing(&past.unwrap_or_default()) {
-                    let twice = self.members[other]
+    }
+
+    /// Stores the hidden writes whose causes are all stable, which makes them visible. Stops if the disk is full.
+    fn show_stable_writes(&mut self, context: &mut Context<'_>) -> Result<(), DiskFull> {
+        for index in 0..self.members.len() {
+            while let Some((key, write)) = self.members[index].pop_released_write() {
+                let past = planted!("causes-not-awaited", None, CausalPast::decode(&write.clock));
+                if let Some(missing) = self.first_missing(&past.unwrap_or_default()) {
+                    // The write has a cause at another member too, and waits there next. It may be there already, if it arrived twice.
+                    let next_key = WaitKey {
+                        needed: missing.needed,
+                        ..key
+                    };
+                    let duplicate = self.members[missing.member]
                         .awaited_by
-                        .insert((needed, from, number), write);
-                    self.members[from].unshown -= u32::from(twice.is_some());
+                        .insert(next_key, write);
+                    if duplicate.is_some() {
+                        self.members[key.writer].unshown -= 1;
+                    }
                 } else if store(context, &write, Method::Store).is_ok() {
-                    UNSHOWN.remove(&mut *context.local_store.storage, from, number);
-                    self.members[from].unshown -= 1;
+                    UNSHOWN.remove(&mut *context.local_store.storage, key.writer, key.number);
+                    self.members[key.writer].unshown -= 1;
                 } else {
-                    self.members[node]
-                        .awaited_by
-                        .insert((awaited, from, number), write);
-                    self.is_stuck = true;
-                    return;
+                    self.members[index].awaited_by.insert(key, write);
+                    return Err(DiskFull);
                 }
             }
         }
+        Ok(())
     }
 
-    /// The first node of another site whose stable number is below this past's, and the number that it must reach.
-    pub(super) fn first_missing(&self, past: &CausalPast) -> Option<(usize, u64)> {
-        let mut needed = past.numbers.iter().copied().zip(&self.members).enumerate();
-        let missing = needed.find(|(_, (number, it))| !it.is_near && it.stable < *number);
-        missing.map(|(node, (number, _))| (node, number))
+    /// The first member in another site whose writes in `past` are not all stable in this site; `None` if the whole past is stable.
+    pub(super) fn first_missing(&self, past: &CausalPast) -> Option<MissingCause> {
+        for (index, (&needed, member)) in past.numbers.iter().zip(&self.members).enumerate() {
+            if !member.is_same_site && member.stable < needed {
+                return Some(MissingCause {
+                    member: index,
+                    needed,
+                });
+            }
+        }
+        None
     }
 
-    pub(super) fn keep_received(&mut self, context: &mut Context<'_>) -> Result<(), DiskFull> {
-        records::keep_received(&mut *context.local_store.storage, &self.received)
+    /// Stores how far this node has received each member's writes.
+    pub(super) fn persist_received(&mut self, context: &mut Context<'_>) -> Result<(), DiskFull> {
+        records::persist_received(&mut *context.local_store.storage, &self.received)
     }
 }
 
-/// Stores a write, unless the key holds a later one. It replaces a damaged copy. `by` is the method of batches only if the message that is being
-/// handled has brought the write.
+impl Member {
+    /// Removes the next hidden write that need not wait for this member any longer.
+    fn pop_released_write(&mut self) -> Option<(WaitKey, StreamWrite)> {
+        let first = self.awaited_by.first_entry()?;
+        (first.key().needed <= self.stable).then(|| first.remove_entry())
+    }
+}
+
+/// Stores a write under its key, where reads see it, unless the key holds a later one. A damaged copy is replaced.
+///
+/// `method` is what the history shows as the cause. Pass the method of batches only while handling the batch that brought the write.
 pub(super) fn store(
     context: &mut Context<'_>,
     write: &StreamWrite,
-    by: Method,
+    method: Method,
 ) -> Result<(), DiskFull> {
-    let came = vec![StoredVersion {
+    let incoming = vec![StoredVersion {
         clock: write.clock.clone(),
         value: write.value.clone(),
         operation: write.operation,
     }];
-    let held = context.local_store.load(&write.key).unwrap_or_default();
-    let latest = context.local_store.versioning.sync(&held, &came);
-    if latest == held {
+    let stored = context.local_store.load(&write.key).unwrap_or_default();
+    let latest = context.local_store.versioning.sync(&stored, &incoming);
+    if latest == stored {
         return Ok(());
     }
     let operation = OperationId::from_bits(write.operation);
-    (context.replace(&write.key, latest, operation, by)).map_err(|_| DiskFull)
+    context
+        .replace(&write.key, latest, operation, method)
+        .map_err(|_| DiskFull)
 }
 
-/// How many stretches of one node are kept if an earlier one is missing. Further ones are sent again.
-const MOST_EARLY: usize = 64;
+/// How many batches from one node are kept while an earlier one is missing. Further ones are dropped, and their sender repeats them.
+const MAX_EARLY_BATCHES: usize = 64;

@@ -5,22 +5,24 @@
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire::{Append, AppendReply, Stream};
 
+/// A message between two nodes with causal or bounded replication.
 pub(super) enum StreamMessage {
-    /// To another site: some of the sender's own writes, or none as a heartbeat.
+    /// Sent to a node of another site: some of the sender's own writes, or none as a heartbeat.
     Batch(Stream),
-    /// Answers a batch: the sender has the receiver's writes up to this number.
+    /// Acknowledges batches: the sender has the receiver's writes up to this number.
     Ack(u64),
-    /// Within a site: for each member, the number up to which the sender has its writes, packed.
+    /// Sent within a site: for each member, the number up to which the sender has that member's writes. The numbers are packed.
     VersionVector(Vec<u64>),
 }
 
 impl StreamMessage {
-    /// The method that brings a write from another site.
+    /// The method that the history shows for a write that a batch has brought from another site.
     pub(super) const BATCH_METHOD: Method = Method::Append;
 
-    /// Reads a peer's message. `is_near` says whether the peer is in this node's site. Returns `None` if no stream has such a message.
-    pub(super) fn from_wire(message: Message, is_near: bool) -> Option<Self> {
-        match (message, is_near) {
+    /// Converts a peer's message. `is_same_site` is true if the peer is in this node's site. Returns `None` for a message that such a peer
+    /// should not send.
+    pub(super) fn from_wire(message: Message, is_same_site: bool) -> Option<Self> {
+        match (message, is_same_site) {
             (Message::Append(append), true) => Some(Self::VersionVector(append.stream?.received)),
             (Message::Append(append), false) => append.stream.map(Self::Batch),
             (Message::AppendReply(reply), false) => Some(Self::Ack(reply.index)),

@@ -1,7 +1,10 @@
 //! Replication without leaders or quorums: the part that causal and bounded replication share. Each site has one replica of a key, which
 //! takes reads and writes at once. Every node streams its own writes to the other sites, in order and until they are acknowledged.
 //!
-//! Nothing is sent or acknowledged before it is on the disk, so a crash only delays a stream. This file handles messages and alarms.
+//! Each node numbers its own writes, and sends them in batches. Nothing is sent or acknowledged before it is on the disk, so a crash only
+//! delays a stream.
+//!
+//! This file handles messages and timers. `serve.rs` serves requests, `outbox.rs` sends batches, and `inbox.rs` receives them.
 //!
 //! Reference: Du, Iorgulescu, Roy, Zwaenepoel, GentleRain, SoCC 2014.
 
@@ -14,7 +17,7 @@ mod records;
 mod serve;
 
 pub use options::StreamOptions;
-pub use outbox::MOST_BYTES as STRETCH_BYTES;
+pub use outbox::MAX_BATCH_BYTES as STRETCH_BYTES;
 
 use super::Replication;
 use super::duplicates::DuplicateFilter;
@@ -27,9 +30,10 @@ use crate::identity::NodeIdentity;
 use crate::request::{CallId, Request};
 use crate::session::{TokenCodec, TokenScope};
 use crate::versioning::Versioning;
+use inbox::WaitKey;
 use message::StreamMessage;
-use outbox::Outbox;
-use past::{CausalPast, TimestampVersioning, packed, unpacked};
+use outbox::{Outbox, SendRound};
+use past::{CausalPast, TimestampVersioning, pack_numbers, unpack_numbers};
 use records::{UNSENT, UNSHOWN};
 use serve::PendingRequest;
 use std::collections::BTreeMap;
@@ -39,56 +43,57 @@ use tidemark_core::message::Message;
 use tidemark_core::registry::Promise;
 use tidemark_core::wire::{Stream, StreamWrite};
 
-/// What both strategies promise beside their level.
+/// What both causal and bounded replication promise, in addition to their consistency level.
 pub(super) const PROMISES: &[Promise] = &[Promise::NoSiblings, Promise::Converges];
 
-/// A node's part in all streams.
+/// Causal or bounded replication on one node: its streams of writes to and from the other sites, and its open requests.
 pub(super) struct StreamReplication {
     options: StreamOptions,
     tokens: TokenCodec,
     /// The nodes that hold keys; empty until the first input.
     members: Vec<Member>,
-    /// This node's place among them; `None` for a gateway or a spare node.
-    own: Option<usize>,
-    /// The place of the first member in this node's site.
+    /// This node's index in `members`; `None` for a gateway or a spare node.
+    own_index: Option<usize>,
+    /// Identifies this node's site in session tokens: the index of the site's first member.
     site: u64,
-    /// For each member, the number up to which this node has its writes.
+    /// For each member, the number up to which this node has that member's writes. The entry of this node is the number of its last write.
     received: Vec<u64>,
-    /// The same, as far as it is on the disk.
+    /// The value of `received` at the last sync. Only these numbers may be told to other nodes.
     durable: Vec<u64>,
-    /// What the other nodes of the site were last told of `durable`.
+    /// The value of `durable` that the other nodes of this site were last told.
     announced: Vec<u64>,
-    /// Whether a full disk keeps this node from showing a write that is stable.
+    /// True if a full disk keeps this node from storing a write that should be visible.
     is_stuck: bool,
     /// The earliest time for the next round of messages.
-    free_at: Duration,
+    earliest_round_at: Duration,
+    /// When the next round is sent even if there is nothing new.
     heartbeat_at: Duration,
     open: PendingRequests<PendingRequest>,
-    /// The open requests that wait for writes, oldest first.
+    /// The numbers of the open requests that wait for writes of other sites, oldest first.
     waiting: Vec<u64>,
     duplicates: DuplicateFilter,
     outcomes: UpdateResultCache,
-    /// The number of the last operation that this node named.
-    named: u64,
+    /// The number in the last operation ID that this node made up for a request without one.
+    last_operation_number: u64,
 }
 
-/// What this node knows of a member.
+/// What this node knows of one member, with the streams to and from that member.
 struct Member {
     id: NodeId,
-    /// Whether it is in this node's site.
-    is_near: bool,
-    /// If it is near: what it has of each member's writes.
-    has: Vec<u64>,
+    /// True if the member is in this node's site.
+    is_same_site: bool,
+    /// For a member of this site: the numbers up to which it has said that it has each member's writes.
+    received: Vec<u64>,
     outbox: Outbox,
-    /// Its stretches that came before an earlier one, by their beginning.
-    early: BTreeMap<u64, Stream>,
+    /// The member's batches that arrived before an earlier one, by the number after which they begin.
+    early_batches: BTreeMap<u64, Stream>,
     /// This node has every write that the member completed before this wall time.
     complete_at: u64,
-    /// Every node of this site has its writes up to this number.
+    /// Every node of this site has the member's writes up to this number.
     stable: u64,
-    /// The writes that wait for its stable number: by the number that they need, their writer's place and their own number.
-    awaited_by: BTreeMap<(u64, usize, u64), StreamWrite>,
-    /// How many of its writes wait.
+    /// The writes from other sites that stay hidden until this member's `stable` number grows.
+    awaited_by: BTreeMap<WaitKey, StreamWrite>,
+    /// How many of the member's own writes have arrived, but are still hidden.
     unshown: u32,
 }
 
@@ -98,19 +103,19 @@ impl StreamReplication {
             options,
             tokens: TokenCodec::new(identity.seed, TokenScope::Nodes),
             members: Vec::new(),
-            own: None,
+            own_index: None,
             site: 0,
             received: Vec::new(),
             durable: Vec::new(),
             announced: Vec::new(),
             is_stuck: false,
-            free_at: Duration::ZERO,
+            earliest_round_at: Duration::ZERO,
             heartbeat_at: Duration::ZERO,
             open: PendingRequests::default(),
             waiting: Vec::new(),
             duplicates: DuplicateFilter::default(),
             outcomes: UpdateResultCache::default(),
-            named: identity.first_number(),
+            last_operation_number: identity.first_number(),
         }
     }
 
@@ -118,77 +123,95 @@ impl StreamReplication {
         self.options.bound().is_none()
     }
 
-    /// Reads the streams from the storage, when the first input arrives.
-    fn begin(&mut self, context: &mut Context<'_>) {
+    /// On the first input, learns the members and loads the state of the streams from the storage.
+    fn start_once(&mut self, context: &mut Context<'_>) {
         if !self.members.is_empty() {
             return;
         }
-        let member = |id: &NodeId| Member {
+        let new_member = |id: &NodeId| Member {
             id: *id,
-            is_near: context.view.sites.are_together(*id, context.id),
-            has: Vec::new(),
+            is_same_site: context.view.sites.are_together(*id, context.id),
+            received: Vec::new(),
             outbox: Outbox::default(),
-            early: BTreeMap::new(),
+            early_batches: BTreeMap::new(),
             complete_at: 0,
             stable: 0,
             awaited_by: BTreeMap::new(),
             unshown: 0,
         };
-        self.members = context.view.nodes().iter().map(member).collect();
-        self.own = self.index_of(context.id);
-        self.site = self.members.iter().position(|it| it.is_near).unwrap_or(0) as u64;
-        let (storage, count) = (&*context.local_store.storage, self.members.len());
+        self.members = context.view.nodes().iter().map(new_member).collect();
+        self.own_index = self.index_of(context.id);
+        self.site = self
+            .members
+            .iter()
+            .position(|member| member.is_same_site)
+            .unwrap_or(0) as u64;
+        let storage = &*context.local_store.storage;
+        let member_count = self.members.len();
         self.received = records::received(storage);
-        self.received.resize(count, 0);
-        // Nobody hears of the new number before it is on the disk: after a crash, the clock may give a lower one.
+        self.received.resize(member_count, 0);
+
+        // `durable` gets the stored numbers, before this node's own is raised below. No peer may hear of the raised number before it is
+        // on the disk, because after a crash the clock may give a lower one.
         self.durable = self.received.clone();
-        // No number may be used twice, even if the storage is lost. And the tokens of an earlier cluster must lie in the past.
-        if let Some(own) = self.own {
-            let first = context.now.wall.0 / 1_000 + (u64::from(context.life) << 32);
-            self.received[own] = self.received[own].max(first);
+
+        // No write number may be used twice, even if the storage is lost, and the tokens of an earlier cluster must lie in the past. So the
+        // numbers start from the wall time in microseconds, plus a large step for each restart.
+        if let Some(own_index) = self.own_index {
+            let first_number = context.now.wall.0 / 1_000 + (u64::from(context.life) << 32);
+            self.received[own_index] = self.received[own_index].max(first_number);
         }
-        for (node, write) in UNSENT.load(storage).filter(|(node, _)| *node < count) {
-            self.members[node].outbox.writes.push_back(write);
+        for (index, write) in UNSENT
+            .load(storage)
+            .filter(|(index, _)| *index < member_count)
+        {
+            self.members[index].outbox.writes.push_back(write);
         }
-        for (node, write) in UNSHOWN.load(storage).filter(|(node, _)| *node < count) {
-            self.hold_back(node, write);
+        for (index, write) in UNSHOWN
+            .load(storage)
+            .filter(|(index, _)| *index < member_count)
+        {
+            self.hold_back(index, write);
         }
-        // On a full disk, the next write keeps the new number.
-        let _ = self.keep_received(context);
+
+        // If the disk is full, the next write stores the new number.
+        let _ = self.persist_received(context);
     }
 
+    /// A node's index in `members`; `None` if it is not a member.
     fn index_of(&self, node: NodeId) -> Option<usize> {
         self.members.iter().position(|member| member.id == node)
     }
 
-    /// Ends an input.
-    fn finish(&mut self, context: &Context<'_>) {
+    /// Runs at the end of an input. If no write waits for a sync, everything that was received counts as durable at once.
+    fn finish_input(&mut self, context: &Context<'_>) {
         let storage = &context.local_store.storage;
         if storage.durability().sync == SyncPolicy::Off || !storage.is_dirty() {
             self.synced();
         }
     }
 
-    /// Handles a message of a stream. Returns `None` if it makes no sense.
+    /// Handles a batch, an acknowledgement or a version vector. Returns `None` if the message is malformed or unexpected.
     fn on_message(
         &mut self,
         context: &mut Context<'_>,
         from: NodeId,
         message: Message,
     ) -> Option<()> {
-        let (own, from) = self.own.zip(self.index_of(from))?;
+        let (own_index, from) = self.own_index.zip(self.index_of(from))?;
         let member = &mut self.members[from];
-        match StreamMessage::from_wire(message, member.is_near)? {
+        match StreamMessage::from_wire(message, member.is_same_site)? {
             StreamMessage::VersionVector(received) => {
-                member.has.resize(self.received.len(), 0);
-                for (has, now) in member.has.iter_mut().zip(unpacked(received)) {
-                    *has = now.max(*has);
+                // Messages can be reordered, so a number never goes down.
+                member.received.resize(self.received.len(), 0);
+                for (known, reported) in member.received.iter_mut().zip(unpack_numbers(received)) {
+                    *known = reported.max(*known);
                 }
             }
-            StreamMessage::Batch(batch) if is_sound(&batch) => {
+            StreamMessage::Batch(batch) if is_well_formed(&batch) => {
                 self.on_stream_batch(context, from, batch);
             }
-            StreamMessage::Ack(number) if number <= self.received[own] => {
+            StreamMessage::Ack(number) if number <= self.received[own_index] => {
                 let retry_at = context.now.elapsed + self.options.retry.0;
                 for write in member.outbox.acknowledge(number, retry_at) {
                     UNSENT.remove(&mut *context.local_store.storage, from, write.number);
@@ -202,23 +225,34 @@ impl StreamReplication {
         Some(())
     }
 
-    /// Sends one round of messages.
-    fn send(&mut self, context: &mut Context<'_>, own: usize) {
+    /// Sends one round of messages: batches of writes to the other sites and, with causal replication, a version vector to the other nodes
+    /// of this site. `own_index` is this node's index among the members.
+    fn send(&mut self, context: &mut Context<'_>, own_index: usize) {
         let now = context.now.elapsed;
         let is_heartbeat = self.heartbeat_at <= now;
         if is_heartbeat {
             self.heartbeat_at = now + self.options.heartbeat();
         }
-        self.free_at = now + self.options.period.0;
-        let tells = self.is_causal() && (is_heartbeat || self.has_received(own));
-        let complete_at = self.options.bound().map_or(0, |_| context.now.wall.0);
-        let news = (self.durable[own], is_heartbeat);
-        let id = context.id;
-        for member in self.members.iter_mut().filter(|it| it.id != id) {
-            let message = if member.is_near {
-                tells.then(|| StreamMessage::VersionVector(packed(&self.durable)))
+        self.earliest_round_at = now + self.options.period.0;
+        let sends_version_vector =
+            self.is_causal() && (is_heartbeat || self.has_unannounced_writes(own_index));
+        let round = SendRound {
+            now,
+            complete_at: if self.is_causal() {
+                0
             } else {
-                let batch = member.outbox.next((now, complete_at), news, &self.options);
+                context.now.wall.0
+            },
+            durable: self.durable[own_index],
+            is_heartbeat,
+        };
+        let id = context.id;
+        for member in self.members.iter_mut().filter(|member| member.id != id) {
+            let message = if member.is_same_site {
+                sends_version_vector
+                    .then(|| StreamMessage::VersionVector(pack_numbers(&self.durable)))
+            } else {
+                let batch = member.outbox.next_batch(round, &self.options);
                 batch.map(StreamMessage::Batch)
             };
             if let Some(message) = message {
@@ -228,36 +262,39 @@ impl StreamReplication {
         self.announced.clone_from(&self.durable);
     }
 
-    /// Whether this node has writes of other sites of which it has not told its own.
-    fn has_received(&self, own: usize) -> bool {
-        let is_new =
-            |(node, number): (usize, &u64)| node != own && self.announced.get(node) != Some(number);
+    /// True if this node has stored writes from other sites that it has not yet announced to the other nodes of its own site.
+    fn has_unannounced_writes(&self, own_index: usize) -> bool {
+        let is_new = |(index, number): (usize, &u64)| {
+            index != own_index && self.announced.get(index) != Some(number)
+        };
         self.durable.iter().enumerate().any(is_new)
     }
 
-    /// When the next round of messages is due.
+    /// When the next round of messages is due; `None` for a node that is not a member.
     fn next_round(&self) -> Option<Duration> {
-        let own = self.own?;
-        let far = self
+        let own_index = self.own_index?;
+        let outboxes = self
             .members
             .iter()
-            .filter(|it| !it.is_near)
-            .map(|it| &it.outbox);
-        let has_news = far.clone().any(|it| it.has_news(self.durable[own]));
-        if has_news || self.is_causal() && self.has_received(own) {
-            return Some(self.free_at);
+            .filter(|member| !member.is_same_site)
+            .map(|member| &member.outbox);
+        let has_news = outboxes
+            .clone()
+            .any(|outbox| outbox.has_news(self.durable[own_index]));
+        if has_news || (self.is_causal() && self.has_unannounced_writes(own_index)) {
+            return Some(self.earliest_round_at);
         }
-        let due = far
-            .filter_map(|it| it.retry_at)
+        let due = outboxes
+            .filter_map(|outbox| outbox.retry_at)
             .fold(self.heartbeat_at, Duration::min);
-        Some(due.max(self.free_at))
+        Some(due.max(self.earliest_round_at))
     }
 
-    /// Takes a request of a client or of a node that has forwarded it.
+    /// Takes a request from a client, or from a node that has forwarded it. A request without an operation ID gets one.
     fn admit(&mut self, context: &mut Context<'_>, requester: Requester, mut request: Request) {
         if request.operation.is_none() {
-            self.named += 1;
-            request.operation = OperationId::new(context.id, self.named);
+            self.last_operation_number += 1;
+            request.operation = OperationId::new(context.id, self.last_operation_number);
         }
         let operation = request.operation;
         if let Err(refusal) = self.on_request(context, requester, request) {
@@ -296,19 +333,21 @@ impl Replication for StreamReplication {
     }
 
     fn request(&mut self, context: &mut Context<'_>, call_id: CallId, request: Request) {
-        self.begin(context);
+        self.start_once(context);
         self.admit(context, Requester::Client(call_id), request);
-        self.finish(context);
+        self.finish_input(context);
     }
 
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
-        self.begin(context);
-        let (operation, method) = (message.operation(), message.method());
+        self.start_once(context);
+        let operation = message.operation();
+        let method = message.method();
         match message {
             Message::Forward(forward) => match Request::forwarded(forward.call) {
                 Ok(request) => {
-                    let copy = (from, forward.request, operation);
-                    if !request.method().may_store() || self.duplicates.is_new(copy) {
+                    // The network may duplicate a message, and a write must not be applied twice.
+                    let forward_id = (from, forward.request, operation);
+                    if !request.method().may_store() || self.duplicates.is_new(forward_id) {
                         self.admit(context, Requester::Peer(from, forward.request), request);
                     }
                 }
@@ -331,24 +370,29 @@ impl Replication for StreamReplication {
                 }
             }
         }
-        self.finish(context);
+        self.finish_input(context);
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        self.begin(context);
+        self.start_once(context);
         let now = context.now.elapsed;
-        if let Some(own) = self.own.filter(|_| self.next_round() <= Some(now)) {
+        if let Some(own_index) = self.own_index
+            && self.next_round() <= Some(now)
+        {
             self.stabilize(context);
             self.serve_waiting(context);
-            self.finish(context);
-            self.send(context, own);
+            self.finish_input(context);
+            self.send(context, own_index);
         }
         while let Some(due) = self.open.pop_due(now) {
             match due {
-                ExpiredTimer::Deadline(PendingRequest::Waiting(job)) => {
-                    let refusal = self.overdue(context, &job);
-                    job.requester
-                        .refuse(context, job.request.operation, refusal);
+                ExpiredTimer::Deadline(PendingRequest::Waiting(local_request)) => {
+                    let refusal = self.timeout_refusal(context, &local_request);
+                    local_request.requester.refuse(
+                        context,
+                        local_request.request.operation,
+                        refusal,
+                    );
                 }
                 ExpiredTimer::Deadline(PendingRequest::Forwarded(requester)) => {
                     requester.answer(context, OperationId::NONE, unanswered());
@@ -359,21 +403,22 @@ impl Replication for StreamReplication {
     }
 
     fn next_timeout(&self) -> Option<Duration> {
+        // A node that has not loaded its streams yet asks for an input at once.
         let start = self.members.is_empty().then_some(Duration::ZERO);
-        let all = [start, self.next_round(), self.open.next_alarm()];
-        all.into_iter().flatten().min()
+        let timeouts = [start, self.next_round(), self.open.next_alarm()];
+        timeouts.into_iter().flatten().min()
     }
 }
 
-/// Whether a stretch is well formed.
-fn is_sound(stretch: &Stream) -> bool {
-    let is_write = |write: &StreamWrite| {
-        (stretch.after..=stretch.through).contains(&write.number)
+/// True if a batch is well formed: its numbers are in order, and its writes have valid operation IDs and clocks.
+fn is_well_formed(batch: &Stream) -> bool {
+    let is_valid_write = |write: &StreamWrite| {
+        (batch.after..=batch.through).contains(&write.number)
             && OperationId::from_bits(write.operation).is_known()
-            && CausalPast::read(&write.clock).is_some()
+            && CausalPast::decode(&write.clock).is_some()
     };
-    stretch.acknowledged <= stretch.after
-        && stretch.after <= stretch.through
-        && stretch.writes.is_sorted_by_key(|write| write.number)
-        && stretch.writes.iter().all(is_write)
+    batch.acknowledged <= batch.after
+        && batch.after <= batch.through
+        && batch.writes.is_sorted_by_key(|write| write.number)
+        && batch.writes.iter().all(is_valid_write)
 }

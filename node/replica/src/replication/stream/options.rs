@@ -64,7 +64,7 @@ impl StreamOptions {
     pub const CAUSAL: &str = "causal";
     pub const BOUNDED: &str = "bounded";
 
-    /// The options of a strategy; `None` if it is not one of these two.
+    /// Parses the options of the replication strategy named `kind`; `None` unless that is `causal` or `bounded`.
     pub(crate) fn of(kind: &str, options: &Options) -> Option<Result<Self, OptionError>> {
         match kind {
             Self::CAUSAL => Some(Self::causal(options)),
@@ -73,14 +73,16 @@ impl StreamOptions {
         }
     }
 
+    /// Parses and checks the options of causal replication, which must not set `max_staleness`.
     pub(crate) fn causal(options: &Options) -> Result<Self, OptionError> {
-        if options.contains_key(BOUND) {
+        if options.contains_key(BOUND_OPTION) {
             let reason = "max_staleness is set, but only bounded has a bound; leave it out";
-            return Err(OptionError::of(BOUND, reason));
+            return Err(OptionError::of(BOUND_OPTION, reason));
         }
         parse::<Self>(options)?.checked()
     }
 
+    /// Parses and checks the options of bounded replication, which must set `max_staleness`.
     pub(crate) fn bounded(options: &Options) -> Result<Self, OptionError> {
         let options: Self = parse(options)?;
         if options.max_staleness.is_none() {
@@ -89,20 +91,20 @@ impl StreamOptions {
         options.checked()
     }
 
-    /// The schema of causal replication, which has no bound.
+    /// The schema of the options of causal replication, which has no `max_staleness`.
     pub(crate) fn causal_schema() -> Schema {
-        let mut whole = schema::<Self>();
-        if let Some(Value::Object(keys)) = whole.get_mut("properties") {
-            keys.shift_remove(BOUND);
+        let mut options_schema = schema::<Self>();
+        if let Some(Value::Object(keys)) = options_schema.get_mut("properties") {
+            keys.shift_remove(BOUND_OPTION);
         }
-        whole
+        options_schema
     }
 
-    /// The schema of bounded replication, which needs its bound.
+    /// The schema of the options of bounded replication, which requires `max_staleness`.
     pub(crate) fn bounded_schema() -> Schema {
-        let mut whole = schema::<Self>();
-        whole.insert("required".to_owned(), [BOUND].into());
-        whole
+        let mut options_schema = schema::<Self>();
+        options_schema.insert("required".to_owned(), [BOUND_OPTION].into());
+        options_schema
     }
 
     /// The bound on staleness; `None` for causal replication.
@@ -110,19 +112,22 @@ impl StreamOptions {
         self.max_staleness.map(|bound| bound.0)
     }
 
-    /// The time between two rounds if there is nothing new.
+    /// The time between two rounds of messages if there is nothing new to send. It is never shorter than `period`.
     pub fn heartbeat(&self) -> Duration {
-        let usual = self
+        let default_interval = self
             .bound()
             .map_or(Duration::from_millis(500), |bound| bound / 4);
-        self.heartbeat.map_or(usual, |it| it.0).max(self.period.0)
+        self.heartbeat
+            .map_or(default_interval, |period| period.0)
+            .max(self.period.0)
     }
 
-    /// The number of sites.
+    /// N, the number of replicas of a key. There is one in each site.
     pub(super) fn replicas(&self) -> usize {
         self.n.as_object().map_or(1, serde_json::Map::len)
     }
 
+    /// Returns the options, unless one of them is zero and must not be.
     fn checked(self) -> Result<Self, OptionError> {
         if self.timeout.0.is_zero() {
             let reason = "timeout is 0s, so every request would fail; choose a longer one";
@@ -139,4 +144,4 @@ impl StreamOptions {
     }
 }
 
-const BOUND: &str = "max_staleness";
+const BOUND_OPTION: &str = "max_staleness";

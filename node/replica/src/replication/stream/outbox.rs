@@ -6,34 +6,56 @@ use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_core::wire::{Stream, StreamWrite};
 
+/// The sending end of this node's stream of writes to one node of another site.
 #[derive(Default)]
 pub(super) struct Outbox {
-    /// The writes above `acknowledged`, by number.
+    /// The writes that the receiver has not acknowledged, in the order of their numbers.
     pub(super) writes: VecDeque<StreamWrite>,
+    /// The receiver has acknowledged all writes up to this number.
     acknowledged: u64,
+    /// All writes up to this number have been sent. A retry sets it back to `acknowledged`.
     sent: u64,
     /// When to start again from `acknowledged`; `None` if everything that was sent is acknowledged.
     pub(super) retry_at: Option<Duration>,
-    /// Whether the last retry is unanswered. Only retries are sent then.
+    /// True if the receiver has not answered the last retry. Only retries are sent until it does.
     is_silent: bool,
 }
 
+/// The sender's state for one round of messages.
+#[derive(Clone, Copy)]
+pub(super) struct SendRound {
+    pub(super) now: Duration,
+    /// The sender's wall time, up to which its writes are complete; 0 if the receivers do not need it.
+    pub(super) complete_at: u64,
+    /// The sender's own writes are on its disk up to this number. Only those may be sent.
+    pub(super) durable: u64,
+    /// True if every receiver gets a batch, even an empty one.
+    pub(super) is_heartbeat: bool,
+}
+
 impl Outbox {
-    /// Whether there is something to send, if this node's writes are on its disk up to `durable`.
+    /// True if there are new writes to send, given that this node's writes are on its disk up to the number `durable`.
     pub(super) fn has_news(&self, durable: u64) -> bool {
         self.sent < durable && !self.is_silent
     }
 
-    /// The next stretch, if one is due. `complete_at` is the wall time, or 0 if the receiver does not need it.
-    pub(super) fn next(
+    /// The batch to send in this round; `None` if there is no retry, new write or heartbeat to send.
+    pub(super) fn next_batch(
         &mut self,
-        (now, complete_at): (Duration, u64),
-        (durable, is_heartbeat): (u64, bool),
+        round: SendRound,
         options: &StreamOptions,
     ) -> Option<Stream> {
-        if self.retry_at.take_if(|due| *due <= now).is_some() {
-            (self.sent, self.is_silent) = (self.acknowledged, true);
-        } else if self.is_silent || !is_heartbeat && !self.has_news(durable) {
+        let SendRound {
+            now,
+            complete_at,
+            durable,
+            is_heartbeat,
+        } = round;
+        let is_retry_due = self.retry_at.take_if(|due| *due <= now).is_some();
+        if is_retry_due {
+            self.sent = self.acknowledged;
+            self.is_silent = true;
+        } else if self.is_silent || (!is_heartbeat && !self.has_news(durable)) {
             return None;
         }
         let after = self.sent;
@@ -41,18 +63,24 @@ impl Outbox {
         let mut unsent = self
             .writes
             .range(first..)
-            .take_while(|it| it.number <= durable);
-        let (mut writes, mut bytes) = (Vec::new(), 0);
+            .take_while(|write| write.number <= durable);
+        let mut writes = Vec::new();
+        let mut bytes = 0;
         while writes.len() < options.batch as usize
-            && bytes < MOST_BYTES
+            && bytes < MAX_BATCH_BYTES
             && let Some(write) = unsent.next()
         {
             bytes += write.encoded_len();
             writes.push(write.clone());
         }
-        let last = writes.last().filter(|_| unsent.next().is_some());
-        let is_all = last.is_none() || planted!("backlog-counts-as-complete");
-        self.sent = last.map_or(durable, |write| write.number).max(after);
+
+        // A batch that has all remaining writes reaches up to `durable`, and only such a batch may claim to be complete.
+        let has_more = unsent.next().is_some();
+        let cut_off_after = if has_more { writes.last() } else { None };
+        let is_complete = cut_off_after.is_none() || planted!("backlog-counts-as-complete");
+        self.sent = cut_off_after
+            .map_or(durable, |write| write.number)
+            .max(after);
         if self.sent > self.acknowledged {
             self.retry_at.get_or_insert(now + options.retry.0);
         }
@@ -61,24 +89,27 @@ impl Outbox {
             through: self.sent,
             writes,
             acknowledged: self.acknowledged,
-            complete_at: if is_all { complete_at } else { 0 },
+            complete_at: if is_complete { complete_at } else { 0 },
             received: Vec::new(),
         })
     }
 
-    /// Takes in an acknowledgement. Returns the writes that need not be kept any longer.
+    /// Records that the receiver has all writes up to `number`, and returns these writes, which need not be kept any longer. If later
+    /// writes are still unacknowledged, they are sent again at `retry_at`.
     pub(super) fn acknowledge(
         &mut self,
         number: u64,
         retry_at: Duration,
     ) -> impl Iterator<Item = StreamWrite> {
         if number > self.acknowledged {
-            (self.acknowledged, self.sent) = (number, self.sent.max(number));
-            (self.retry_at, self.is_silent) = ((self.sent > number).then_some(retry_at), false);
+            self.acknowledged = number;
+            self.sent = self.sent.max(number);
+            self.retry_at = (self.sent > number).then_some(retry_at);
+            self.is_silent = false;
         }
         std::iter::from_fn(move || self.writes.pop_front_if(|write| write.number <= number))
     }
 }
 
-/// A message takes no further write once it has this many bytes, so that it stays within what nodes accept of each other.
-pub const MOST_BYTES: usize = 256 << 10;
+/// A batch takes no further write once it has this many bytes, so that it stays below the largest message that nodes accept.
+pub const MAX_BATCH_BYTES: usize = 256 << 10;

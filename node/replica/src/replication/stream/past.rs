@@ -1,4 +1,4 @@
-//! The causal past of a write or a session, and the order in which the last write wins.
+//! The causal past of a write or a session, and the order of versions by timestamp.
 //!
 //! Every node numbers its own writes. A past has the highest number of each node that it includes. Departs from Cure, which has a time for
 //! each site: numbers need no synchronized clocks, and a node that is idle or down holds back only what depends on its writes.
@@ -9,83 +9,96 @@ use prost::encoding::{decode_varint, encode_varint};
 use tidemark_core::id::Actor;
 use tidemark_core::wire::StoredVersion;
 
-/// What a write or a session depends on.
+/// The writes that a write or a session depends on, as a version vector with a timestamp. Encoded, it is the clock of a version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct CausalPast {
-    /// The latest timestamp in it. A write's own timestamp is the latest.
+    /// The latest timestamp of any write in the past. For the past of a write, that is the write's own timestamp.
     pub(super) time: u64,
-    /// By the nodes' places among the members. Missing ones are 0.
+    /// For each member, by its index, the highest number of its writes that the past includes. Missing entries are 0.
     pub(super) numbers: Vec<u64>,
 }
 
 impl CausalPast {
-    /// The past of a version, if there is one.
+    /// The causal past of a key's stored version; empty if the key has none.
     pub(super) fn of(versions: &Versions) -> Self {
-        let past = versions.first().and_then(|it| Self::read(&it.clock));
+        let past = versions
+            .first()
+            .and_then(|version| Self::decode(&version.clock));
         past.unwrap_or_default()
     }
 
-    pub(super) fn read(mut clock: &[u8]) -> Option<Self> {
+    /// Decodes a clock that [`Self::encode`] made; `None` if it is malformed.
+    pub(super) fn decode(mut clock: &[u8]) -> Option<Self> {
         let time = clock.try_get_u64().ok()?;
         let mut numbers = Vec::new();
         while !clock.is_empty() {
             numbers.push(decode_varint(&mut clock).ok()?);
         }
-        let numbers = unpacked(numbers);
+        let numbers = unpack_numbers(numbers);
         Some(Self { time, numbers })
     }
 
-    pub(super) fn clock(&self) -> Bytes {
+    /// Encodes the past as a clock: the timestamp in eight big-endian bytes, and then the packed numbers as varints.
+    pub(super) fn encode(&self) -> Bytes {
         let mut clock = self.time.to_be_bytes().to_vec();
-        for number in packed(&self.numbers) {
+        for number in pack_numbers(&self.numbers) {
             encode_varint(number, &mut clock);
         }
         clock.into()
     }
 
+    /// Adds everything in `other` to this past.
     pub(super) fn join(&mut self, other: &Self) {
         self.time = self.time.max(other.time);
-        for (node, number) in other.numbers.iter().enumerate() {
-            self.include(node, *number);
+        for (member, number) in other.numbers.iter().enumerate() {
+            self.include(member, *number);
         }
     }
 
-    pub(super) fn include(&mut self, node: usize, number: u64) {
-        self.numbers.resize(self.numbers.len().max(node + 1), 0);
-        self.numbers[node] = self.numbers[node].max(number);
+    /// Adds a member's writes up to `number` to this past. `member` is that member's index.
+    pub(super) fn include(&mut self, member: usize, number: u64) {
+        self.numbers.resize(self.numbers.len().max(member + 1), 0);
+        self.numbers[member] = self.numbers[member].max(number);
     }
 }
 
-/// The numbers of all nodes begin near the wall time, so each is sent as its distance from the one before. 0 stays 0.
-pub(super) fn packed(numbers: &[u64]) -> Vec<u64> {
-    let mut last = 0;
-    let pack = |number: &u64| {
-        if *number == 0 {
+/// Turns write numbers into small ones, which make short varints. [`unpack_numbers`] is the inverse.
+///
+/// The write numbers of all nodes begin near the wall time, so each is replaced by its difference from the previous nonzero one. 0 stays 0.
+pub(super) fn pack_numbers(numbers: &[u64]) -> Vec<u64> {
+    let mut previous = 0;
+    let pack = |&number: &u64| {
+        if number == 0 {
             return 0;
         }
-        let step = number
-            .wrapping_sub(std::mem::replace(&mut last, *number))
-            .cast_signed();
-        ((step << 1) ^ (step >> 63)).cast_unsigned().wrapping_add(1)
+        let difference = number.wrapping_sub(previous).cast_signed();
+        previous = number;
+
+        // Zigzag encoding keeps a small negative difference small. Adding 1 keeps the result apart from 0.
+        let zigzag = ((difference << 1) ^ (difference >> 63)).cast_unsigned();
+        zigzag.wrapping_add(1)
     };
     numbers.iter().map(pack).collect()
 }
 
-pub(super) fn unpacked(mut numbers: Vec<u64>) -> Vec<u64> {
-    let mut last = 0_u64;
+/// Restores the write numbers that [`pack_numbers`] turned into zigzag-encoded differences.
+pub(super) fn unpack_numbers(mut numbers: Vec<u64>) -> Vec<u64> {
+    let mut previous = 0_u64;
     for number in numbers.iter_mut().filter(|number| **number != 0) {
-        let step = *number - 1;
-        last = last.wrapping_add((step >> 1) ^ (step & 1).wrapping_neg());
-        *number = last;
+        let zigzag = *number - 1;
+        let difference = (zigzag >> 1) ^ (zigzag & 1).wrapping_neg();
+        previous = previous.wrapping_add(difference);
+        *number = previous;
     }
     numbers
 }
 
-/// The version with the latest timestamp wins. A retry has the timestamp and the operation of its original, so it changes no order.
+/// The versioning of causal and bounded replication: the version with the latest timestamp wins. A retry has the timestamp and the
+/// operation ID of its original, so it changes no order.
 pub(super) struct TimestampVersioning;
 
 impl Versioning for TimestampVersioning {
-    /// Only the streams write.
+    /// Changes nothing, because the streams create all versions themselves.
     fn update(&mut self, stored: &Versions, _: NewWrite<'_>) -> StampedWrite {
         StampedWrite {
             held: stored.clone(),
@@ -98,7 +111,7 @@ impl Versioning for TimestampVersioning {
         if planted!("last-arrival-wins") && !b.is_empty() {
             return b.clone();
         }
-        let latest = a.iter().chain(b).max_by_key(|it| rank(it));
+        let latest = a.iter().chain(b).max_by_key(|version| sort_key(version));
         latest.cloned().into_iter().collect()
     }
 
@@ -110,7 +123,7 @@ impl Versioning for TimestampVersioning {
         Vec::new()
     }
 
-    /// Timestamps decide, whatever a client had read.
+    /// Accepts and ignores any context: timestamps decide, whatever a client had read.
     fn open(&self, _: &[u8], _: &Bytes) -> Option<Bytes> {
         Some(Bytes::new())
     }
@@ -119,13 +132,15 @@ impl Versioning for TimestampVersioning {
         versions.len() <= 1
             && versions
                 .iter()
-                .all(|it| CausalPast::read(&it.clock).is_some())
+                .all(|version| CausalPast::decode(&version.clock).is_some())
     }
 }
 
-fn rank(version: &StoredVersion) -> (Option<&[u8]>, u64, &[u8], &Option<Bytes>) {
+/// The sort key of a version: its timestamp first. The other parts break ties in the same way on every node.
+fn sort_key(version: &StoredVersion) -> (Option<&[u8]>, u64, &[u8], &Option<Bytes>) {
     let clock = &version.clock;
-    (clock.get(..8), version.operation, clock, &version.value)
+    let timestamp = clock.get(..size_of::<u64>());
+    (timestamp, version.operation, clock, &version.value)
 }
 
 #[cfg(test)]
@@ -137,7 +152,10 @@ mod tests {
     fn a_clock_has_its_time_and_the_distances_of_its_numbers() {
         let numbers = vec![300, 0, 301, 299];
         let past = CausalPast { time: 7, numbers };
-        assert_eq!(past.clock()[..], [0, 0, 0, 0, 0, 0, 0, 7, 0xd9, 4, 0, 3, 4]);
-        assert_eq!(CausalPast::read(&past.clock()), Some(past));
+        assert_eq!(
+            past.encode()[..],
+            [0, 0, 0, 0, 0, 0, 0, 7, 0xd9, 4, 0, 3, 4]
+        );
+        assert_eq!(CausalPast::decode(&past.encode()), Some(past));
     }
 }

@@ -1,68 +1,88 @@
-//! What a node keeps of the streams on its disk: the writes that it has yet to send or to show, and how far it has each stream.
+//! The state of the streams on a node's disk: the writes that it has yet to send or to make visible, and how far it has received each
+//! stream.
 
 use crate::storage::{DiskFull, Storage};
 use bytes::Bytes;
 use prost::Message as _;
 use tidemark_core::wire::{Stream, StreamWrite};
 
-/// A durable queue of writes, each for or of a node.
+/// A queue of writes in the storage. Each write is filed under its number and a member's index: that of its receiver or its sender.
 #[derive(Clone, Copy)]
-pub(super) struct DurableQueue(&'static [u8]);
+pub(super) struct DurableQueue {
+    /// The prefix of the names of the queue's records.
+    prefix: &'static [u8],
+}
 
-/// The writes that another node has not acknowledged.
-pub(super) const UNSENT: DurableQueue = DurableQueue(b"stream/unsent/");
-/// The writes of another node that wait for their causes.
-pub(super) const UNSHOWN: DurableQueue = DurableQueue(b"stream/unshown/");
+/// This node's writes that a node of another site has not acknowledged.
+pub(super) const UNSENT: DurableQueue = DurableQueue {
+    prefix: b"stream/unsent/",
+};
+/// The writes from other sites that are not visible yet, because they wait for their causes.
+pub(super) const UNSHOWN: DurableQueue = DurableQueue {
+    prefix: b"stream/unshown/",
+};
 
 impl DurableQueue {
-    pub(super) fn keep(
+    /// Stores a write in the queue, under the index of a member.
+    pub(super) fn persist(
         self,
         storage: &mut dyn Storage,
-        node: usize,
+        member: usize,
         write: &StreamWrite,
     ) -> Result<(), DiskFull> {
         storage.write_record(
-            &self.name(node, write.number),
+            &self.name(member, write.number),
             Some(write.encode_to_vec().into()),
         )
     }
 
-    /// If the disk is full, the write stays for the next life, where it changes nothing.
-    pub(super) fn remove(self, storage: &mut dyn Storage, node: usize, number: u64) {
-        let _ = storage.write_record(&self.name(node, number), None);
+    /// Removes a write from the queue. If the disk is full, the write stays and is loaded again after a restart, which does no harm.
+    pub(super) fn remove(self, storage: &mut dyn Storage, member: usize, number: u64) {
+        let _ = storage.write_record(&self.name(member, number), None);
     }
 
-    /// All writes, by node and number.
+    /// Reads all writes in the queue, each with its member's index, ordered by that index and then by number.
     pub(super) fn load(
         self,
         storage: &dyn Storage,
     ) -> impl Iterator<Item = (usize, StreamWrite)> + use<> {
-        let records = storage.records(self.0, None, usize::MAX).into_iter();
+        let records = storage.records(self.prefix, None, usize::MAX).into_iter();
         records.filter_map(move |(name, value)| {
-            let node = u16::from_be_bytes(*name.get(self.0.len()..)?.first_chunk()?);
-            Some((node.into(), StreamWrite::decode(value).ok()?))
+            let member = u16::from_be_bytes(*name.get(self.prefix.len()..)?.first_chunk()?);
+            Some((member.into(), StreamWrite::decode(value).ok()?))
         })
     }
 
-    fn name(self, node: usize, number: u64) -> Vec<u8> {
-        [self.0, &(node as u16).to_be_bytes(), &number.to_be_bytes()].concat()
+    /// The name of a write's record. The numbers are big-endian, so the records are listed in order.
+    fn name(self, member: usize, number: u64) -> Vec<u8> {
+        [
+            self.prefix,
+            &(member as u16).to_be_bytes(),
+            &number.to_be_bytes(),
+        ]
+        .concat()
     }
 }
 
-/// For each node, the number up to which this node has its writes. Its own entry is the number of its last write.
+/// Reads, for each member, the number up to which this node has that member's writes. This node's own entry is the number of its last
+/// write.
 pub(super) fn received(storage: &dyn Storage) -> Vec<u64> {
     let record = storage
-        .record(RECEIVED)
-        .and_then(|it| Stream::decode(it).ok());
+        .record(RECEIVED_RECORD)
+        .and_then(|bytes| Stream::decode(bytes).ok());
     record.unwrap_or_default().received
 }
 
-pub(super) fn keep_received(storage: &mut dyn Storage, received: &[u64]) -> Result<(), DiskFull> {
+/// Stores, for each member, the number up to which this node has that member's writes.
+pub(super) fn persist_received(
+    storage: &mut dyn Storage,
+    received: &[u64],
+) -> Result<(), DiskFull> {
     let record = Stream {
         received: received.to_vec(),
         ..Stream::default()
     };
-    storage.write_record(RECEIVED, Some(Bytes::from(record.encode_to_vec())))
+    storage.write_record(RECEIVED_RECORD, Some(Bytes::from(record.encode_to_vec())))
 }
 
-const RECEIVED: &[u8] = b"stream/received";
+const RECEIVED_RECORD: &[u8] = b"stream/received";
