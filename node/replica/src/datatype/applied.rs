@@ -2,7 +2,7 @@
 
 use super::custom::{Author, CustomType};
 use super::items::OrSet;
-use super::mismatch::{TypeMismatch, number};
+use super::mismatch::{TypeMismatch, parse_integer};
 use super::stored::{EncodedValue, decoded, encoded};
 use super::{DataType, UpdateAuthor, Value, counter, list, map, register, set, stored};
 use crate::request::{
@@ -21,8 +21,9 @@ pub struct UpdateEffect {
     pub write: UpdateWrite,
     /// The result for the client.
     pub outcome: UpdateOutcome,
-    /// The state of a collection that the update emptied. Store it instead of a tombstone. Among siblings, it remembers which elements
-    /// were removed. A read also names its writer, which shows that finding nothing is not stale.
+    /// Set if the update removed the last element of a collection: the empty state, to be stored instead of a tombstone. When siblings are
+    /// merged, that state remembers which elements were removed. A read also names its writer, which shows that finding nothing is not
+    /// stale.
     pub emptied: Option<Bytes>,
 }
 
@@ -31,7 +32,7 @@ pub struct UpdateEffect {
 pub enum UpdateWrite {
     /// Nothing, because the update did not apply.
     Keep,
-    /// This stored value.
+    /// The new value, encoded for storage.
     Value(Bytes),
     /// A tombstone.
     Delete,
@@ -51,6 +52,7 @@ impl UpdateEffect {
         }
     }
 
+    /// An effect that returns `number` to the client. The update counts as applied if it writes anything.
     fn of(write: UpdateWrite, number: i64) -> Self {
         let outcome = UpdateOutcome {
             applied: write != UpdateWrite::Keep,
@@ -64,13 +66,15 @@ impl UpdateEffect {
         }
     }
 
+    /// Sets the values that are returned to the client.
     fn returning(mut self, values: Vec<Bytes>) -> Self {
         self.outcome.values = values;
         self
     }
 }
 
-/// Applies an update to the versions of a key. `held` must include the earlier updates that `by` made to the key.
+/// Works out what an update writes and returns, given the stored `versions` of its key. They must include the earlier updates that `actor`
+/// made to the key.
 ///
 /// Siblings of one data type are merged first. If several siblings remain, the update is applied to the one of its own type, or else to the
 /// last.
@@ -79,12 +83,12 @@ impl UpdateEffect {
 /// The update does not fit the value; see [`TypeMismatch`].
 pub fn apply(
     update: &Update,
-    held: &Versions,
-    by: Actor,
+    versions: &Versions,
+    actor: Actor,
     wall: Timestamp,
 ) -> Result<UpdateEffect, Refusal> {
-    let key = KeyState::new(held, UpdateAuthor { actor: by, wall });
-    let by = key.by;
+    let author = UpdateAuthor { actor, wall };
+    let key = KeyState::new(versions, author);
     Ok(match update {
         Update::Put(assign) => key.assign(assign),
         Update::Swap(assign) => key.assign(assign).returning(key.strings()?),
@@ -99,110 +103,142 @@ pub fn apply(
         }
         Update::Expire(time) => {
             key.check_readable()?;
-            key.expire(Some(key.after(*time)))
+            key.expire(Some(key.wall_time_after(*time)))
         }
         Update::Persist if key.expires().is_none() => UpdateEffect::of(UpdateWrite::Keep, 0),
         Update::Persist => key.expire(None),
         Update::Register(value) => {
+            // A register may replace a string, but not a collection.
             key.strings()?;
-            let mut stored = key.state(&register::ENTRY);
-            stored.body = register::written(&stored.body, value.clone(), by);
+            let mut stored = key.state_of(&register::ENTRY);
+            stored.body = register::written(&stored.body, value.clone(), author);
             UpdateEffect::of(UpdateWrite::Value(stored.into_bytes()), 0)
         }
         Update::Increment(amount) => key.increment(*amount)?,
-        Update::Set(update) => key.collection(&set::ENTRY, |it| Ok(set::update(it, update, by)))?,
-        Update::Map(update) => key.collection(&map::ENTRY, |it| map::update(it, update, by))?,
-        Update::List(update) => key.collection(&list::ENTRY, |it| list::update(it, update, by))?,
+        Update::Set(update) => {
+            key.collection(&set::ENTRY, |items| Ok(set::update(items, update, author)))?
+        }
+        Update::Map(update) => {
+            key.collection(&map::ENTRY, |items| map::update(items, update, author))?
+        }
+        Update::List(update) => {
+            key.collection(&list::ENTRY, |items| list::update(items, update, author))?
+        }
         Update::Command { name, arguments } => key.command(name, arguments)?,
     })
 }
 
 /// The state of a key before an update.
 struct KeyState {
-    /// The siblings that a client sees, with their values.
-    live: Vec<(EncodedValue, Value)>,
-    /// Collections without elements.
+    /// The siblings that a client sees.
+    live: Vec<LiveSibling>,
+    /// The siblings that are collections without elements, which a client does not see.
     empty: Vec<EncodedValue>,
-    by: UpdateAuthor,
+    author: UpdateAuthor,
+}
+
+/// One visible sibling of a key, both as it is stored and as a client sees it.
+struct LiveSibling {
+    stored: EncodedValue,
+    value: Value,
 }
 
 impl KeyState {
-    fn new(held: &Versions, by: UpdateAuthor) -> Self {
-        let (mut live, mut empty) = (Vec::new(), Vec::new());
-        for stored in stored::merged(held.iter().filter_map(|it| it.value.as_ref()), by.wall) {
-            match stored.held() {
-                Some(held) => live.push((stored, held.value)),
+    /// Decodes a key's versions: drops the expired ones, and merges siblings of the same type.
+    fn new(versions: &Versions, author: UpdateAuthor) -> Self {
+        let mut live = Vec::new();
+        let mut empty = Vec::new();
+        let values = versions.iter().filter_map(|version| version.value.as_ref());
+        for stored in stored::merged(values, author.wall) {
+            match stored.typed_value() {
+                Some(typed) => live.push(LiveSibling {
+                    stored,
+                    value: typed.value,
+                }),
                 None => empty.push(stored),
             }
         }
-        Self { live, empty, by }
+        Self {
+            live,
+            empty,
+            author,
+        }
     }
 
+    /// The effect of a conditional put: the new plain value if the condition holds, and otherwise nothing.
     fn assign(&self, assign: &ConditionalPut) -> UpdateEffect {
-        let holds = match &assign.condition {
+        let is_condition_met = match &assign.condition {
             Condition::Always => true,
             Condition::Absent => self.live.is_empty(),
             Condition::Present => !self.live.is_empty(),
-            Condition::Equals(expected) => self.texts().any(|text| text == expected),
+            Condition::Equals(expected) => self.string_values().any(|text| text == expected),
         };
-        if !holds {
+        if !is_condition_met {
             return UpdateEffect::of(UpdateWrite::Keep, 0);
         }
         let expires = match assign.expiry {
             Expiry::Never => None,
             Expiry::Keep => self.expires(),
-            Expiry::After(time) => Some(self.after(time)),
+            Expiry::After(time) => Some(self.wall_time_after(time)),
         };
         let stored = EncodedValue::plain(assign.value.clone(), expires);
         UpdateEffect::of(UpdateWrite::Value(stored.into_bytes()), 0)
     }
 
+    /// The effect of a delete: a tombstone, unless the key is absent already.
     fn delete(&self) -> UpdateEffect {
-        match self.live.is_empty() {
-            true => UpdateEffect::of(UpdateWrite::Keep, 0),
-            false => UpdateEffect::of(UpdateWrite::Delete, 0),
+        if self.live.is_empty() {
+            UpdateEffect::of(UpdateWrite::Keep, 0)
+        } else {
+            UpdateEffect::of(UpdateWrite::Delete, 0)
         }
     }
 
+    /// The effect of setting the key's expiry, as a time since 1970; `None` removes it. An absent key is not changed.
     fn expire(&self, expires: Option<Duration>) -> UpdateEffect {
-        let write = self.live.last().map_or(UpdateWrite::Keep, |(stored, _)| {
-            let mut stored = stored.clone();
+        let write = self.live.last().map_or(UpdateWrite::Keep, |sibling| {
+            let mut stored = sibling.stored.clone();
             stored.expires = expires;
             UpdateWrite::Value(stored.into_bytes())
         });
         UpdateEffect::of(write, 0)
     }
 
+    /// The effect of an increment, which returns the new total.
     fn increment(&self, amount: i64) -> Result<UpdateEffect, Refusal> {
-        let mut stored = self.state(&counter::ENTRY);
-        if !self.holds(&counter::ENTRY)
+        let mut stored = self.state_of(&counter::ENTRY);
+
+        // A string that holds a number becomes a counter that starts from that number.
+        if !self.holds_type(&counter::ENTRY)
             && let Some(text) = self.strings()?.pop()
         {
-            stored.body = counter::starting_at(number(&text)?);
+            stored.body = counter::starting_at(parse_integer(&text)?);
         }
-        let total;
-        (stored.body, total) = counter::incremented(&stored.body, amount, self.by)?;
+        let (body, total) = counter::incremented(&stored.body, amount, self.author)?;
+        stored.body = body;
         Ok(UpdateEffect::of(
             UpdateWrite::Value(stored.into_bytes()),
             total,
         ))
     }
 
+    /// The effect of a change to a set, map or list. Fails if the key holds only values of other types.
     fn collection(
         &self,
         datatype: &'static DataType,
         change: impl FnOnce(&mut OrSet) -> Result<UpdateOutcome, Refusal>,
     ) -> Result<UpdateEffect, Refusal> {
-        if !self.holds(datatype) {
-            self.refuse_any(datatype.name)?;
+        if !self.holds_type(datatype) {
+            self.check_absent(datatype.name)?;
         }
-        let mut stored = self.state(datatype);
+        let mut stored = self.state_of(datatype);
         let mut items: OrSet = decoded(&stored.body);
         let outcome = change(&mut items)?;
         stored.body = encoded(&items);
         let (write, emptied) = if !outcome.applied {
             (UpdateWrite::Keep, None)
         } else if items.is_empty() {
+            // A collection without elements counts as deleted, so its expiry goes too.
             stored.expires = None;
             (UpdateWrite::Delete, Some(stored.into_bytes()))
         } else {
@@ -215,80 +251,108 @@ impl KeyState {
         })
     }
 
+    /// The effect of a command of a data type from another crate. `name` has the form `type.command`.
     fn command(&self, name: &str, arguments: &[Bytes]) -> Result<UpdateEffect, Refusal> {
         let (custom, command) = CustomType::of_command(name)?;
         let kind = custom.entry.name;
         self.check_readable()?;
-        if !self.holds(&custom.entry) {
-            self.refuse_any(kind)?;
+        if !self.holds_type(&custom.entry) {
+            self.check_absent(kind)?;
         }
-        let mut stored = self.state(&custom.entry);
-        let author = Author::new(self.by.actor.bits(), self.by.wall.0);
-        let effect = (custom.apply)(&stored.body, command, arguments, author)
-            .map_err(|it| Refusal::new(it.code, format!("{name:.64}: {}", it.message)))?;
-        let write = effect.state.map_or(UpdateWrite::Keep, |state| {
-            stored.body = state;
-            UpdateWrite::Value(stored.into_bytes())
-        });
+        let mut stored = self.state_of(&custom.entry);
+        let author = Author::new(self.author.actor.bits(), self.author.wall.0);
+        let effect =
+            (custom.apply)(&stored.body, command, arguments, author).map_err(|refusal| {
+                Refusal::new(refusal.code, format!("{name:.64}: {}", refusal.message))
+            })?;
+        let write = match effect.state {
+            Some(new_state) => {
+                stored.body = new_state;
+                UpdateWrite::Value(stored.into_bytes())
+            }
+            None => UpdateWrite::Keep,
+        };
         Ok(UpdateEffect::of(write, 0).returning(effect.reply))
     }
 
-    /// Refuses to rewrite a state of an unknown type, which its own program could then no longer decode.
+    /// Fails if the key holds a state that this program cannot decode. Rewriting it would make it unreadable for the program that wrote it,
+    /// too.
     fn check_readable(&self) -> Result<(), Refusal> {
-        if self.live.iter().any(|it| it.0.is_unreadable()) {
+        if self
+            .live
+            .iter()
+            .any(|sibling| sibling.stored.is_unreadable())
+        {
             let reason = "the key holds a state that no data type of this program can decode; delete it, or use the program that wrote it";
             return Err(Refusal::new(StatusCode::FailedPrecondition, reason));
         }
         Ok(())
     }
 
-    /// The sibling of this type, or else an empty state that inherits the key's expiry.
-    fn state(&self, datatype: &'static DataType) -> EncodedValue {
-        let mut all = self.live.iter().map(|it| &it.0).chain(&self.empty);
-        let found = all.find(|stored| stored.kind() == datatype.name);
-        found.cloned().unwrap_or_else(|| EncodedValue {
+    /// The key's sibling of this type, or else an empty state of the type that inherits the key's expiry.
+    fn state_of(&self, datatype: &'static DataType) -> EncodedValue {
+        let mut siblings = self
+            .live
+            .iter()
+            .map(|sibling| &sibling.stored)
+            .chain(&self.empty);
+        let of_this_type = siblings.find(|stored| stored.kind() == datatype.name);
+        of_this_type.cloned().unwrap_or_else(|| EncodedValue {
             datatype: Some(datatype),
             expires: self.expires(),
             body: Bytes::new(),
         })
     }
 
-    fn holds(&self, datatype: &DataType) -> bool {
-        self.live.iter().any(|it| it.0.kind() == datatype.name)
+    /// True if the key has a visible sibling of this type.
+    fn holds_type(&self, datatype: &DataType) -> bool {
+        self.live
+            .iter()
+            .any(|sibling| sibling.stored.kind() == datatype.name)
     }
 
-    /// The siblings that are strings. Fails if the key holds only collections.
+    /// The siblings that are strings; empty if the key is absent. Fails if the key holds only other types.
     fn strings(&self) -> Result<Vec<Bytes>, Refusal> {
-        let strings: Vec<Bytes> = self.texts().cloned().collect();
+        let strings: Vec<Bytes> = self.string_values().cloned().collect();
         if strings.is_empty() {
-            self.refuse_any("string")?;
+            self.check_absent("string")?;
         }
         Ok(strings)
     }
 
-    fn texts(&self) -> impl Iterator<Item = &Bytes> {
+    /// The values of the siblings that are plain values, registers or counters.
+    fn string_values(&self) -> impl Iterator<Item = &Bytes> {
         // A type from another crate may show a string, but only its own commands can change it.
-        let built_in = self.live.iter().filter(|it| !it.0.is_custom());
-        built_in.filter_map(|(_, value)| match value {
+        let built_in = self
+            .live
+            .iter()
+            .filter(|sibling| !sibling.stored.is_custom());
+        built_in.filter_map(|sibling| match &sibling.value {
             Value::String(text) => Some(text),
             Value::Set(_) | Value::Map(_) | Value::List(_) => None,
         })
     }
 
-    /// Fails if the key holds any value. Call it only when the key has no value of the `wanted` type.
-    fn refuse_any(&self, wanted: &str) -> Result<(), Refusal> {
-        self.live.last().map_or(Ok(()), |(stored, _)| {
-            let kind = stored.datatype.map_or("string", |datatype| datatype.name);
-            let detail = format!("the key holds a {kind}, but this update needs a {wanted}");
-            Err(TypeMismatch::WrongType.refusal(&detail))
-        })
+    /// Fails with "wrong type" unless the key is absent. Call it only when the key has no value of the `wanted` type.
+    fn check_absent(&self, wanted: &str) -> Result<(), Refusal> {
+        let Some(sibling) = self.live.last() else {
+            return Ok(());
+        };
+        let kind = sibling
+            .stored
+            .datatype
+            .map_or("string", |datatype| datatype.name);
+        let detail = format!("the key holds a {kind}, but this update needs a {wanted}");
+        Err(TypeMismatch::WrongType.refusal(&detail))
     }
 
+    /// When the key's last sibling expires, as a time since 1970.
     fn expires(&self) -> Option<Duration> {
-        self.live.last().and_then(|(stored, _)| stored.expires)
+        self.live.last().and_then(|sibling| sibling.stored.expires)
     }
 
-    fn after(&self, time: Duration) -> Duration {
-        Duration::from_nanos(self.by.wall.0).saturating_add(time)
+    /// The wall time, since 1970, that lies `time` after this update.
+    fn wall_time_after(&self, time: Duration) -> Duration {
+        Duration::from_nanos(self.author.wall.0).saturating_add(time)
     }
 }

@@ -3,7 +3,7 @@
 //! Reference: Shapiro, Preguiça, Baquero, Zawirski, A comprehensive study of convergent and commutative replicated data types, 2011,
 //! §3.1.3. Departs from it in two ways: a counter can start from the number that a string held, and an actor can start its sums again.
 
-use super::mismatch::sum;
+use super::mismatch::checked_sum;
 use super::stored::{decoded, encoded};
 use super::{DataType, UpdateAuthor, Value};
 use crate::request::Refusal;
@@ -20,22 +20,24 @@ pub(super) const ENTRY: DataType = DataType {
     },
 };
 
+/// The state of a PN-counter.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Counter {
     /// The number that the key held before it became a counter.
     #[prost(sint64, tag = "1")]
     base: i64,
-    /// Sorted by actor.
+    /// What each actor has added and subtracted, sorted by actor.
     #[prost(message, repeated, tag = "2")]
     shares: Vec<ActorCount>,
 }
 
-/// One actor's contribution. Shares compare field by field, and every update yields a greater share.
+/// One actor's share of a counter. Shares compare field by field, and every update yields a greater share, so the greatest is the latest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 struct ActorCount {
     #[prost(fixed64, tag = "1")]
     actor: u64,
-    /// When the sums were started. They restart after a delete, and must then win against the larger sums of an old sibling.
+    /// The wall time when the actor started these sums. They restart after a delete, and must then win against the larger sums in an old
+    /// sibling.
     #[prost(fixed64, tag = "2")]
     since: u64,
     #[prost(uint64, tag = "3")]
@@ -52,18 +54,21 @@ impl Counter {
         })
     }
 
+    /// Merges two concurrent states of a counter.
     fn joined(mut self, other: Self) -> Self {
-        // One of them was overwritten in between. The new base may contain the old shares, which must not count twice.
+        // Different bases mean that one counter was overwritten in between. The new base may contain the old shares, which must not count
+        // twice.
         if self.base != other.base {
             return std::cmp::max_by_key(self, other, |counter| counter.base);
         }
         self.shares.extend(other.shares);
-        self.tidy();
+        self.keep_latest_shares();
         self
     }
 
     /// Keeps only the latest share of each actor.
-    fn tidy(&mut self) {
+    fn keep_latest_shares(&mut self) {
+        // `dedup_by_key` keeps the first of each actor's shares, so the greatest must come first.
         self.shares.sort_unstable();
         self.shares.reverse();
         self.shares.dedup_by_key(|share| share.actor);
@@ -71,35 +76,38 @@ impl Counter {
     }
 }
 
-/// The state of a counter that starts at `base`.
+/// The encoded state of a counter that starts at `base`.
 pub(super) fn starting_at(base: i64) -> Bytes {
     let shares = Vec::new();
     encoded(&Counter { base, shares })
 }
 
-/// The state and the total after an increment.
+/// Adds `amount` to the counter whose encoded state is `body`. Returns the new state and the new total, or fails on overflow.
 pub(super) fn incremented(
     body: &Bytes,
     amount: i64,
-    by: UpdateAuthor,
+    author: UpdateAuthor,
 ) -> Result<(Bytes, i64), Refusal> {
     let mut counter: Counter = decoded(body);
-    let total = sum(counter.total(), amount)?;
-    let actor = by.actor.bits();
-    let own = counter.shares.iter().find(|share| share.actor == actor);
-    let mut share = own.copied().unwrap_or(ActorCount {
+    let total = checked_sum(counter.total(), amount)?;
+    let actor = author.actor.bits();
+    let own_share = counter.shares.iter().find(|share| share.actor == actor);
+    let mut share = own_share.copied().unwrap_or(ActorCount {
         actor,
-        since: by.wall.0,
+        since: author.wall.0,
         ..ActorCount::default()
     });
-    let side = match amount < 0 {
-        true => &mut share.subtracted,
-        false => &mut share.added,
+    let running_sum = if amount < 0 {
+        &mut share.subtracted
+    } else {
+        &mut share.added
     };
-    let has_wrapped;
-    (*side, has_wrapped) = side.overflowing_add(amount.unsigned_abs());
+
+    // A sum that wraps around gets smaller. A later `since` keeps the new share greater than the old one.
+    let (new_sum, has_wrapped) = running_sum.overflowing_add(amount.unsigned_abs());
+    *running_sum = new_sum;
     share.since = share.since.saturating_add(has_wrapped.into());
     counter.shares.push(share);
-    counter.tidy();
+    counter.keep_latest_shares();
     Ok((encoded(&counter), total))
 }

@@ -5,45 +5,51 @@ use crate::request::{Refusal, StatusCode, Update};
 use bytes::Bytes;
 use std::sync::OnceLock;
 
-/// A data type from another crate. An empty body stands for its initial state.
+/// A data type from another crate, as functions on its encoded states. An empty byte string stands for its initial state.
 pub struct CustomType {
+    /// The type's name, and how its states are merged and decoded.
     pub entry: DataType,
     /// The names of its commands, in lower case.
     pub commands: Vec<String>,
     pub apply: ApplyCommand,
-    /// Draws the arguments of a command, each from this many values.
+    /// Draws random arguments for the named command. The number says how many different values each argument can have.
     pub draw: fn(&str, u64, RandomBelow<'_>) -> Vec<Bytes>,
+    /// Compares two encoded states.
     pub are_equal: fn(&Bytes, &Bytes) -> bool,
-    /// A state in words.
+    /// Describes an encoded state for a person to read.
     pub describe: fn(&Bytes) -> String,
+    /// True if the bytes can be decoded as a state of this type.
     pub(crate) is_state: fn(&[u8]) -> bool,
 }
 
-/// Applies a command with its arguments to a state.
+/// Applies a command, given by its name and arguments, to an encoded state.
 pub type ApplyCommand = fn(&Bytes, &str, &[Bytes], Author) -> Result<CommandEffect, Refusal>;
 
-/// Returns a random number below its argument.
+/// A source of randomness: it returns a random number below its argument.
 pub type RandomBelow<'a> = &'a mut dyn FnMut(u64) -> u64;
 
+/// The result of a command of a data type from another crate.
 pub struct CommandEffect {
     /// The new state; `None` if it has not changed.
     pub state: Option<Bytes>,
+    /// The values that are returned to the client.
     pub reply: Vec<Bytes>,
 }
 
-/// Who applies a command, and when.
+/// The actor that applies a command to a data type, and its wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Author {
-    /// Concurrent commands have different actors, and the state includes the earlier commands of its actor, unless the key was
-    /// deleted or overwritten. A node becomes a new actor when it restarts or the members change. On a log, there is only one.
+    /// Identifies the node that applies the command. Concurrent commands have different actors. The state includes the earlier commands of
+    /// its actor, unless the key was deleted or overwritten. A node becomes a new actor when it restarts or the members change. On a log,
+    /// there is only one actor.
     pub actor: u64,
     /// Nanoseconds since 1970; the fault `clock` makes it wrong.
     pub wall_clock: u64,
 }
 
 impl Author {
-    /// For tests of a type.
+    /// Creates an author, for example to test a data type.
     #[must_use]
     pub fn new(actor: u64, wall_clock: u64) -> Self {
         Self { actor, wall_clock }
@@ -51,16 +57,16 @@ impl Author {
 }
 
 impl CustomType {
-    /// Every type that the program has added.
+    /// Every data type that the program has registered.
     #[must_use]
     pub fn all() -> &'static [Self] {
-        ALL.get().map_or(&[], Vec::as_slice)
+        REGISTERED.get().map_or(&[], Vec::as_slice)
     }
 
-    /// The type with this name, in any case. The error lists the choices.
+    /// Finds a registered data type by its name, ignoring case. The error lists the choices.
     pub fn named(name: &str) -> Result<&'static Self, String> {
-        let names = || Self::all().iter().map(|it| it.entry.name);
-        match names().position(|it| it.eq_ignore_ascii_case(name)) {
+        let names = || Self::all().iter().map(|custom| custom.entry.name);
+        match names().position(|known_name| known_name.eq_ignore_ascii_case(name)) {
             Some(index) => Ok(&Self::all()[index]),
             None if Self::all().is_empty() => Err(format!(
                 "there is no data type \"{name:.64}\", because this program has added none"
@@ -72,7 +78,7 @@ impl CustomType {
         }
     }
 
-    /// The type and the command in a name like `or-set.add`.
+    /// Splits a name like `or-set.add` into the data type and the name of its command.
     pub(super) fn of_command(name: &str) -> Result<(&'static Self, &str), Refusal> {
         let invalid = |reason| Refusal::new(StatusCode::InvalidArgument, reason);
         let (kind, command) = name.split_once('.').ok_or_else(|| {
@@ -83,13 +89,14 @@ impl CustomType {
         Ok((Self::named(kind).map_err(invalid)?, command))
     }
 
-    /// Its merge, if it has one.
+    /// The function that merges two encoded states; `None` if the type is not a CRDT.
     #[must_use]
     pub fn merge(&self) -> Option<fn(&Bytes, &Bytes) -> Bytes> {
         self.entry.merge
     }
 
-    /// Refuses a cluster without a log, unless concurrent commands leave siblings there and the type can merge them.
+    /// Checks that this type can run on a cluster without a log. That takes a type with a merge, and a cluster that keeps concurrent writes
+    /// as siblings.
     pub fn check_without_log(&self, keeps_siblings: bool) -> Result<(), String> {
         let name = self.entry.name;
         match (self.merge(), keeps_siblings) {
@@ -103,26 +110,27 @@ impl CustomType {
         }
     }
 
-    pub(crate) fn register(all: Vec<Self>) -> Result<(), String> {
-        match all.is_empty() || ALL.set(all).is_ok() {
-            true => Ok(()),
-            false => Err("data types are already registered; use one Registry".to_owned()),
+    /// Makes these data types known to the whole process. Fails if some were registered before.
+    pub(crate) fn register(types: Vec<Self>) -> Result<(), String> {
+        if types.is_empty() || REGISTERED.set(types).is_ok() {
+            Ok(())
+        } else {
+            Err("data types are already registered; use one Registry".to_owned())
         }
     }
 }
 
-/// Refuses a command of a type that [cannot run](CustomType::check_without_log) on this cluster.
+/// On a cluster without a log, refuses a command whose data type [cannot run there](CustomType::check_without_log). Other updates pass.
 pub(crate) fn check_without_log(update: &Update, keeps_siblings: bool) -> Result<(), Refusal> {
     let Update::Command { name, .. } = update else {
         return Ok(());
     };
-    let checked = CustomType::of_command(name)?
-        .0
-        .check_without_log(keeps_siblings);
+    let (custom, _) = CustomType::of_command(name)?;
+    let checked = custom.check_without_log(keeps_siblings);
     checked.map_err(|reason| Refusal::new(StatusCode::FailedPrecondition, reason))
 }
 
-/// The tag of all these types. In a stored value, the type's name and a zero byte come before its state.
+/// The tag in the stored values of all data types from other crates. The type's name and a zero byte come before the state.
 pub(crate) const CUSTOM_TAG: u8 = 0x7f;
 
-static ALL: OnceLock<Vec<CustomType>> = OnceLock::new();
+static REGISTERED: OnceLock<Vec<CustomType>> = OnceLock::new();

@@ -12,10 +12,10 @@ pub(crate) fn counted(count: usize) -> UpdateOutcome {
     }
 }
 
-/// Copies elements out of their collection. Outcomes are remembered, and a slice would keep the whole old value in memory.
+/// Copies elements into buffers of their own. Outcomes are cached, and a slice would keep the whole old collection in memory.
 pub(crate) fn detached<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Vec<Bytes> {
     elements
         .into_iter()
-        .map(|it| Bytes::copy_from_slice(it))
+        .map(|element| Bytes::copy_from_slice(element))
         .collect()
 }

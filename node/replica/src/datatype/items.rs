@@ -12,6 +12,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+/// An observed-remove set of named items, with a version vector in place of tombstones.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(super) struct OrSet {
     /// The highest stamp of each actor.
@@ -22,8 +23,10 @@ pub(super) struct OrSet {
     items: Vec<OrSetEntry>,
 }
 
+/// One item of an [`OrSet`]. Its `actor` and `stamp` form its dot.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 pub(super) struct OrSetEntry {
+    /// The member of a set, the field of a map, or the position in a list.
     #[prost(bytes = "bytes", tag = "1")]
     pub(super) name: Bytes,
     #[prost(fixed64, tag = "2")]
@@ -32,18 +35,19 @@ pub(super) struct OrSetEntry {
     pub(super) actor: u64,
     #[prost(bytes = "bytes", tag = "4")]
     pub(super) value: Bytes,
-    /// The sum of the actor's increments. If it is set, it is used instead of `value`.
+    /// For a field of a map that was incremented: the sum of this actor's increments. If it is set, `value` is not used.
     #[prost(sint64, optional, tag = "5")]
     pub(super) amount: Option<i64>,
 }
 
 impl OrSet {
-    /// Joins two encoded states.
+    /// Merges two encoded states. An item survives unless one of the states has seen and removed it.
     pub(super) fn join(a: &Bytes, b: &Bytes) -> Bytes {
-        let (a, b): (Self, Self) = (decoded(a), decoded(b));
-        let kept = a.items.iter().filter(|item| !b.has_removed(item));
-        let more = b.items.iter().filter(|item| !a.has_removed(item));
-        let mut items: Vec<_> = kept.chain(more).cloned().collect();
+        let a: Self = decoded(a);
+        let b: Self = decoded(b);
+        let kept_from_a = a.items.iter().filter(|item| !b.has_removed(item));
+        let kept_from_b = b.items.iter().filter(|item| !a.has_removed(item));
+        let mut items: Vec<_> = kept_from_a.chain(kept_from_b).cloned().collect();
         items.sort();
         items.dedup();
         let mut clock = a.clock;
@@ -58,7 +62,7 @@ impl OrSet {
         self.items.is_empty()
     }
 
-    /// The items of each name, in the order of the names.
+    /// The items grouped by name, in the order of the names. The items in a group were written concurrently.
     pub(super) fn groups(&self) -> impl Iterator<Item = &[OrSetEntry]> {
         self.items.chunk_by(|a, b| a.name == b.name)
     }
@@ -68,60 +72,66 @@ impl OrSet {
         self.groups().filter_map(<[OrSetEntry]>::last)
     }
 
+    /// The items with this name, the latest last.
     pub(super) fn named(&self, name: &[u8]) -> &[OrSetEntry] {
         &self.items[self.range(name)]
     }
 
-    /// Replaces the items of these names. Returns how many of the names are new.
+    /// Writes each pair of a name and a value, in place of all items with that name. Returns how many of the names are new.
     pub(super) fn put(
         &mut self,
         values: impl IntoIterator<Item = (Bytes, Bytes)>,
-        by: UpdateAuthor,
+        author: UpdateAuthor,
     ) -> usize {
         let values: BTreeMap<Bytes, Bytes> = values.into_iter().collect();
-        let new = values.len() - self.remove(values.keys());
+        let new_names = values.len() - self.remove(values.keys());
         for (name, value) in values {
-            self.push(name, value, None, by);
+            self.push(name, value, None, author);
         }
         self.items.sort();
-        new
+        new_names
     }
 
-    /// Replaces the actor's own sum under a name.
-    pub(super) fn put_amount(&mut self, name: &Bytes, amount: i64, by: UpdateAuthor) {
-        let actor = by.actor.bits();
-        self.retain(|item| item.name != name || item.actor != actor || item.amount.is_none());
-        self.push(name.clone(), Bytes::new(), Some(amount), by);
+    /// Sets the sum of this actor's increments under a name. The items of other actors stay.
+    pub(super) fn put_amount(&mut self, name: &Bytes, amount: i64, author: UpdateAuthor) {
+        let actor = author.actor.bits();
+        self.retain(|item| {
+            let is_previous_sum = item.name == name && item.actor == actor && item.amount.is_some();
+            !is_previous_sum
+        });
+        self.push(name.clone(), Bytes::new(), Some(amount), author);
         self.items.sort();
     }
 
-    /// Removes the items of these names. Returns how many of the names had any.
+    /// Removes all items with these names. Returns how many of the names were present.
     pub(super) fn remove<'a>(&mut self, names: impl IntoIterator<Item = &'a Bytes>) -> usize {
-        let known = names
+        let present = names
             .into_iter()
             .filter(|name| !self.named(name).is_empty());
-        let known: BTreeSet<&Bytes> = known.collect();
-        self.retain(|item| !known.contains(&item.name));
-        known.len()
+        let present: BTreeSet<&Bytes> = present.collect();
+        self.retain(|item| !present.contains(&item.name));
+        present.len()
     }
 
     fn retain(&mut self, keeps: impl FnMut(&OrSetEntry) -> bool) {
         self.items.retain(keeps);
     }
 
-    /// The stamp of an actor's next item. It ignores the stamps of others: after a delete, the actor could not continue from those.
-    pub(super) fn next_stamp(&self, by: UpdateAuthor) -> u64 {
-        let own = self
+    /// The stamp for an actor's next item: its wall time, or one more than its last stamp if that is greater. The stamps of other actors
+    /// are ignored, because after a delete the actor could not continue from those.
+    pub(super) fn next_stamp(&self, author: UpdateAuthor) -> u64 {
+        let last_stamp = self
             .clock
-            .get(&by.actor.bits())
+            .get(&author.actor.bits())
             .copied()
             .unwrap_or_default();
-        by.wall.0.max(own.saturating_add(1))
+        author.wall.0.max(last_stamp.saturating_add(1))
     }
 
     /// Adds an item at the end, without sorting.
-    fn push(&mut self, name: Bytes, value: Bytes, amount: Option<i64>, by: UpdateAuthor) {
-        let (actor, stamp) = (by.actor.bits(), self.next_stamp(by));
+    fn push(&mut self, name: Bytes, value: Bytes, amount: Option<i64>, author: UpdateAuthor) {
+        let actor = author.actor.bits();
+        let stamp = self.next_stamp(author);
         self.clock.insert(actor, stamp);
         self.items.push(OrSetEntry {
             name,
@@ -132,12 +142,16 @@ impl OrSet {
         });
     }
 
+    /// The positions of the items with this name.
     fn range(&self, name: &[u8]) -> Range<usize> {
         let start = self.items.partition_point(|item| item.name[..] < *name);
-        let same = self.items[start..].iter().take_while(|it| it.name == name);
-        start..start + same.count()
+        let same_name = self.items[start..]
+            .iter()
+            .take_while(|item| item.name == name);
+        start..start + same_name.count()
     }
 
+    /// True if this state has seen the item's dot, but no longer has the item.
     fn has_removed(&self, item: &OrSetEntry) -> bool {
         let highest = self.clock.get(&item.actor);
         highest.is_some_and(|stamp| item.stamp <= *stamp) && self.items.binary_search(item).is_err()

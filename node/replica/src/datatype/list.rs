@@ -9,6 +9,7 @@ use super::stored::decoded;
 use super::{DataType, UpdateAuthor, Value};
 use crate::datatype::elements::{counted, detached};
 use crate::request::{ListEnd, ListUpdate, Refusal, UpdateOutcome};
+use bytes::Bytes;
 
 pub(super) const ENTRY: DataType = DataType {
     name: "list",
@@ -22,29 +23,18 @@ pub(super) const ENTRY: DataType = DataType {
     },
 };
 
+/// Applies an update to a list. As in Redis, a negative index counts from the end.
 pub(super) fn update(
     items: &mut OrSet,
     update: &ListUpdate,
-    by: UpdateAuthor,
+    author: UpdateAuthor,
 ) -> Result<UpdateOutcome, Refusal> {
     let mut elements: Vec<OrSetEntry> = items.latest().cloned().collect();
     let length = elements.len() as i64;
     let absolute = |index: i64| if index < 0 { index + length } else { index };
     Ok(match update {
         ListUpdate::Push(end, values) => {
-            let (outermost, step) = match end {
-                ListEnd::Front => (elements.first(), -1),
-                ListEnd::Back => (elements.last(), 1),
-            };
-            let rank = outermost.and_then(|item| item.name.first_chunk());
-            let mut rank = rank.map_or(MIDDLE, |rank| u64::from_be_bytes(*rank));
-            let stamp = items.next_stamp(by);
-            let placed = values.iter().map(|value| {
-                rank = rank.saturating_add_signed(step);
-                let position = [rank, stamp, by.actor.bits()].map(u64::to_be_bytes);
-                (position.concat().into(), value.clone())
-            });
-            items.put(placed, by);
+            push(items, &elements, *end, values, author);
             UpdateOutcome {
                 applied: !values.is_empty(),
                 ..counted(elements.len() + values.len())
@@ -65,15 +55,16 @@ pub(super) fn update(
             return Err(TypeMismatch::NoSuchKey.refusal("there is no list to change"));
         }
         ListUpdate::Put(index, value) => {
-            let place = usize::try_from(absolute(*index)).ok();
-            let Some(element) = place.and_then(|place| elements.get(place)) else {
+            let offset = usize::try_from(absolute(*index)).ok();
+            let Some(element) = offset.and_then(|offset| elements.get(offset)) else {
                 let detail = format!("it is {index}; choose -{length} to {}", length - 1);
                 return Err(TypeMismatch::OutOfRange.refusal(&detail));
             };
-            items.put([(element.name.clone(), value.clone())], by);
+            items.put([(element.name.clone(), value.clone())], author);
             counted(1)
         }
         ListUpdate::Remove(count, value) => {
+            // A count of 0 removes all matches. A positive count removes that many from the front, and a negative one from the back.
             elements.retain(|item| item.value == value);
             if *count < 0 {
                 elements.reverse();
@@ -85,15 +76,43 @@ pub(super) fn update(
         }
         ListUpdate::Trim(first, last) => {
             let kept = absolute(*first)..=absolute(*last);
-            let outside = (0..).zip(elements).filter(|(at, _)| !kept.contains(at));
+            let outside = (0..)
+                .zip(elements)
+                .filter(|(index, _)| !kept.contains(index));
             remove(items, &outside.map(|(_, item)| item).collect::<Vec<_>>())
         }
     })
 }
 
+/// Adds `values` at one end of the list, whose current `elements` are given in order.
+fn push(
+    items: &mut OrSet,
+    elements: &[OrSetEntry],
+    end: ListEnd,
+    values: &[Bytes],
+    author: UpdateAuthor,
+) {
+    let (outermost, step) = match end {
+        ListEnd::Front => (elements.first(), -1),
+        ListEnd::Back => (elements.last(), 1),
+    };
+
+    // An element's name is its position: a rank, then a stamp and an actor, which set apart concurrent pushes with the same rank.
+    let outermost_rank = outermost.and_then(|item| item.name.first_chunk());
+    let mut rank = outermost_rank.map_or(MIDDLE_RANK, |rank| u64::from_be_bytes(*rank));
+    let stamp = items.next_stamp(author);
+    let new_elements = values.iter().map(|value| {
+        rank = rank.saturating_add_signed(step);
+        let position = [rank, stamp, author.actor.bits()].map(u64::to_be_bytes);
+        (position.concat().into(), value.clone())
+    });
+    items.put(new_elements, author);
+}
+
+/// Removes these elements from the list. The outcome counts them.
 fn remove(items: &mut OrSet, elements: &[OrSetEntry]) -> UpdateOutcome {
     counted(items.remove(elements.iter().map(|item| &item.name)))
 }
 
 /// The rank from which a new list grows in both directions.
-const MIDDLE: u64 = 1 << 63;
+const MIDDLE_RANK: u64 = 1 << 63;

@@ -5,7 +5,7 @@
 //! Reference: Brown, Cribbs, Meiklejohn, Elliott, Riak DT map: a composable, convergent replicated dictionary, PaPEC 2014.
 
 use super::items::{OrSet, OrSetEntry};
-use super::mismatch::{number, sum};
+use super::mismatch::{checked_sum, parse_integer};
 use super::stored::decoded;
 use super::{DataType, UpdateAuthor, Value, integer};
 use crate::datatype::elements::counted;
@@ -24,34 +24,38 @@ pub(super) const ENTRY: DataType = DataType {
     },
 };
 
+/// Puts, removes or increments fields of a map. The outcome counts the new or removed fields, or has the total after an increment.
 pub(super) fn update(
     items: &mut OrSet,
     update: &MapUpdate,
-    by: UpdateAuthor,
+    author: UpdateAuthor,
 ) -> Result<UpdateOutcome, Refusal> {
     Ok(match update {
         MapUpdate::Put(fields) => {
-            let new = items.put(fields.iter().cloned(), by);
+            let added = items.put(fields.iter().cloned(), author);
             UpdateOutcome {
                 applied: !fields.is_empty(),
-                ..counted(new)
+                ..counted(added)
             }
         }
         MapUpdate::PutIfAbsent(name, value) => {
-            let new = items
-                .named(name)
-                .is_empty()
-                .then(|| (name.clone(), value.clone()));
-            counted(items.put(new, by))
+            let is_absent = items.named(name).is_empty();
+            let new_field = is_absent.then(|| (name.clone(), value.clone()));
+            counted(items.put(new_field, author))
         }
         MapUpdate::Remove(names) => counted(items.remove(names)),
         MapUpdate::Increment(name, amount) => {
             let group = items.named(name);
-            let total = sum(number(&value_of(group))?, *amount)?;
-            let own = group.iter().filter(|item| item.actor == by.actor.bits());
-            let own = own.filter_map(|item| item.amount);
-            let own = own.fold(*amount, i64::wrapping_add);
-            items.put_amount(name, own, by);
+            let total = checked_sum(parse_integer(&value_of(group))?, *amount)?;
+
+            // Each actor keeps the sum of its own increments, so that concurrent increments all count.
+            let own_items = group
+                .iter()
+                .filter(|item| item.actor == author.actor.bits());
+            let own_sum = own_items
+                .filter_map(|item| item.amount)
+                .fold(*amount, i64::wrapping_add);
+            items.put_amount(name, own_sum, author);
             UpdateOutcome {
                 applied: true,
                 number: total,
@@ -61,7 +65,8 @@ pub(super) fn update(
     })
 }
 
-/// A field's latest value, plus all increments if that is an integer. A field without a value starts at 0.
+/// The value of the field with these items: the latest written value, plus all increments if that value is an integer. A field that was
+/// never written starts at 0.
 fn value_of(group: &[OrSetEntry]) -> Bytes {
     let written = group.iter().rfind(|item| item.amount.is_none());
     let written = written.map_or(Bytes::from_static(b"0"), |item| item.value.clone());

@@ -29,11 +29,11 @@ use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::time::Timestamp;
 use tidemark_core::wire::{self, StoredVersion};
 
-/// A data type.
+/// A data type, such as a counter or a set: its name, and how its stored states are merged and decoded.
 pub struct DataType {
-    /// Its name, which is also the name of its file.
+    /// The type's name. A built-in type is defined in the file with this name.
     pub name: &'static str,
-    /// One sentence that says how it merges.
+    /// One sentence that says how concurrent values are merged.
     pub about: &'static str,
     /// Identifies the type in stored values. Below 128; 0 stands for plain values.
     pub(crate) tag: u8,
@@ -56,34 +56,34 @@ pub enum Value {
     List(Vec<Bytes>),
 }
 
-/// What a key holds.
+/// A key's value as a client sees it, with its data type and expiry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TypedValue {
     /// The value.
     pub value: Value,
-    /// When it expires, if ever. A time after the year 2554 appears as the largest timestamp.
+    /// When the value expires, if ever. A time after the year 2554 appears as the largest timestamp.
     pub expires: Option<Timestamp>,
     /// The name of its data type, or [`PLAIN`].
     pub kind: &'static str,
 }
 
-/// What a key holds, with an expiry that may be too far away for a [`Timestamp`].
+/// A key's value with its exact expiry, which may be too far away for a [`Timestamp`].
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiringValue {
-    /// What the key holds.
+    /// The value and its data type.
     pub held: TypedValue,
-    /// When it expires, since 1970.
+    /// When the value expires, as a time since 1970.
     pub expires: Option<Duration>,
 }
 
 impl ExpiringValue {
-    /// When it expires, in milliseconds since 1970.
+    /// When the value expires, in milliseconds since 1970; `None` if it never does.
     pub fn expires_unix_ms(&self) -> Option<u64> {
         self.expires.map(stored::milliseconds)
     }
 
-    /// The time from `wall` until it expires; `None` if it never does.
+    /// The time from `wall` until the value expires; `None` if it never does.
     pub fn remaining(&self, wall: Timestamp) -> Option<Duration> {
         Some(self.expires?.saturating_sub(Duration::from_nanos(wall.0)))
     }
@@ -100,67 +100,78 @@ struct UpdateAuthor {
 /// empty if the key is absent.
 pub fn read<'a>(values: impl IntoIterator<Item = &'a Bytes>, wall: Timestamp) -> Vec<TypedValue> {
     let merged = stored::merged(values, wall);
-    merged.iter().filter_map(EncodedValue::held).collect()
+    merged
+        .iter()
+        .filter_map(EncodedValue::typed_value)
+        .collect()
 }
 
-/// Like [`read`], but with exact expiries.
+/// Decodes the siblings of a key like [`read`], but keeps expiries exact even beyond the year 2554.
 pub fn read_dated<'a>(
     values: impl IntoIterator<Item = &'a Bytes>,
     wall: Timestamp,
 ) -> Vec<ExpiringValue> {
     let merged = stored::merged(values, wall);
-    merged.iter().filter_map(EncodedValue::dated).collect()
+    merged
+        .iter()
+        .filter_map(EncodedValue::expiring_value)
+        .collect()
 }
 
 /// The versions that a read returns at the time `wall`: all but expired values and empty collections.
 #[must_use]
 pub fn visible(versions: &Versions, wall: Timestamp) -> Cow<'_, Versions> {
-    let values = || versions.iter().filter_map(|it| it.value.as_ref());
+    let values = || versions.iter().filter_map(|version| version.value.as_ref());
     if !values().any(|value| is_encoded(value)) {
         return Cow::Borrowed(versions);
     }
-    let held = read(values(), wall);
-    // Keep an empty sibling if others of its type are visible, because it records which of their elements were removed.
+    let visible_values = read(values(), wall);
+
+    // An empty sibling stays if others of its type are visible, because it records which of their elements were removed.
     let is_visible = |version: &&StoredVersion| {
-        version
-            .value
-            .as_ref()
-            .map(EncodedValue::of)
-            .is_none_or(|stored| {
-                !stored.is_expired(wall) && held.iter().any(|held| held.kind == stored.kind())
-            })
+        let Some(value) = &version.value else {
+            // A tombstone is always returned.
+            return true;
+        };
+        let stored = EncodedValue::of(value);
+        !stored.is_expired(wall)
+            && visible_values
+                .iter()
+                .any(|typed| typed.kind == stored.kind())
     };
     Cow::Owned(versions.iter().filter(is_visible).cloned().collect())
 }
 
-/// The writes whose versions [`visible`] leaves out. The history needs them to tell an expired value from a stale read.
+/// The writes that a read at the time `wall` does not return, because their values have expired or are empty collections. The history needs
+/// them to tell an expired value from a stale read.
 #[must_use]
 pub fn lapsed(versions: &Versions, wall: Timestamp) -> Vec<OperationId> {
+    // `visible` borrows the versions if it has nothing to hide.
     let Cow::Owned(visible) = visible(versions, wall) else {
         return Vec::new();
     };
     let hidden = versions.iter().filter(|version| !visible.contains(version));
     hidden
-        .map(|it| OperationId::from_bits(it.operation))
+        .map(|version| OperationId::from_bits(version.operation))
         .collect()
 }
 
-/// The value that a feed reports for a write. A collection without elements is absent, so the write that emptied it counts as a delete.
+/// The value that a watch or subscription reports for a write; `None` for a delete. A write that emptied a collection counts as a delete.
 pub(crate) fn reported_value(stored: Option<&Bytes>) -> Option<Bytes> {
     let is_present =
-        |value: &&Bytes| !is_encoded(value) || EncodedValue::of(value).held().is_some();
+        |value: &&Bytes| !is_encoded(value) || EncodedValue::of(value).typed_value().is_some();
     stored.filter(is_present).cloned()
 }
 
-/// The states among these versions that belong to data types from other crates.
+/// The encoded states of those versions whose data type comes from another crate.
 #[must_use]
 pub fn custom_states(versions: &Versions) -> Vec<Bytes> {
-    let values = versions.iter().filter_map(|it| it.value.as_ref());
+    let values = versions.iter().filter_map(|version| version.value.as_ref());
     let states = values.map(EncodedValue::of).filter(EncodedValue::is_custom);
-    states.map(|it| it.body).collect()
+    states.map(|stored| stored.body).collect()
 }
 
-/// Whether a stored value has a data type or an expiry. If not, its bytes are the value itself.
+/// True if a stored value has a header with a data type or an expiry. If not, its bytes are the value itself.
 #[must_use]
 pub fn is_encoded(value: &[u8]) -> bool {
     value.starts_with(stored::MAGIC)
@@ -180,13 +191,13 @@ pub fn integer(text: &[u8]) -> Option<i64> {
 }
 
 impl From<TypedValue> for wire::Held {
-    fn from(held: TypedValue) -> Self {
+    fn from(typed: TypedValue) -> Self {
         let mut message = Self {
-            kind: held.kind.to_owned(),
-            expires_unix_ms: held.expires.map(|time| time.0 / 1_000_000),
+            kind: typed.kind.to_owned(),
+            expires_unix_ms: typed.expires.map(|time| time.0 / 1_000_000),
             ..Self::default()
         };
-        match held.value {
+        match typed.value {
             Value::String(value) => message.value = value,
             Value::Set(elements) | Value::List(elements) => message.elements = elements,
             Value::Map(fields) => {
@@ -199,10 +210,10 @@ impl From<TypedValue> for wire::Held {
 }
 
 impl From<ExpiringValue> for wire::Held {
-    fn from(dated: ExpiringValue) -> Self {
+    fn from(expiring_value: ExpiringValue) -> Self {
         Self {
-            expires_unix_ms: dated.expires_unix_ms(),
-            ..dated.held.into()
+            expires_unix_ms: expiring_value.expires_unix_ms(),
+            ..expiring_value.held.into()
         }
     }
 }

@@ -17,7 +17,7 @@ pub(super) const ENTRY: DataType = DataType {
     value: |body| Some(Value::String(decoded::<Register>(body).value)),
 };
 
-/// The order of the fields decides which write wins.
+/// The state of a register. Merging keeps the greater state, so the order of the fields decides which write wins.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 struct Register {
     #[prost(fixed64, tag = "1")]
@@ -28,12 +28,12 @@ struct Register {
     value: Bytes,
 }
 
-/// The state after a write.
-pub(super) fn written(body: &Bytes, value: Bytes, by: UpdateAuthor) -> Bytes {
-    let before = decoded::<Register>(body).stamp;
+/// The encoded state of a register after `value` is written to it. `body` is its encoded state before.
+pub(super) fn written(body: &Bytes, value: Bytes, author: UpdateAuthor) -> Bytes {
+    let previous_stamp = decoded::<Register>(body).stamp;
     encoded(&Register {
-        stamp: by.wall.0.max(before.saturating_add(1)),
-        actor: by.actor.bits(),
+        stamp: author.wall.0.max(previous_stamp.saturating_add(1)),
+        actor: author.actor.bits(),
         value,
     })
 }

@@ -22,18 +22,24 @@ pub(super) const ENTRY: DataType = DataType {
     },
 };
 
-pub(super) fn update(items: &mut OrSet, update: &SetUpdate, by: UpdateAuthor) -> UpdateOutcome {
+/// Adds, removes or pops members of a set. The outcome counts the members that were added or removed.
+pub(super) fn update(items: &mut OrSet, update: &SetUpdate, author: UpdateAuthor) -> UpdateOutcome {
     match update {
         SetUpdate::Add(members) => {
-            let new = items.put(members.iter().map(|it| (it.clone(), Bytes::new())), by);
+            let added = items.put(
+                members.iter().map(|member| (member.clone(), Bytes::new())),
+                author,
+            );
             UpdateOutcome {
                 applied: !members.is_empty(),
-                ..counted(new)
+                ..counted(added)
             }
         }
         SetUpdate::Remove(members) => counted(items.remove(members)),
         SetUpdate::Pop(count) => {
-            let (mut values, seed) = (members(items), items.next_stamp(by));
+            // The members are chosen pseudo-randomly by a seeded hash, so that the update stays a pure function.
+            let mut values = members(items);
+            let seed = items.next_stamp(author);
             values.sort_by_cached_key(|member| xxh3_64_with_seed(member, seed));
             values.truncate(*count as usize);
             UpdateOutcome {
@@ -44,6 +50,7 @@ pub(super) fn update(items: &mut OrSet, update: &SetUpdate, by: UpdateAuthor) ->
     }
 }
 
+/// The members of a set, sorted.
 fn members(items: &OrSet) -> Vec<Bytes> {
     items.latest().map(|item| item.name.clone()).collect()
 }
