@@ -11,7 +11,7 @@ use std::fmt;
 use std::str::FromStr;
 use tidemark_core::id::OperationId;
 
-/// The state of one subscription.
+/// A subscription's progress through the logs of all partitions.
 #[derive(Clone, Debug)]
 pub struct Cursor {
     stage: CursorState,
@@ -19,16 +19,19 @@ pub struct Cursor {
     open: BTreeSet<u64>,
 }
 
+/// How much a cursor knows about its position.
 #[derive(Clone, Debug)]
 enum CursorState {
-    /// The first poll will tell which partitions the cluster began with.
+    /// The subscription starts at the first change. Its first poll will tell which partitions the cluster began with.
     Unlisted,
-    /// The partitions that are known to exist, with their current index once it is known.
+    /// The subscription starts now, and is asking every partition for its current index.
     Locating {
+        /// The partitions that are known to exist, with their current index once it is known.
         found: BTreeMap<u64, Option<u64>>,
         /// The partitions whose open poll began before another partition was discovered.
         outdated: BTreeSet<u64>,
     },
+    /// The position is known, and changes are being delivered.
     Following(Position),
 }
 
@@ -43,8 +46,8 @@ pub enum StartPosition {
     After(Position),
 }
 
-/// The last delivered index of each partition, written like `0:17,8:4`. A partition is named after a hash, so it is
-/// written as 16 hexadecimal digits without the trailing zeros.
+/// A subscription's position: the last delivered index of each partition, written like `0:17,8:4`. A partition is named after a hash, which
+/// is written as 16 hexadecimal digits without the trailing zeros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position(BTreeMap<u64, u64>);
 
@@ -57,7 +60,7 @@ pub struct PartitionPoll {
     pub after: Option<u64>,
 }
 
-/// Text that is not a valid start.
+/// The error for a text that is not `start`, `now` or a position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a position; choose start, now, or the position of a change, like 0:17,8:4")]
 pub struct PositionError(String);
@@ -87,22 +90,34 @@ impl Cursor {
         }
     }
 
-    /// The polls to make now. Pass the outcome of each to [`Cursor::answered`] or [`Cursor::refused`].
+    /// The polls to make now: one for each partition that needs one and has none open. Pass the outcome of each to [`Cursor::answered`] or
+    /// [`Cursor::refused`].
     pub fn polls(&mut self) -> Vec<PartitionPoll> {
-        let wanted: Vec<_> = match &self.stage {
-            CursorState::Unlisted => vec![(0, Some(0))],
-            CursorState::Locating { found, .. } => {
-                let unknown = found.iter().filter(|(_, index)| index.is_none());
-                unknown.map(|(partition, _)| (*partition, None)).collect()
-            }
-            CursorState::Following(Position(indexes)) => (indexes.iter())
-                .map(|(partition, index)| (*partition, Some(*index)))
+        let mut polls: Vec<PartitionPoll> = match &self.stage {
+            CursorState::Unlisted => vec![PartitionPoll {
+                partition: 0,
+                after: Some(0),
+            }],
+            CursorState::Locating { found, .. } => found
+                .iter()
+                .filter(|(_, index)| index.is_none())
+                .map(|(&partition, _)| PartitionPoll {
+                    partition,
+                    after: None,
+                })
+                .collect(),
+            CursorState::Following(Position(indexes)) => indexes
+                .iter()
+                .map(|(&partition, &index)| PartitionPoll {
+                    partition,
+                    after: Some(index),
+                })
                 .collect(),
         };
-        let new = wanted.into_iter();
-        new.filter(|(partition, _)| self.open.insert(*partition))
-            .map(|(partition, after)| PartitionPoll { partition, after })
-            .collect()
+
+        // This marks the polls as open, and drops those that were open already.
+        polls.retain(|poll| self.open.insert(poll.partition));
+        polls
     }
 
     /// Handles the reply to a poll. Passes each new change to `deliver`, with the position from which to resume after that change.
@@ -117,19 +132,30 @@ impl Cursor {
             return self.locate(poll.partition, &reply);
         };
         if let CursorState::Unlisted = self.stage {
-            let first = reply.partitions.iter().chain(&[0]);
-            self.stage = CursorState::Following(Position(first.map(|it| (*it, 0)).collect()));
+            let initial_partitions = reply.partitions.iter().chain(&[0]);
+            self.stage = CursorState::Following(Position(
+                initial_partitions
+                    .map(|partition| (*partition, 0))
+                    .collect(),
+            ));
         }
         let CursorState::Following(position) = &mut self.stage else {
             return;
         };
-        // A duplicate reply, or one from a host that is behind this cursor.
+
+        // Ignore a duplicate reply, and one from a host that is behind this cursor.
         if position.0.get(&poll.partition) != Some(&after) || reply.through <= after {
             return;
         }
-        let split = |index: u64| reply.split.filter(|_| index == reply.through);
-        for change in reply.changes.into_iter().filter(|it| it.index > after) {
-            position.advance(poll.partition, change.index, split(change.index));
+
+        // A split is at the end of the page, so only the position at that index includes the new partition.
+        let split_at = |index: u64| reply.split.filter(|_| index == reply.through);
+        for change in reply
+            .changes
+            .into_iter()
+            .filter(|change| change.index > after)
+        {
+            position.advance(poll.partition, change.index, split_at(change.index));
             deliver(change, position);
         }
         position.advance(poll.partition, reply.through, reply.split);
@@ -138,7 +164,7 @@ impl Cursor {
     /// Handles the refusal of a poll. [`Cursor::polls`] will return the poll again.
     ///
     /// # Errors
-    /// Polling again would not help.
+    /// The refusal is permanent, so polling again would not help.
     pub fn refused(&mut self, poll: PartitionPoll, refusal: &Refusal) -> Result<(), Refusal> {
         self.open.remove(&poll.partition);
         match refusal.code {
@@ -151,22 +177,34 @@ impl Cursor {
         }
     }
 
+    /// Records a partition's current index for a subscription that starts now. Once all partitions have told theirs, the position is known.
     fn locate(&mut self, partition: u64, reply: &ChangePage) {
         let CursorState::Locating { found, outdated } = &mut self.stage else {
             return;
         };
+
+        // The index from an outdated poll is ignored, so that partition is asked again.
         if !outdated.remove(&partition) {
             found.insert(partition, Some(reply.through));
         }
         let listed = reply.partitions.iter().chain(&reply.split);
-        let new: Vec<_> = listed.filter(|it| !found.contains_key(it)).collect();
-        if !new.is_empty() {
-            // An index from before a split must not be combined with a later one of the new partition: that would skip changes.
+        let discovered: Vec<_> = listed
+            .filter(|partition| !found.contains_key(partition))
+            .collect();
+        if !discovered.is_empty() {
+            // An index from before a split must not be combined with a later one of the new partition, which would skip changes. So all
+            // partitions are asked again.
             outdated.clone_from(&self.open);
-            found.extend(new.into_iter().map(|partition| (*partition, None)));
-            found.values_mut().for_each(|index| *index = None);
+            found.extend(discovered.into_iter().map(|partition| (*partition, None)));
+            for index in found.values_mut() {
+                *index = None;
+            }
         }
-        let indexes = found.iter().map(|(key, index)| Some((*key, (*index)?)));
+
+        // Collecting gives `None` as long as any index is unknown.
+        let indexes = found
+            .iter()
+            .map(|(partition, index)| Some((*partition, (*index)?)));
         if let Some(indexes) = indexes.collect() {
             self.stage = CursorState::Following(Position(indexes));
         }
@@ -180,6 +218,7 @@ impl Position {
         self.0.len()
     }
 
+    /// Moves a partition on to `index`. If the partition `split` split off at that index, it is followed from there.
     fn advance(&mut self, partition: u64, index: u64, split: Option<u64>) {
         self.0.insert(partition, index);
         if let Some(child) = split {
@@ -212,8 +251,10 @@ impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut separator = "";
         for (partition, index) in &self.0 {
+            // The name is written in hexadecimal without its trailing zeros, but with at least one digit.
             let zeros = (partition.trailing_zeros() / 4).min(15);
-            let (digits, width) = (partition >> (4 * zeros), 16 - zeros as usize);
+            let digits = partition >> (4 * zeros);
+            let width = 16 - zeros as usize;
             write!(f, "{separator}{digits:0width$x}:{index}")?;
             separator = ",";
         }
@@ -225,19 +266,30 @@ impl FromStr for StartPosition {
     type Err = PositionError;
 
     fn from_str(text: &str) -> Result<Self, PositionError> {
-        let pair = |pair: &str| {
-            let (partition, index) = pair.split_once(':')?;
-            let digits = (!partition.is_empty()).then(|| format!("{partition:0<16}"))?;
-            Some((u64::from_str_radix(&digits, 16).ok()?, index.parse().ok()?))
-        };
         match text {
             "start" => Ok(Self::First),
             "now" | "" => Ok(Self::Now),
-            _ => (text.split(',').map(pair))
-                .collect::<Option<BTreeMap<_, _>>>()
-                .filter(|indexes| indexes.len() == text.split(',').count())
-                .map(|indexes| Self::After(Position(indexes)))
+            _ => parse_position(text)
+                .map(Self::After)
                 .ok_or_else(|| PositionError(text.to_owned())),
         }
     }
+}
+
+/// Parses a position like `0:17,8:4`; `None` if it is malformed or names a partition twice.
+fn parse_position(text: &str) -> Option<Position> {
+    let mut indexes = BTreeMap::new();
+    for pair in text.split(',') {
+        let (digits, index) = pair.split_once(':')?;
+        if digits.is_empty() {
+            return None;
+        }
+
+        // A partition's name is written without its trailing zeros.
+        let partition = u64::from_str_radix(&format!("{digits:0<16}"), 16).ok()?;
+        if indexes.insert(partition, index.parse().ok()?).is_some() {
+            return None;
+        }
+    }
+    Some(Position(indexes))
 }

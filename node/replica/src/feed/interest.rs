@@ -8,12 +8,21 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::wire::{Interest, Notice};
 
-/// The watches to which this node reports, by their node and number, with the time at which each interest lapses.
+/// The watches, on any node, to which this node reports its writes.
 #[derive(Default)]
-pub(super) struct RemoteWatches(BTreeMap<(NodeId, u64), (Interest, Duration)>);
+pub(super) struct RemoteWatches {
+    /// By the watch's node and number.
+    leases: BTreeMap<(NodeId, u64), InterestLease>,
+}
+
+/// The keys that a watch wants to hear about, and how long this node remembers that unless the watch renews it.
+struct InterestLease {
+    interest: Interest,
+    lapses_at: Duration,
+}
 
 impl RemoteWatches {
-    /// Adds or renews an interest, and returns its confirmation; `None` if there is no room for it.
+    /// Adds or renews the interest of a watch on the node `from`, and returns the notice that confirms it; `None` if it exceeds a limit.
     pub(super) fn renew(
         &mut self,
         context: &mut Context<'_>,
@@ -21,19 +30,31 @@ impl RemoteWatches {
         interest: Interest,
     ) -> Option<Notice> {
         self.forget_lapsed(context);
-        let (limits, watch) = (context.limits, interest.watch);
-        let others = self.0.range((from, 0)..=(from, u64::MAX));
-        let others = others.filter(|((_, other), _)| *other != watch).count();
+        let limits = context.limits;
+        let watch = interest.watch;
+        let leases_of_node = self.leases.range((from, 0)..=(from, u64::MAX));
+        let other_watches = leases_of_node
+            .filter(|((_, number), _)| *number != watch)
+            .count();
+
         // Allow twice the limit: an interest outlives its watch by up to one lease, in which its node can replace all its watches.
-        if others >= 2 * limits.feed.watches as usize
+        if other_watches >= 2 * limits.feed.watches as usize
             || interest.key.len() > limits.key_bytes as usize
         {
             let reason = format!("a watch of {from} exceeds this node's limits");
             context.refuse(OperationId::NONE, reason);
             return None;
         }
-        let lapses = context.now.elapsed + limits.feed.lease();
-        self.0.insert((from, watch), (interest, lapses));
+        let lapses_at = context.now.elapsed + limits.feed.lease();
+        self.leases.insert(
+            (from, watch),
+            InterestLease {
+                interest,
+                lapses_at,
+            },
+        );
+
+        // The store collects its writes only while some watch is interested.
         context.local_store.written.get_or_insert_default();
         Some(Notice {
             watch,
@@ -41,7 +62,7 @@ impl RemoteWatches {
         })
     }
 
-    /// The notices about the writes of the current input, each with its recipient.
+    /// Takes the writes of the current input from the store, and returns a notice for each watch that is interested, with the watch's node.
     pub(super) fn notices(&mut self, context: &mut Context<'_>) -> Vec<(NodeId, Notice)> {
         let written = context.local_store.written.as_mut().map(std::mem::take);
         let Some(written) = written.filter(|written| !written.is_empty()) else {
@@ -50,32 +71,34 @@ impl RemoteWatches {
         self.forget_lapsed(context);
         let mut notices = Vec::new();
         for write in written.iter().filter(|write| is_news(write)) {
-            let interested = self.0.iter().filter(|(_, (interest, _))| {
-                write.key == interest.key || interest.prefix && write.key.starts_with(&interest.key)
-            });
-            notices.extend(interested.map(|(&(node, watch), _)| {
-                let notice = Notice {
-                    watch,
-                    key: write.key.clone(),
-                    versions: write.versions.clone(),
-                    operation: write.operation.bits(),
-                };
-                (node, notice)
-            }));
+            for (&(node, watch), InterestLease { interest, .. }) in &self.leases {
+                let is_watched = write.key == interest.key
+                    || (interest.prefix && write.key.starts_with(&interest.key));
+                if is_watched {
+                    let notice = Notice {
+                        watch,
+                        key: write.key.clone(),
+                        versions: write.versions.clone(),
+                        operation: write.operation.bits(),
+                    };
+                    notices.push((node, notice));
+                }
+            }
         }
         notices
     }
 
+    /// Drops the interests that were not renewed in time. If none is left, the store stops collecting its writes.
     fn forget_lapsed(&mut self, context: &mut Context<'_>) {
         let now = context.now.elapsed;
-        self.0.retain(|_, (_, lapses)| *lapses > now);
-        if self.0.is_empty() {
+        self.leases.retain(|_, lease| lease.lapses_at > now);
+        if self.leases.is_empty() {
             context.local_store.written = None;
         }
     }
 }
 
-/// Whether the write came from a client. Repairs, hand-overs and snapshots copy writes that may be older than any watch.
+/// True if the write came from a client. Repairs, hand-overs and snapshots only copy writes, which may be older than any watch.
 fn is_news(write: &AppliedWrite) -> bool {
     use Method::{BulkReply, Collect, Handoff, Move, Repair, Snapshot, Sweep};
     let is_copy = [Repair, Handoff, Sweep, BulkReply, Move, Snapshot, Collect].contains(&write.by);

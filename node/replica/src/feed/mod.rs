@@ -22,13 +22,13 @@ use tidemark_core::message::Message;
 use tidemark_core::wire::{Interest, Notice};
 use watch::Watches;
 
-/// The scans and watches of one node.
+/// The scans and watches of one node: those that it coordinates for its clients, and the watches that it reports writes to.
 pub(crate) struct Feed {
     scans: Scans,
     watches: Watches,
     interests: RemoteWatches,
-    /// The number of the last scan or watch.
-    numbered: u64,
+    /// The number that was given to the latest scan or watch.
+    last_number: u64,
 }
 
 impl Feed {
@@ -37,15 +37,16 @@ impl Feed {
             scans: Scans::default(),
             watches: Watches::default(),
             interests: RemoteWatches::default(),
-            numbered: identity.first_number(),
+            last_number: identity.first_number(),
         }
     }
 
-    /// Whether a request is a scan or a watch.
+    /// True if a request is a scan or a watch.
     pub(crate) fn serves(request: &Request) -> bool {
         matches!(request.call, RequestKind::Scan(_) | RequestKind::Watch(_))
     }
 
+    /// Handles a client's request to scan, to begin a watch, or to poll a watch.
     pub(crate) fn request(
         &mut self,
         context: &mut Context<'_>,
@@ -55,13 +56,14 @@ impl Feed {
         if let Err(refusal) = check_key(context, "the key", &request.key) {
             return refuse(context, call_id, request.operation, refusal);
         }
-        self.numbered += 1;
-        let number = self.numbered;
+        self.last_number += 1;
+        let number = self.last_number;
         match &request.call {
             RequestKind::Scan(scan) => self.scans.begin(context, number, call_id, request, scan),
             RequestKind::Watch(Watch::Poll(watch)) => {
                 self.watches.poll(context, call_id, request, *watch)
             }
+            // Any other request begins a watch, of a key or of a prefix.
             call => {
                 let interest = Interest {
                     watch: number,
@@ -74,6 +76,7 @@ impl Feed {
         }
     }
 
+    /// Handles a peer's message about a scan or a watch.
     pub(crate) fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
         match message {
             Message::Range(range) => {
@@ -81,7 +84,7 @@ impl Feed {
                 context.send(from, Message::RangeReply(Box::new(page)));
             }
             Message::RangeReply(page) => self.scans.answered(context, from, *page),
-            Message::Interest(interest) => self.confirm(context, from, interest),
+            Message::Interest(interest) => self.on_interest(context, from, interest),
             Message::Notice(notice) => self.watches.on_notice(context, from, &notice),
             other => context.ignore(&other),
         }
@@ -94,24 +97,26 @@ impl Feed {
         }
     }
 
-    /// Handles the alarms that are due, if there are any.
+    /// Continues building the key index, and handles the timers of scans and watches that are due.
     pub(crate) fn timeout(&mut self, context: &mut Context<'_>) {
         page::build_index(context);
         self.scans.timeout(context);
         self.renew(context);
     }
 
+    /// When [`Self::timeout`] must be called next. That is at once while the key index is being built.
     pub(crate) fn next_timeout(&self, local_store: &LocalStore) -> Option<Duration> {
         let building = local_store.index.is_building().then_some(Duration::ZERO);
         let alarms = [self.scans.next_timeout(), self.watches.next_timeout()];
         alarms.into_iter().flatten().chain(building).min()
     }
 
+    /// Handles the timers of this node's watches, and sends their interests to all members if they are due for renewal.
     fn renew(&mut self, context: &mut Context<'_>) {
         for interest in self.watches.timeout(context) {
             for node in context.view.nodes().to_vec() {
                 if node == context.id {
-                    self.confirm(context, node, interest.clone());
+                    self.on_interest(context, node, interest.clone());
                 } else {
                     context.send(node, Message::Interest(interest.clone()));
                 }
@@ -119,12 +124,14 @@ impl Feed {
         }
     }
 
-    fn confirm(&mut self, context: &mut Context<'_>, from: NodeId, interest: Interest) {
+    /// Registers or renews the interest of a watch on the node `from`, and confirms that to the watch.
+    fn on_interest(&mut self, context: &mut Context<'_>, from: NodeId, interest: Interest) {
         if let Some(confirmation) = self.interests.renew(context, from, interest) {
             self.notify(context, from, confirmation);
         }
     }
 
+    /// Sends a notice to a watch on the node `to`, which may be this node.
     fn notify(&mut self, context: &mut Context<'_>, to: NodeId, notice: Notice) {
         if to == context.id {
             self.watches.on_notice(context, to, &notice);
@@ -134,6 +141,7 @@ impl Feed {
     }
 }
 
+/// Refuses a client's request, and records that in the history.
 fn refuse(context: &mut Context<'_>, call_id: CallId, operation: OperationId, refusal: Refusal) {
     context.refuse(operation, refusal.message.clone());
     context.reply(call_id, Reply::Refused(refusal));

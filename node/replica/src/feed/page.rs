@@ -8,66 +8,80 @@ use bytes::Bytes;
 use tidemark_core::id::OperationId;
 use tidemark_core::wire::{BulkKey, Range, RangeReply};
 
-/// Answers a request for a page. The work is bounded by the node's own limits, whatever the request says.
+/// Lists one page of this node's keys for a scan's coordinator. The work is bounded by the node's own limits, whatever the request says.
 pub(super) fn answer(context: &mut Context<'_>, range: &Range) -> RangeReply {
     let mut reply = RangeReply {
         request: range.request,
         operation: range.operation,
         ..RangeReply::default()
     };
-    if let Err(refusal) = fill(context, range, &mut reply) {
+    if let Err(refusal) = fill_page(context, range, &mut reply) {
         reply.keys.clear();
         reply.refusal = Some(refusal.into());
     }
     reply
 }
 
-/// A key's sort position in a scan. Ranks compare as bytes. Keys with the same hash have the same rank in hash order.
+/// A key's rank, by which a scan sorts it: the key itself, or its hash if the scan is in hash order. Ranks compare as bytes.
 pub(super) fn rank(range: &Range, key: &Bytes) -> Bytes {
-    match range.by_hash {
-        true => rank_of_hash(place(key)),
-        false => key.clone(),
+    if range.by_hash {
+        rank_of_hash(place(key))
+    } else {
+        key.clone()
     }
 }
 
+/// A hash as a rank. It is big-endian, so that ranks compare as the hashes do.
 pub(super) fn rank_of_hash(hash: u64) -> Bytes {
     Bytes::copy_from_slice(&hash.to_be_bytes())
 }
 
+/// The hash that a rank in hash order stands for; 0 if the rank is too short.
 pub(super) fn hash_of_rank(rank: &[u8]) -> u64 {
     rank.first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
-/// Adds the next keys to the index, if it is being built.
+/// Adds the next batch of stored keys to the in-memory index for scans in key order, if that index is being built.
 pub(super) fn build_index(context: &mut Context<'_>) {
     let local_store = &mut *context.local_store;
     local_store
         .index
-        .build(&*local_store.storage, INDEXED_AT_ONCE);
+        .build(&*local_store.storage, KEYS_INDEXED_PER_INPUT);
 }
 
-fn fill(context: &mut Context<'_>, range: &Range, reply: &mut RangeReply) -> Result<(), Refusal> {
-    let roll = context.view.members_config().number;
-    if range.roll.saturating_add(1) < roll {
-        let used = range.roll;
+/// Fills `reply` with the keys and versions of one page, and with the rank at which the next page begins.
+fn fill_page(
+    context: &mut Context<'_>,
+    range: &Range,
+    reply: &mut RangeReply,
+) -> Result<(), Refusal> {
+    let current = context.view.members_config().number;
+    let used = range.roll;
+
+    // As for a read, the coordinator's membership configuration may be at most one step behind, or its quorum may not overlap the
+    // current ones.
+    if used.saturating_add(1) < current {
         let message =
-            format!("the scan uses membership view {used}, but the current one is {roll}");
+            format!("the scan uses membership view {used}, but the current one is {current}");
         return Err(Refusal::new(StatusCode::Unavailable, message));
     }
     let limits = &context.limits.feed;
     let limit = range.limit.min(limits.page_keys).max(1) as usize;
-    let keys = listed(context, range, limit + SAME_HASH)?;
-    let (mut bytes, mut previous) = (0, None);
+    let keys = list_keys(context, range, limit + MAX_SAME_HASH)?;
+    let mut bytes = 0;
+    let mut previous_rank = None;
     for (count, key) in keys.iter().enumerate() {
         let rank = Some(rank(range, key));
         let is_full = count >= limit || bytes >= u64::from(limits.page_bytes);
-        // A cursor cannot point between keys of the same rank.
-        if is_full && rank != previous {
+
+        // The next page begins at a rank, so a page cannot end between two keys with the same hash.
+        if is_full && rank != previous_rank {
             reply.next = rank;
             return Ok(());
         }
-        previous = rank;
+        previous_rank = rank;
         if key.starts_with(&range.prefix) {
+            // A damaged key is listed without versions, so that the coordinator counts this copy as missing.
             let versions = match context.load(key, OperationId::from_bits(range.operation)) {
                 Ok(versions) if versions.is_empty() => continue,
                 Ok(versions) if context.local_store.versioning.is_lost(&versions) => Vec::new(),
@@ -78,26 +92,35 @@ fn fill(context: &mut Context<'_>, range: &Range, reply: &mut RangeReply) -> Res
             reply.keys.push(BulkKey { key, versions });
         }
     }
-    if keys.len() == limit + SAME_HASH {
-        let message = format!("more than {SAME_HASH} keys have the same hash; scan in key order");
+
+    // The loop found no place to end the page, although there may be more keys.
+    if keys.len() == limit + MAX_SAME_HASH {
+        let message =
+            format!("more than {MAX_SAME_HASH} keys have the same hash; scan in key order");
         return Err(Refusal::new(StatusCode::FailedPrecondition, message));
     }
     Ok(())
 }
 
-/// Up to `limit` keys from the beginning of the range.
-fn listed(context: &mut Context<'_>, range: &Range, limit: usize) -> Result<Vec<Bytes>, Refusal> {
+/// Up to `limit` of this node's keys from the beginning of the range, in the scan's order.
+fn list_keys(
+    context: &mut Context<'_>,
+    range: &Range,
+    limit: usize,
+) -> Result<Vec<Bytes>, Refusal> {
     if range.by_hash {
-        let places = hash_of_rank(&range.from)..=u64::MAX;
-        return Ok(context.local_store.storage.keys(places, None, limit));
+        let hashes = hash_of_rank(&range.from)..=u64::MAX;
+        return Ok(context.local_store.storage.keys(hashes, None, limit));
     }
-    let most = context.limits.feed.indexed_keys;
-    context.local_store.index.begin(most as usize);
+
+    // The storage orders keys by hash. The first scan in key order starts to build an index in memory.
+    let max_keys = context.limits.feed.indexed_keys;
+    context.local_store.index.begin(max_keys as usize);
     build_index(context);
     let index = &context.local_store.index;
     let Some(keys) = index.keys_from((&range.from).max(&range.prefix)) else {
         let message = format!(
-            "its key index is not complete yet, or needs more than limits.feed.indexed_keys = {most} keys"
+            "its key index is not complete yet, or needs more than limits.feed.indexed_keys = {max_keys} keys"
         );
         return Err(Refusal::new(StatusCode::Unavailable, message));
     };
@@ -107,7 +130,7 @@ fn listed(context: &mut Context<'_>, range: &Range, limit: usize) -> Result<Vec<
     Ok(keys.take_while(is_within).take(limit).cloned().collect())
 }
 
-/// How many keys with the same hash a page can hold beyond its limit.
-pub(super) const SAME_HASH: usize = 16;
-/// How many keys one input adds to the index.
-const INDEXED_AT_ONCE: usize = 4_096;
+/// How many keys a page may hold beyond its limit, so that it need not end between keys with the same hash.
+pub(super) const MAX_SAME_HASH: usize = 16;
+/// How many keys are added to the index for scans in key order during one input.
+const KEYS_INDEXED_PER_INPUT: usize = 4_096;

@@ -14,43 +14,51 @@ use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::wire::{Interest, Notice, StoredVersion};
 
-/// The watches of this node's clients, by number.
+/// The watches of this node's clients.
 #[derive(Default)]
-pub(super) struct Watches(BTreeMap<u64, Watch>);
+pub(super) struct Watches {
+    by_number: BTreeMap<u64, Watch>,
+}
 
+/// A client's watch of a key or a prefix, on the node that the client polls.
 struct Watch {
+    /// The keys that are watched, as the message that asks members to report their writes.
     interest: Interest,
     /// The members that have not confirmed the interest; `None` once the client knows that the watch has begun.
     unconfirmed: Option<BTreeSet<NodeId>>,
+    /// What was reported of each key, so that no write is passed on twice.
     seen: BTreeMap<Bytes, WatchedKey>,
     /// The changes that wait for a poll.
     changes: Vec<WatchEvent>,
+    /// The memory that `changes` takes, in bytes.
     bytes: usize,
+    /// How many changes were dropped since the last poll, because too many were waiting.
     dropped: u64,
-    /// Why the watch ended. It is kept until a poll returns it.
+    /// Why the watch has failed. The watch is kept until a poll has returned this refusal.
     failure: Option<Refusal>,
-    /// The request that waits for a reply.
+    /// The client's request that waits for a reply.
     poll: Option<CallId>,
     /// The deadline for answering `poll`. If there is no poll, the time at which the watch ends.
     due: Duration,
-    /// When the interest is sent again.
-    renewal: Duration,
+    /// When the interest is sent to the members again.
+    renew_at: Duration,
 }
 
-/// What a watch knows of a key.
+/// What a watch remembers of one key, to recognize writes that are repeated or outdated.
 #[derive(Default)]
 struct WatchedKey {
     /// The join of all reported versions, without their values.
     versions: Versions,
-    /// The writes in `versions` that were passed on to the client.
+    /// The operation IDs of the writes in `versions` that were passed on to the client.
     delivered: Vec<u64>,
 }
 
 impl Watches {
     /// Begins a watch. The client gets its reply when all members have confirmed the watch, or after `limits.feed.patience`.
     pub(super) fn begin(&mut self, context: &mut Context<'_>, call_id: CallId, interest: Interest) {
-        let (limits, now) = (&context.limits.feed, context.now.elapsed);
-        if self.0.len() >= limits.watches as usize {
+        let limits = &context.limits.feed;
+        let now = context.now.elapsed;
+        if self.by_number.len() >= limits.watches as usize {
             let message = format!("{} watches are open, which is the limit", limits.watches);
             let refusal = Refusal::new(StatusCode::ResourceExhausted, message);
             return refuse(context, call_id, OperationId::NONE, refusal);
@@ -65,12 +73,13 @@ impl Watches {
             failure: None,
             poll: Some(call_id),
             due: now + limits.timeout.0,
-            renewal: now,
+            renew_at: now,
             interest,
         };
-        self.0.insert(watch.interest.watch, watch);
+        self.by_number.insert(watch.interest.watch, watch);
     }
 
+    /// Handles a client's poll of the watch with this number. The reply comes as soon as there are changes, or when the poll times out.
     pub(super) fn poll(
         &mut self,
         context: &mut Context<'_>,
@@ -78,22 +87,30 @@ impl Watches {
         request: &Request,
         number: u64,
     ) {
-        let Some(watch) = self.0.get_mut(&number).filter(|it| it.poll.is_none()) else {
+        let Some(watch) = self
+            .by_number
+            .get_mut(&number)
+            .filter(|watch| watch.poll.is_none())
+        else {
             let message = format!(
                 "watch {number} has ended because its changes were not read in time, or another request is polling it"
             );
             let refusal = Refusal::new(StatusCode::FailedPrecondition, message);
             return refuse(context, call_id, request.operation, refusal);
         };
-        let longest = context.limits.feed.timeout.0;
+        let max_wait = context.limits.feed.timeout.0;
         watch.poll = Some(call_id);
-        watch.due = context.now.elapsed + request.timeout.map_or(longest, |it| it.min(longest));
-        self.answer(context, number);
+        watch.due = context.now.elapsed
+            + request
+                .timeout
+                .map_or(max_wait, |timeout| timeout.min(max_wait));
+        self.reply_if_ready(context, number);
     }
 
+    /// Handles a member's notice to a watch: the confirmation of its interest, or the report of a write.
     pub(super) fn on_notice(&mut self, context: &mut Context<'_>, from: NodeId, notice: &Notice) {
-        let remembered: usize = self.0.values().map(|watch| watch.seen.len()).sum();
-        let Some(watch) = self.0.get_mut(&notice.watch) else {
+        let remembered_keys: usize = self.by_number.values().map(|watch| watch.seen.len()).sum();
+        let Some(watch) = self.by_number.get_mut(&notice.watch) else {
             return;
         };
         if let Some(unconfirmed) = &mut watch.unconfirmed {
@@ -104,36 +121,41 @@ impl Watches {
             && watch.failure.is_none()
             && context.accepts(&notice.versions, operation)
         {
-            let most = context.limits.feed.watched_keys;
-            if remembered < most as usize || watch.seen.contains_key(&notice.key) {
-                watch.join(context, notice);
+            let max_keys = context.limits.feed.watched_keys;
+            if remembered_keys < max_keys as usize || watch.seen.contains_key(&notice.key) {
+                watch.on_write(context, notice);
             } else {
                 // End the watch: if it forgot a key instead, it could report a write twice.
                 let message = format!(
-                    "the node's watches have seen {most} different keys, which is the limit; begin a new watch"
+                    "the node's watches have seen {max_keys} different keys, which is the limit; begin a new watch"
                 );
                 watch.failure = Some(Refusal::new(StatusCode::ResourceExhausted, message));
                 watch.seen.clear();
             }
         }
-        self.answer(context, notice.watch);
+        self.reply_if_ready(context, notice.watch);
     }
 
     /// Answers overdue polls and ends abandoned watches. Returns the interests that must be sent to all members now.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>) -> Vec<Interest> {
-        let (limits, now) = (&context.limits.feed, context.now.elapsed);
-        (self.0).retain(|_, watch| watch.due > now || watch.poll.is_some());
+        let limits = &context.limits.feed;
+        let now = context.now.elapsed;
+
+        // A watch ends if its client has not polled it for a whole lease.
+        self.by_number
+            .retain(|_, watch| watch.due > now || watch.poll.is_some());
         let mut renewed = Vec::new();
-        for watch in self.0.values_mut() {
+        for watch in self.by_number.values_mut() {
             if watch.due <= now {
                 watch.reply(context);
             }
-            if watch.renewal <= now {
-                let pause = match watch.unconfirmed {
+            if watch.renew_at <= now {
+                // The interest is repeated more often while the members have yet to confirm it.
+                let interval = match watch.unconfirmed {
                     Some(_) => limits.patience(),
-                    None => limits.lease() / RENEWALS,
+                    None => limits.lease() / RENEWALS_PER_LEASE,
                 };
-                watch.renewal = now + pause;
+                watch.renew_at = now + interval;
                 renewed.push(watch.interest.clone());
             }
         }
@@ -141,13 +163,13 @@ impl Watches {
     }
 
     pub(super) fn next_timeout(&self) -> Option<Duration> {
-        let due = |watch: &Watch| watch.due.min(watch.renewal);
-        self.0.values().map(due).min()
+        let due = |watch: &Watch| watch.due.min(watch.renew_at);
+        self.by_number.values().map(due).min()
     }
 
-    /// Replies to the poll of a watch if there is anything to report.
-    fn answer(&mut self, context: &mut Context<'_>, number: u64) {
-        let Some(watch) = self.0.get_mut(&number) else {
+    /// Replies to the waiting poll of a watch if there is anything to report: that the watch has begun, changes, or its failure.
+    fn reply_if_ready(&mut self, context: &mut Context<'_>, number: u64) {
+        let Some(watch) = self.by_number.get_mut(&number) else {
             return;
         };
         let has_news = match &watch.unconfirmed {
@@ -159,41 +181,57 @@ impl Watches {
         } else if let Some(call_id) = watch.poll
             && let Some(failure) = watch.failure.take()
         {
-            self.0.remove(&number);
+            self.by_number.remove(&number);
             refuse(context, call_id, OperationId::NONE, failure);
         }
     }
 }
 
 impl Watch {
-    fn join(&mut self, context: &Context<'_>, notice: &Notice) {
-        let bare = |version: &StoredVersion| StoredVersion {
+    /// Merges a reported write into what the watch knows of its key. Queues it for the client, unless it is outdated or was queued before.
+    fn on_write(&mut self, context: &Context<'_>, notice: &Notice) {
+        // Only clocks and operation IDs are kept. The bytes are copied, since a slice would keep the whole message in memory.
+        let without_value = |version: &StoredVersion| StoredVersion {
             clock: Bytes::copy_from_slice(&version.clock),
             value: version.value.as_ref().map(|_| Bytes::new()),
             operation: version.operation,
         };
-        let reported: Versions = notice.versions.iter().map(bare).collect();
-        let seen = (self.seen.entry(Bytes::copy_from_slice(&notice.key))).or_default();
+        let reported: Versions = notice.versions.iter().map(without_value).collect();
+        let seen = self
+            .seen
+            .entry(Bytes::copy_from_slice(&notice.key))
+            .or_default();
         seen.versions = context
             .local_store
             .versioning
             .sync(&seen.versions, &reported);
-        let is_current = |write: &u64| seen.versions.iter().any(|it| it.operation == *write);
+        let is_current = |write: &u64| {
+            seen.versions
+                .iter()
+                .any(|version| version.operation == *write)
+        };
         seen.delivered.retain(is_current);
-        let written = (notice.versions.iter()).find(|it| it.operation == notice.operation);
-        let Some(written) = written.filter(|it| is_current(&it.operation)) else {
+
+        // A write that did not survive the merge has arrived after its successor.
+        let written = notice
+            .versions
+            .iter()
+            .find(|version| version.operation == notice.operation);
+        let Some(written) = written.filter(|version| is_current(&version.operation)) else {
             return;
         };
         if seen.delivered.contains(&written.operation) {
             return;
         }
         seen.delivered.push(written.operation);
+
+        // If too many changes wait, this one is dropped. The next reply tells the client how many it has missed.
         if self.bytes >= context.limits.feed.page_bytes as usize {
             self.dropped += 1;
             return;
         }
         self.bytes +=
-            CHANGE_BYTES + notice.key.len() + written.value.as_ref().map_or(0, Bytes::len);
+            CHANGE_OVERHEAD_BYTES + notice.key.len() + written.value.as_ref().map_or(0, Bytes::len);
         self.changes.push(WatchEvent {
             key: notice.key.clone(),
             value: reported_value(written.value.as_ref()),
@@ -201,25 +239,27 @@ impl Watch {
         });
     }
 
+    /// Answers the waiting poll, if there is one. The first reply only says that the watch has begun; later ones carry the changes.
     fn reply(&mut self, context: &mut Context<'_>) {
         let Some(call_id) = self.poll.take() else {
             return;
         };
-        let mut watched = WatchBatch {
+        let mut batch = WatchBatch {
             watch: self.interest.watch,
             ..WatchBatch::default()
         };
-        if self.unconfirmed.take().is_none() {
-            watched.changes = std::mem::take(&mut self.changes);
-            watched.dropped = std::mem::take(&mut self.dropped);
+        let is_first_reply = self.unconfirmed.take().is_some();
+        if !is_first_reply {
+            batch.changes = std::mem::take(&mut self.changes);
+            batch.dropped = std::mem::take(&mut self.dropped);
             self.bytes = 0;
         }
         self.due = context.now.elapsed + context.limits.feed.lease();
-        context.reply(call_id, Reply::Watched(watched));
+        context.reply(call_id, Reply::Watched(batch));
     }
 }
 
-/// How often an interest is sent within one lease, so that it survives lost messages.
-const RENEWALS: u32 = 5;
+/// How many times a watch sends its interest within one lease, so that the interest survives lost messages.
+const RENEWALS_PER_LEASE: u32 = 5;
 /// The memory of a waiting change in bytes, without its key and value.
-const CHANGE_BYTES: usize = 80;
+const CHANGE_OVERHEAD_BYTES: usize = 80;
