@@ -8,7 +8,7 @@ use crate::request::{Refusal, StatusCode};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
-/// The state of one key, and the commands that change it. A key that is absent has the default state.
+/// A data type that a program adds: the state of one key, and the commands that change it. A key that is absent has the default state.
 ///
 /// The methods must be deterministic, so the state holds no `HashMap` or `HashSet`.
 pub trait DataType: Data + Default {
@@ -19,21 +19,21 @@ pub trait DataType: Data + Default {
     /// Carries out a command, and returns its reply. Nothing is written if the state stays the same.
     ///
     /// # Errors
-    /// Why the command is refused. Its changes of the state are dropped.
+    /// Returns the reason if the command is refused. Any changes that it made to the state are dropped.
     fn apply(&mut self, command: Self::Command, author: Author) -> Result<Vec<Bytes>, String>;
 
-    /// What a read of the key returns.
+    /// The value that a read of the key returns.
     fn value(&self) -> Value;
 }
 
 /// A data type that also runs without a log, because it can merge the results of concurrent commands.
 pub trait Crdt: DataType + PartialEq {
-    /// Joins another state of the same key into this one. It must be commutative, associative and idempotent, and merging the states
-    /// before and after a command must give the one after. `test` and `fuzz` check that.
+    /// Merges another state of the same key into this one. The merge must be commutative, associative and idempotent, and merging the
+    /// states before and after a command must give the one after. `tidemark test` and `tidemark fuzz` check that.
     fn merge(&mut self, other: Self);
 }
 
-/// Fails if the commands are no enum.
+/// Wraps the data type `T`, so that the node can work on its encoded states. Fails if its commands are not an enum.
 pub(super) fn without_merge<T: DataType>(name: &'static str) -> Result<CustomType, String> {
     let commands = Words::commands::<T::Command>();
     if commands.is_empty() {
@@ -47,29 +47,31 @@ pub(super) fn without_merge<T: DataType>(name: &'static str) -> Result<CustomTyp
             about: format!("needs a log; commands: {}", commands.join(", ")).leak(),
             tag: CUSTOM_TAG,
             merge: None,
-            value: |body| Some(sorted(state::<T>(body).value())),
+            value: |body| Some(sorted(decode_state::<T>(body).value())),
         },
         commands,
         apply: apply::<T>,
         draw: |command, values, random| Words::draw::<T::Command>(command, values, random),
         are_equal: |a, b| a == b,
-        describe: |body| describe(&state::<T>(body)),
+        describe: |body| describe(&decode_state::<T>(body)),
         is_state: |body| decode::<T>(body).is_some(),
     })
 }
 
+/// Wraps the CRDT `T` like [`without_merge`], and adds its merge and its comparison of states.
 pub(super) fn with_merge<T: Crdt>(name: &'static str) -> Result<CustomType, String> {
     let mut custom = without_merge::<T>(name)?;
     custom.entry.about = format!("a CRDT; commands: {}", custom.commands.join(", ")).leak();
     custom.entry.merge = Some(|a, b| {
-        let mut merged = state::<T>(a);
-        merged.merge(state(b));
+        let mut merged = decode_state::<T>(a);
+        merged.merge(decode_state(b));
         encode(&merged)
     });
-    custom.are_equal = |a, b| state::<T>(a) == state::<T>(b);
+    custom.are_equal = |a, b| decode_state::<T>(a) == decode_state::<T>(b);
     Ok(custom)
 }
 
+/// Parses a command of the data type `T`, and applies it to the encoded state `body`.
 fn apply<T: DataType>(
     body: &Bytes,
     command: &str,
@@ -78,24 +80,34 @@ fn apply<T: DataType>(
 ) -> Result<CommandEffect, Refusal> {
     let command = Words::parse(command, arguments)
         .map_err(|error| Refusal::new(StatusCode::InvalidArgument, error.to_string()))?;
-    let mut state = state::<T>(body);
+    let mut state = decode_state::<T>(body);
     let before = encode(&state);
-    let reply = (state.apply(command, author))
+    let reply = state
+        .apply(command, author)
         .map_err(|reason| Refusal::new(StatusCode::FailedPrecondition, reason))?;
-    let state = Some(encode(&state)).filter(|after| *after != before);
-    // A state that cannot be read again must not be acknowledged.
-    drop(state.as_deref().map(decode_own::<T>));
-    Ok(CommandEffect { state, reply })
+    let after = encode(&state);
+    if after == before {
+        return Ok(CommandEffect { state: None, reply });
+    }
+
+    // A state that cannot be read again must not be acknowledged. Decoding panics in that case.
+    decode_own::<T>(&after);
+    Ok(CommandEffect {
+        state: Some(after),
+        reply,
+    })
 }
 
-fn state<T: DataType>(body: &[u8]) -> T {
-    match body.is_empty() {
-        true => T::default(),
-        false => decode_own(body),
+/// Decodes a state of the data type `T`. Empty bytes stand for the default state.
+fn decode_state<T: DataType>(body: &[u8]) -> T {
+    if body.is_empty() {
+        T::default()
+    } else {
+        decode_own(body)
     }
 }
 
-/// Front ends search sets and maps by bisection.
+/// Sorts the members of a set or the fields of a map, because front ends look them up by binary search.
 fn sorted(mut value: Value) -> Value {
     match &mut value {
         Value::Set(members) => members.sort(),
@@ -148,17 +160,19 @@ mod tests {
             |rest: &[u8]| Bytes::from([&b"\xfftidemark\x7f"[..], &[0xff; 8], rest].concat());
         let update = |update: &Update, rest: &[u8]| {
             let value = Some(stored(rest));
-            let held = vec![StoredVersion {
+            let versions = vec![StoredVersion {
                 value,
                 ..StoredVersion::default()
             }];
             let effect = datatype::apply(
                 update,
-                &held,
+                &versions,
                 Actor::new(NodeId::node(1), 1, 0),
                 Timestamp(0),
             );
-            effect.map(|it| it.write).map_err(|it| it.message)
+            effect
+                .map(|effect| effect.write)
+                .map_err(|refusal| refusal.message)
         };
         let add = |amount: &'static str| Update::Command {
             name: "total.add".to_owned(),

@@ -12,6 +12,7 @@ pub trait Data: Serialize + DeserializeOwned + Send + 'static {}
 
 impl<T: Serialize + DeserializeOwned + Send + 'static> Data for T {}
 
+/// Encodes a plugin's value. Panics if its type uses a serde attribute that needs field names.
 #[track_caller]
 pub(super) fn encode<T: Serialize + ?Sized>(value: &T) -> Bytes {
     match postcard::to_extend(value, Vec::with_capacity(64)) {
@@ -20,13 +21,13 @@ pub(super) fn encode<T: Serialize + ?Sized>(value: &T) -> Bytes {
     }
 }
 
-/// Returns `None` unless the bytes are exactly one value.
+/// Decodes a plugin's value. Returns `None` unless the bytes are exactly one value of this type.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(value)
 }
 
-/// Decodes what this node has encoded itself.
+/// Decodes bytes that this node has encoded itself. A failure is a mistake in the plugin, so it panics with advice.
 #[track_caller]
 pub(super) fn decode_own<T: DeserializeOwned>(bytes: &[u8]) -> T {
     match decode(bytes) {
@@ -38,7 +39,7 @@ pub(super) fn decode_own<T: DeserializeOwned>(bytes: &[u8]) -> T {
     }
 }
 
-/// The context that covers the versions with these encoded clocks.
+/// Builds a client's context from the encoded clocks of the versions that the client has read.
 pub(super) fn context_of<'a>(clocks: impl Iterator<Item = &'a Bytes>) -> Bytes {
     let clocks: Vec<&[u8]> = clocks.map(|clock| &clock[..]).collect();
     if clocks.is_empty() {
@@ -48,13 +49,15 @@ pub(super) fn context_of<'a>(clocks: impl Iterator<Item = &'a Bytes>) -> Bytes {
     }
 }
 
-/// The clocks in a context; `None` if [`context_of`] did not make it from such clocks.
+/// Decodes the clocks in a client's context; `None` if [`context_of`] did not make it from clocks of this type.
 pub(super) fn clocks_in<C: DeserializeOwned>(context: &[u8]) -> Option<Vec<C>> {
     if context.is_empty() {
         return Some(Vec::new());
     }
     let (clocks, rest) = postcard::take_from_bytes::<Vec<&[u8]>>(context).ok()?;
-    let clocks = rest.is_empty().then_some(clocks)?;
+    if !rest.is_empty() {
+        return None;
+    }
     clocks.into_iter().map(decode).collect()
 }
 

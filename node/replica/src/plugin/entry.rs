@@ -1,4 +1,4 @@
-//! The options of a plugin: how they are checked, and how its declaration joins them.
+//! The options of a plugin: how they are parsed and checked, and how the plugin's declaration is added to them.
 
 use crate::declaration::{Assumption, Declaration, DeclaredPromise, ReplicaPlacement};
 use schemars::{JsonSchema, Schema};
@@ -9,7 +9,7 @@ use tidemark_core::registry::{self, OptionError, Options as Table, parse};
 
 /// The options of a strategy: a struct with `#[derive(Serialize, Deserialize, JsonSchema)]`.
 ///
-/// Its doc comment describes the strategy in `tidemark list`, and those of its fields appear in `plan show` and in errors.
+/// The struct's doc comment describes the strategy in `tidemark list`, and those of its fields appear in `plan show` and in errors.
 /// `#[serde(default)]` makes fields optional. `#[schemars(range(min = 1))]` sets bounds, which plans and the fuzzer keep to.
 /// The fuzzer leaves a field with `#[schemars(extend("x-fuzz" = false))]` at its default.
 pub trait Options: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static {
@@ -19,31 +19,38 @@ pub trait Options: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'st
     }
 }
 
-/// Parses the options, without the declaration.
+/// Parses a plugin's own options from a plan's table, leaving out the declaration that Tidemark keeps in the same table.
 pub fn own_options<O: Options>(table: &Table) -> Result<O, OptionError> {
-    let mut own = table.clone();
-    own.shift_remove(Declaration::KEY);
-    parse(&own)
+    let mut options = table.clone();
+    options.shift_remove(Declaration::KEY);
+    parse(&options)
 }
 
-type ProtocolNeeds = (ReplicaPlacement, Vec<Assumption>);
+/// What only a whole protocol declares, in addition to its promises.
+pub(super) struct ProtocolNeeds {
+    pub(super) placement: ReplicaPlacement,
+    pub(super) assumptions: Vec<Assumption>,
+}
 
-/// Fills in the defaults, and declares anew what follows from the options.
+/// Checks a plugin's options, fills in their defaults, and adds the declaration that follows from them, in place of any in `table`.
+/// `protocol_needs` returns `None` unless the plugin is a protocol.
 pub(super) fn resolve<O: Options>(
     table: &Table,
     promises: fn(&O) -> Vec<DeclaredPromise>,
-    of_protocol: fn(&O) -> Option<ProtocolNeeds>,
+    protocol_needs: fn(&O) -> Option<ProtocolNeeds>,
 ) -> Result<Table, OptionError> {
     let options: O = own_options(table)?;
-    (options.check()).map_err(|reason| OptionError::of_text(".", reason))?;
+    options
+        .check()
+        .map_err(|reason| OptionError::of_text(".", reason))?;
     let Ok(Value::Object(mut resolved)) = serde_json::to_value(&options) else {
         return Err(OptionError::new("the strategy's options are not a struct"));
     };
-    let (placement, assumptions) = of_protocol(&options).unzip();
+    let needs = protocol_needs(&options);
     let declaration = Declaration {
         promises: promises(&options),
-        placement,
-        assumptions: assumptions.unwrap_or_default(),
+        placement: needs.as_ref().map(|needs| needs.placement),
+        assumptions: needs.map(|needs| needs.assumptions).unwrap_or_default(),
         ..Declaration::default()
     };
     declaration.check().map_err(OptionError::new)?;
@@ -51,13 +58,13 @@ pub(super) fn resolve<O: Options>(
     Ok(resolved)
 }
 
-/// The schema of the options. It admits a declaration, because stored plans have one.
+/// The schema of a plugin's options, extended by the key for its declaration, which stored plans have.
 #[must_use]
 pub fn schema_with_declaration<O: Options>() -> Schema {
     let mut schema = registry::schema::<O>();
     let about = "What the strategy says about itself. Tidemark fills this in, and ignores a value that a plan gives.";
-    let keys = schema.ensure_object().entry("properties");
-    keys.or_insert(json!({}))[Declaration::KEY] =
+    let properties = schema.ensure_object().entry("properties");
+    properties.or_insert(json!({}))[Declaration::KEY] =
         json!({ "type": "object", "description": about, "x-fuzz": false });
     schema
 }

@@ -21,9 +21,9 @@ use tidemark_core::maintenance::{MaintenanceKind, is_figure_name};
 use tidemark_core::message::Message;
 use tidemark_core::time::nanoseconds;
 
-/// The node that a strategy runs on, while it handles one input. `M` is the type of its messages.
+/// A strategy's access to the node that it runs on, while it handles one input. `M` is the type of the strategy's messages.
 ///
-/// A strategy is deterministic if it takes time and chance only from here, and iterates over no `HashMap` or `HashSet`.
+/// A strategy is deterministic if it takes time and randomness only from here, and iterates over no `HashMap` or `HashSet`.
 pub struct Node<'a, M> {
     pub(super) context: Context<'a>,
     pub(super) runtime: &'a mut PluginRuntime,
@@ -32,20 +32,19 @@ pub struct Node<'a, M> {
 
 impl<'a, M: Data> Node<'a, M> {
     pub(super) fn new(context: &'a mut Context<'_>, runtime: &'a mut PluginRuntime) -> Self {
-        let (context, message) = (context.reborrow(), PhantomData);
         Self {
-            context,
+            context: context.reborrow(),
             runtime,
-            message,
+            message: PhantomData,
         }
     }
 
-    /// This node.
+    /// This node's ID.
     pub fn id(&self) -> NodeId {
         self.context.id
     }
 
-    /// How often this node has started, counting this start.
+    /// How many times this node has started, counting this start.
     pub fn incarnation(&self) -> u32 {
         self.context.life
     }
@@ -57,7 +56,10 @@ impl<'a, M: Data> Node<'a, M> {
 
     /// The nodes that should hold a key, in the order of its preference list.
     pub fn replicas(&self, key: &[u8]) -> Vec<NodeId> {
-        (self.context.view.preference(key, self.context.replicas)).to_vec()
+        self.context
+            .view
+            .preference(key, self.context.replicas)
+            .to_vec()
     }
 
     /// The name of a node's site; empty if the cluster has no sites.
@@ -65,7 +67,7 @@ impl<'a, M: Data> Node<'a, M> {
         self.context.view.sites.name(node)
     }
 
-    /// Whether the plan's `membership` believes that a node is up. The default, `fixed`, always does.
+    /// True if the plan's `membership` strategy believes that a node is up. The default, `fixed`, always does.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.context.view.is_up(node)
     }
@@ -80,37 +82,39 @@ impl<'a, M: Data> Node<'a, M> {
         self.context.now.wall.0
     }
 
-    /// A random number from 0 up to, but without, 1.
+    /// A random number that is at least 0 and below 1.
     pub fn random(&mut self) -> f64 {
-        self.runtime.chance.random()
+        self.runtime.rng.random()
     }
 
     /// Puts items in a random order.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
-            items.swap(last, random::below(&mut self.runtime.chance, last + 1));
+            items.swap(last, random::below(&mut self.runtime.rng, last + 1));
         }
     }
 
     /// Sends a message, which the network may lose, delay, reorder or duplicate. It leaves once everything that this input has stored is
     /// as durable as the plan's `storage` demands. A message to this node itself arrives at once, and costs nothing.
     ///
-    /// Its method in histories and rules is `Custom.` and the name of its variant, such as `Custom.Push`.
+    /// In histories and fault rules, the message's method is `Custom.` and the name of its variant, such as `Custom.Push`.
     #[track_caller]
     pub fn send(&mut self, to: NodeId, message: &M) {
         let name = serde_variant::to_variant_name(message).unwrap_or("Message");
         send_as(self, to, name, message);
     }
 
-    /// Adds a line to the explanation of a broken promise, such as `format_args!("leads term {term}")`. Otherwise it does nothing.
+    /// Adds a line to the explanation of a broken promise, such as `format_args!("leads term {term}")`. Does nothing unless the run is
+    /// being repeated for such an explanation.
     pub fn note(&self, text: impl std::fmt::Display) {
         trace::note(|| text.to_string());
     }
 
-    /// Adds to the figures `counter.NAME` and `counter.NAME.per_second`. Add 0 at the start, so that they have a value in every run.
+    /// Adds `amount` to the figures `counter.NAME` and `counter.NAME.per_second`. Add 0 at the start, so that they have a value in every
+    /// run.
     ///
     /// # Panics
-    /// Unless the name has 1 to 40 letters, digits and underscores, and is one of at most 32.
+    /// The name does not consist of 1 to 40 letters, digits and underscores, or the strategy uses more than 32 names.
     #[track_caller]
     pub fn add_count(&mut self, name: &str, amount: u64) {
         self.add_figure(MaintenanceKind::Counted, name, amount);
@@ -122,12 +126,13 @@ impl<'a, M: Data> Node<'a, M> {
         self.add_figure(MaintenanceKind::Timed, name, nanoseconds(time));
     }
 
+    /// Records one value of a counter or timing in the history. A name is checked when it is first used.
     #[track_caller]
     fn add_figure(&mut self, kind: MaintenanceKind, name: &str, count: u64) {
         let names = &mut self.runtime.figures;
         let index = names
             .iter()
-            .position(|it| it == name)
+            .position(|known_name| known_name == name)
             .unwrap_or(names.len());
         if index == names.len() {
             assert!(
@@ -135,24 +140,27 @@ impl<'a, M: Data> Node<'a, M> {
                 "a counter or timing cannot be called {name:?}; use 1 to 40 letters, digits and underscores"
             );
             assert!(
-                index < MOST_FIGURES,
-                "{name:?} is one name too many: a strategy can have {MOST_FIGURES} counters and timings"
+                index < MAX_FIGURES,
+                "{name:?} is one name too many: a strategy can have {MAX_FIGURES} counters and timings"
             );
             names.push(name.to_owned().into());
         }
-        self.context.note_maintenance(kind, self.context.id, |it| {
-            (it.peer, it.key, it.count) = (None, names[index].clone(), count)
-        });
+        self.context
+            .note_maintenance(kind, self.context.id, |event| {
+                event.peer = None;
+                event.key = names[index].clone();
+                event.count = count;
+            });
     }
 
-    /// Has `on_timer` called once with `timer`, after this time but at least 0.1 ms. Timers cannot be cancelled, and do not survive a
-    /// crash.
+    /// Sets a timer: `on_timer` is called once with `timer` when `after` has passed, but no sooner than in 0.1 ms. Timers cannot be
+    /// cancelled, and do not survive a crash.
     #[track_caller]
     pub fn set_timer(&mut self, after: Duration, timer: u64) {
         let runtime = &mut *self.runtime;
         assert!(
-            runtime.timers.len() < MOST_TIMERS,
-            "{} has {MOST_TIMERS} timers, which is the limit; does a timer set more than one?",
+            runtime.timers.len() < MAX_TIMERS,
+            "{} has {MAX_TIMERS} timers, which is the limit; does a timer set more than one?",
             self.context.id
         );
         let due = self
@@ -161,13 +169,16 @@ impl<'a, M: Data> Node<'a, M> {
             .elapsed
             .saturating_add(after.clamp(SHORTEST_TIMER, LONGEST_TIMER));
         runtime.timers_set += 1;
-        runtime
-            .timers
-            .push(Reverse((due, runtime.timers_set, timer)));
+        runtime.timers.push(Reverse(Timer {
+            due,
+            sequence: runtime.timers_set,
+            label: timer,
+        }));
     }
 }
 
-/// Like [`Node::send`], for a plugin whose types of messages are known only when it runs.
+/// Sends a message like [`Node::send`], but with `name` as its type. This is for a plugin whose types of messages are known only when it
+/// runs, such as a protocol in Python.
 #[track_caller]
 pub fn send_as<M: Data>(node: &mut Node<'_, M>, to: NodeId, name: &str, message: &M) {
     let Some(message_type) = MessageType::named(name) else {
@@ -178,8 +189,11 @@ pub fn send_as<M: Data>(node: &mut Node<'_, M>, to: NodeId, name: &str, message:
     };
     let (payload, writes) = with_writes(|| encode(message));
     trace::on_send(message_type, &payload, message);
-    if !std::mem::replace(&mut node.runtime.is_decodable[message_type.index()], true) {
-        // Receivers ignore what they cannot decode, so only the sender can say why.
+
+    // Receivers ignore what they cannot decode, so only the sender can say why. It tries the first message of each type.
+    let is_checked = &mut node.runtime.is_decodable[message_type.index()];
+    if !*is_checked {
+        *is_checked = true;
         decode_own::<M>(&payload);
     }
     node.runtime
@@ -191,41 +205,61 @@ pub fn received_type<M>(node: &Node<'_, M>) -> Option<&'static str> {
     node.runtime.cause.message_type.map(MessageType::name)
 }
 
-/// What a plugin needs between inputs.
+/// The state that a node keeps for one plugin between inputs: its timers, its random generator, and its queued messages.
 pub(super) struct PluginRuntime {
-    /// Its number among the node's strategies.
+    /// The plugin's number among the node's strategies. Its messages carry this number, so that they reach the same plugin.
     pub(super) number: u32,
-    chance: Xoshiro256PlusPlus,
-    /// When each is due, the order in which they were set, and the plugin's number for it.
-    timers: BinaryHeap<Reverse<(Duration, u64, u64)>>,
+    rng: Xoshiro256PlusPlus,
+    timers: BinaryHeap<Reverse<Timer>>,
+    /// How many timers have been set.
     timers_set: u64,
     /// Messages and replies that wait for the end of the input.
     pub(super) outbox: Vec<Output>,
     /// Messages to this node itself.
     loopback: VecDeque<(MessageType, CustomMessage)>,
     pub(super) cause: InputCause,
+    /// For each type of message, true once one of its messages was checked to be decodable.
     is_decodable: [bool; 256],
-    /// The writes that a batch has carried to each node. Gossip repeats them, and the history needs them only once. Never iterated.
+    /// The writes that messages have carried to each node. Gossip repeats them, and the history needs them only once. Never iterated.
     carried: HashSet<(NodeId, OperationId), FixedState>,
-    /// When the current window of the flood limit ends, and how many messages were sent in it.
-    window: (Duration, u32),
-    /// The names of its counters and timings.
+    flood_window: FloodWindow,
+    /// The names of the plugin's counters and timings.
     figures: Vec<Bytes>,
 }
 
-/// What the current input is about.
+/// A plugin's timer. Timers sort by their time, and then in the order in which they were set.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Timer {
+    due: Duration,
+    sequence: u64,
+    /// The plugin's own number for the timer, which `on_timer` gets.
+    label: u64,
+}
+
+/// Counts a plugin's messages during a short time, to detect a flood.
+#[derive(Default)]
+struct FloodWindow {
+    ends_at: Duration,
+    messages: u32,
+}
+
+/// The input that a plugin is handling. The history attributes the plugin's messages and writes to it.
 #[derive(Clone, Copy, Default)]
 pub(super) struct InputCause {
+    /// The client's operation that the input belongs to; none for a timer.
     pub(super) operation: OperationId,
+    /// True if that operation is a read.
     pub(super) is_read: bool,
+    /// The type of the message that is being handled; `None` for a request or a timer.
     pub(super) message_type: Option<MessageType>,
 }
 
 impl PluginRuntime {
+    /// Creates the state for the plugin with this number. `seam` names its random stream.
     pub(super) fn new(identity: NodeIdentity, seam: &str, number: u32) -> Self {
         Self {
             number,
-            chance: identity.chance(seam),
+            rng: identity.chance(seam),
             timers: BinaryHeap::new(),
             timers_set: 0,
             outbox: Vec::new(),
@@ -233,23 +267,26 @@ impl PluginRuntime {
             cause: InputCause::default(),
             is_decodable: [false; 256],
             carried: HashSet::default(),
-            window: (Duration::ZERO, 0),
+            flood_window: FloodWindow::default(),
             figures: Vec::new(),
         }
     }
 
+    /// When the plugin's earliest timer is due.
     pub(super) fn next_timer(&self) -> Option<Duration> {
-        self.timers.peek().map(|Reverse((due, ..))| *due)
+        self.timers.peek().map(|Reverse(timer)| timer.due)
     }
 
-    /// Takes the earliest timer that is due, and makes it the current input.
+    /// Takes the earliest timer if it is due, and makes it the current input. Returns the plugin's number for that timer.
     pub(super) fn due_timer(&mut self, now: Duration) -> Option<u64> {
-        self.next_timer().filter(|due| *due <= now)?;
+        if self.next_timer()? > now {
+            return None;
+        }
         self.cause = InputCause::default();
-        self.timers.pop().map(|Reverse((.., timer))| timer)
+        self.timers.pop().map(|Reverse(timer)| timer.label)
     }
 
-    /// Decodes a message, and makes it the current input. If it cannot be decoded, that is recorded.
+    /// Decodes a message for the plugin, and makes it the current input. If it cannot be decoded, records that and returns `None`.
     pub(super) fn open<M: Data>(
         &mut self,
         context: &mut Context<'_>,
@@ -275,7 +312,7 @@ impl PluginRuntime {
         self.open(context, message_type, &custom)
     }
 
-    /// Ends an input.
+    /// Passes the messages and replies that the plugin has queued on to the node, at the end of an input.
     pub(super) fn flush(&mut self, context: &mut Context<'_>) {
         for output in self.outbox.drain(..) {
             match output {
@@ -285,6 +322,7 @@ impl PluginRuntime {
         }
     }
 
+    /// Queues an encoded message for the node `to`, which may be this one. `writes` are the writes whose versions the message carries.
     #[track_caller]
     fn post(
         &mut self,
@@ -294,38 +332,35 @@ impl PluginRuntime {
         payload: Bytes,
         mut writes: Vec<OperationId>,
     ) {
-        let (id, now, view) = (context.id, context.now.elapsed, &*context.view);
+        let id = context.id;
+        let view = &*context.view;
         assert!(
             view.known().contains(&to) || view.gateways().contains(&to),
             "{id} sends a message to {to}, which is not a node of the cluster"
         );
-        if now >= self.window.0 {
-            self.window = (now + FLOOD_WINDOW, 0);
-        }
-        self.window.1 += 1;
-        let most = context.limits.queue.max(LEAST_FLOOD);
-        // A storm of messages would otherwise fill the simulator's memory.
-        assert!(
-            self.window.1 <= most,
-            "{id} has sent {most} messages within {FLOOD_WINDOW:?}, the last of type {}; does it pass on a message that it has seen before, \
-             or answer an answer? If that many are meant, raise limits.queue",
-            message_type.name()
-        );
-        let InputCause {
-            operation, is_read, ..
-        } = self.cause;
-        // It serves its cause, unless that is no read, and it carries only other writes.
-        let first = writes
-            .first()
-            .filter(|_| !is_read && !writes.contains(&operation));
-        let operation = first.copied().unwrap_or(operation);
+        self.count_towards_flood_limit(context, message_type);
+
+        // The history attributes the message to the current operation. If that is not a read and the message carries only other writes, it
+        // uses the first of them.
+        let is_read = self.cause.is_read;
+        let operation = match writes.first() {
+            Some(&first_write) if !is_read && !writes.contains(&self.cause.operation) => {
+                first_write
+            }
+            Some(_) | None => self.cause.operation,
+        };
+
+        // The message also lists its other writes, but each of them only the first time that it goes to this node.
         if is_read || to == id || writes == [operation] {
             writes.clear();
         }
-        if self.carried.len() > MOST_CARRIED {
+        if self.carried.len() > MAX_CARRIED_WRITES {
             self.carried.clear();
         }
-        writes.retain(|write| self.carried.insert((to, *write)) && *write != operation);
+        writes.retain(|write| {
+            let is_first_time = self.carried.insert((to, *write));
+            is_first_time && *write != operation
+        });
         let custom = CustomMessage {
             strategy: self.number,
             operation: operation.bits(),
@@ -340,14 +375,41 @@ impl PluginRuntime {
                 .push(Output::Send(to, Message::Custom(message_type, custom)));
         }
     }
+
+    /// Counts a message, and panics if the plugin has sent too many in a short time. A storm of messages would otherwise fill the
+    /// simulator's memory.
+    #[track_caller]
+    fn count_towards_flood_limit(&mut self, context: &Context<'_>, message_type: MessageType) {
+        let id = context.id;
+        let now = context.now.elapsed;
+        if now >= self.flood_window.ends_at {
+            self.flood_window = FloodWindow {
+                ends_at: now + FLOOD_WINDOW,
+                messages: 0,
+            };
+        }
+        self.flood_window.messages += 1;
+        let limit = context.limits.queue.max(MIN_FLOOD_LIMIT);
+        assert!(
+            self.flood_window.messages <= limit,
+            "{id} has sent {limit} messages within {FLOOD_WINDOW:?}, the last of type {}; does it pass on a message that it has seen before, \
+         or answer an answer? If that many are meant, raise limits.queue",
+            message_type.name()
+        );
+    }
 }
 
-/// A timer that is set again and again must let time pass.
+/// The shortest delay of a timer. A timer that is set again and again must let time pass.
 const SHORTEST_TIMER: Duration = Duration::from_micros(100);
-/// Longer than any run, but short enough for arithmetic.
+/// The longest delay of a timer: longer than any run, but short enough not to overflow.
 const LONGEST_TIMER: Duration = Duration::from_secs(1 << 32);
-const MOST_FIGURES: usize = 32;
-const MOST_CARRIED: usize = 1 << 16;
-const MOST_TIMERS: usize = 1 << 22;
+/// The most names that a plugin can use for its counters and timings.
+const MAX_FIGURES: usize = 32;
+/// The set of writes that messages have carried is cleared when it grows beyond this size.
+const MAX_CARRIED_WRITES: usize = 1 << 16;
+/// The most timers that a plugin can have pending on one node.
+const MAX_TIMERS: usize = 1 << 22;
+/// The time during which a plugin's messages are counted to detect a flood.
 const FLOOD_WINDOW: Duration = Duration::from_millis(100);
-const LEAST_FLOOD: u32 = 1 << 16;
+/// A plugin may send at least this many messages in one flood window, even if `limits.queue` is lower.
+const MIN_FLOOD_LIMIT: u32 = 1 << 16;

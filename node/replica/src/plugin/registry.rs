@@ -1,7 +1,7 @@
 //! Turns plugins into entries, and adds them to the seams.
 
 use super::datatype::{Crdt, DataType, with_merge, without_merge};
-use super::entry::{Options, resolve, schema_with_declaration};
+use super::entry::{Options, ProtocolNeeds, resolve, schema_with_declaration};
 use super::protocol::Protocol;
 use super::repair::Repair;
 use super::selection::Selection;
@@ -11,7 +11,7 @@ use crate::declaration::Declaration;
 use crate::{repair, replication, selection, versioning};
 use tidemark_core::registry::{self, Entry, OpenSeam, OptionError};
 
-/// The strategies that a program adds.
+/// The strategies and data types that a program adds to Tidemark, collected until they are registered.
 #[derive(Default)]
 pub struct PluginEntries {
     protocols: Vec<Entry<replication::Build>>,
@@ -19,17 +19,22 @@ pub struct PluginEntries {
     versionings: Vec<Entry<versioning::Build>>,
     selections: Vec<Entry<selection::Build>>,
     data_types: Vec<CustomType>,
-    /// The first mistake.
+    /// The first mistake in a name or in options. It is reported by `register`.
     error: Option<String>,
 }
 
+/// Checks a strategy's options, and fills in their defaults.
 type Resolve = fn(&registry::Options) -> Result<registry::Options, OptionError>;
 
 impl PluginEntries {
+    /// Adds a replication protocol, which plans choose by this name.
     pub fn add_protocol<P: Protocol>(&mut self, name: &'static str) {
         let resolve: Resolve = |table| {
-            resolve(table, P::promises, |it| {
-                Some((P::placement(it), P::assumptions(it)))
+            resolve(table, P::promises, |options| {
+                Some(ProtocolNeeds {
+                    placement: P::placement(options),
+                    assumptions: P::assumptions(options),
+                })
             })
         };
         let entry = self.entry::<P::Options, replication::Build>(
@@ -40,6 +45,7 @@ impl PluginEntries {
         self.protocols.push(entry);
     }
 
+    /// Adds a repair strategy, which plans choose by this name.
     pub fn add_repair<R: Repair>(&mut self, name: &'static str) {
         let resolve: Resolve = |table| resolve(table, R::promises, |_| None);
         let entry =
@@ -47,6 +53,7 @@ impl PluginEntries {
         self.repairs.push(entry);
     }
 
+    /// Adds a versioning strategy, which plans choose by this name.
     pub fn add_versioning<V: Versioning>(&mut self, name: &'static str) {
         let resolve: Resolve = |table| resolve(table, V::promises, |_| None);
         let entry = self.entry::<V::Options, versioning::Build>(
@@ -57,6 +64,7 @@ impl PluginEntries {
         self.versionings.push(entry);
     }
 
+    /// Adds a replica selection, which plans choose by this name.
     pub fn add_selection<S: Selection>(&mut self, name: &'static str) {
         let resolve: Resolve = |table| resolve::<S::Options>(table, |_| Vec::new(), |_| None);
         let entry =
@@ -64,10 +72,12 @@ impl PluginEntries {
         self.selections.push(entry);
     }
 
+    /// Adds a data type that cannot merge, and so needs a log.
     pub fn add_data_type<T: DataType>(&mut self, name: &'static str) {
         self.add_type(without_merge::<T>(name));
     }
 
+    /// Adds a data type that can merge concurrent states.
     pub fn add_crdt<T: Crdt>(&mut self, name: &'static str) {
         self.add_type(with_merge::<T>(name));
     }
@@ -75,19 +85,25 @@ impl PluginEntries {
     /// Makes the strategies known to everything in this process that reads a plan or builds a node.
     ///
     /// # Errors
-    /// A name is taken or malformed, options are no struct, or a plan has been read already.
+    /// A name is taken or malformed, a strategy's options are not a struct, or a plan has been read already.
     pub fn register(self) -> Result<(), String> {
-        self.error.map_or(Ok(()), Err)?;
+        if let Some(error) = self.error {
+            return Err(error);
+        }
         replication::SEAM.extend("replication", self.protocols)?;
         repair::SEAM.extend("repair", self.repairs)?;
         versioning::SEAM.extend("versioning", self.versionings)?;
         selection::SEAM.extend("selection", self.selections)?;
-        // `test` and `fuzz` find strategies and types by their names alone.
-        let mut taken = Vec::from_iter(registered().into_iter().map(|it| it.1));
-        taken.extend(datatype::ENTRIES.iter().map(|it| it.name));
+
+        // `test` and `fuzz` find strategies and types by their names alone, so a data type's name must differ from all others.
+        let mut taken = Vec::from_iter(registered().into_iter().map(|(_seam, name)| name));
+        taken.extend(datatype::ENTRIES.iter().map(|builtin| builtin.name));
         taken.extend([datatype::PLAIN, "string", "hash", "none"]);
-        for name in self.data_types.iter().map(|it| it.entry.name) {
-            if taken.iter().any(|it| it.eq_ignore_ascii_case(name)) {
+        for name in self.data_types.iter().map(|custom| custom.entry.name) {
+            if taken
+                .iter()
+                .any(|taken_name| taken_name.eq_ignore_ascii_case(name))
+            {
                 return Err(format!(
                     "the name {name:?} is taken; register the data type under another one"
                 ));
@@ -97,18 +113,25 @@ impl PluginEntries {
         CustomType::register(self.data_types)
     }
 
+    /// Adds a data type, and remembers the error if it could not be built or has a malformed name.
     fn add_type(&mut self, custom: Result<CustomType, String>) {
-        let mistake = custom.as_ref().map_or_else(
-            |it| Some(it.clone()),
-            |it| malformed("data type", it.entry.name),
-        );
+        let mistake = match custom {
+            Ok(custom) => {
+                let name_error = name_error_message("data type", custom.entry.name);
+                self.data_types.push(custom);
+                name_error
+            }
+            Err(error) => Some(error),
+        };
         self.error = self.error.take().or(mistake);
-        self.data_types.extend(custom);
     }
 
+    /// Builds the entry under which a strategy with the options `O` is listed. A mistake in its name or options is remembered.
     fn entry<O: Options, B>(&mut self, name: &'static str, resolve: Resolve, build: B) -> Entry<B> {
         let schema = registry::schema::<O>().to_value();
         self.error = self.error.take().or_else(|| mistake(name, &schema));
+
+        // The strategy is described by the first paragraph of the doc comment on its options.
         let about = schema["description"]
             .as_str()
             .unwrap_or("a strategy of this program");
@@ -145,26 +168,28 @@ pub fn registered() -> Vec<(&'static str, &'static str)> {
         Vec::from_iter(
             CustomType::all()
                 .iter()
-                .map(|it| (DATA_TYPE, it.entry.name)),
+                .map(|custom| (DATA_TYPE, custom.entry.name)),
         ),
     ]
     .concat()
 }
 
-/// The seam of data types in [`registered`]. Unlike the others, it is no key of a plan.
+/// The name that [`registered`] gives as the seam of a data type. Unlike the other seams, it is not a key of a plan.
 pub const DATA_TYPE: &str = "data type";
 
-fn malformed(what: &str, name: &str) -> Option<String> {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    (name.is_empty() || !name.bytes().all(is_plain)).then(|| {
+/// The error message if `name` is empty or has characters that are not allowed. `what` says what kind of thing is named.
+fn name_error_message(what: &str, name: &str) -> Option<String> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    (name.is_empty() || !name.bytes().all(is_allowed)).then(|| {
         format!(
             "a {what} is named {name:?}; use only ASCII letters, digits, hyphens and underscores"
         )
     })
 }
 
+/// The error message if a strategy's name is malformed, or the schema of its options does not fit into a plan.
 fn mistake(name: &str, schema: &serde_json::Value) -> Option<String> {
-    if let Some(reason) = malformed("strategy", name) {
+    if let Some(reason) = name_error_message("strategy", name) {
         return Some(reason);
     }
     if schema["type"] != "object" {
@@ -172,10 +197,10 @@ fn mistake(name: &str, schema: &serde_json::Value) -> Option<String> {
             "the options of {name} are not a struct with braces; without options, write struct Options {{}}"
         ));
     }
-    let key = ["kind", Declaration::KEY]
+    let reserved_key = ["kind", Declaration::KEY]
         .into_iter()
-        .find(|key| schema["properties"].get(key).is_some())?;
+        .find(|reserved_key| schema["properties"].get(reserved_key).is_some())?;
     Some(format!(
-        "{name} has an option {key:?}, but plans use that key themselves; rename it"
+        "{name} has an option {reserved_key:?}, but plans use that key themselves; rename it"
     ))
 }

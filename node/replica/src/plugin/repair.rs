@@ -20,15 +20,15 @@ use tidemark_core::message::{Message, Method};
 use tidemark_core::registry::{self, OptionError};
 use tidemark_core::wire::StoredVersion;
 
-/// A way of bringing the replicas of the built-in Dynamo up to date. Every node and gateway has one value of this type, from its start
-/// until it crashes.
+/// A strategy that brings the replicas of the built-in Dynamo up to date, as read repair and anti-entropy do. Every node and gateway has
+/// one value of this type, from its start until it crashes.
 pub trait Repair: Sized + Send + 'static {
-    /// The keys of its `[[repair]]` in a plan.
+    /// The options that a plan sets in this strategy's `[[repair]]` table.
     type Options: Options;
-    /// What nodes send to each other, usually an enum.
+    /// The messages that the nodes of this strategy send to each other, usually an enum.
     type Message: Data;
 
-    /// What it guarantees with these options.
+    /// The guarantees that the strategy gives with these options.
     fn promises(_options: &Self::Options) -> Vec<Promise> {
         Vec::new()
     }
@@ -39,7 +39,7 @@ pub trait Repair: Sized + Send + 'static {
     /// Called after this node's copy of a key has changed, by a write or by any repair.
     fn on_change(&mut self, _node: &mut RepairNode<'_, Self>, _key: &Bytes) {}
 
-    /// Called when a read that this node coordinated expects no more answers, with what each replica answered.
+    /// Called when a read that this node coordinated expects no more answers. `answers` has the versions that each replica returned.
     fn on_read(
         &mut self,
         _node: &mut RepairNode<'_, Self>,
@@ -51,98 +51,111 @@ pub trait Repair: Sized + Send + 'static {
     /// Handles a message from another node.
     fn on_message(&mut self, node: &mut RepairNode<'_, Self>, from: NodeId, message: Self::Message);
 
-    /// Called when a timer is due.
+    /// Called when a timer from [`Node::set_timer`] is due.
     fn on_timer(&mut self, _node: &mut RepairNode<'_, Self>, _timer: u64) {}
 }
 
-/// What a replica holds of a key: values, tombstones and their clocks. Only the plan's `versioning` can read the clocks.
+/// The versions that a replica holds of one key: values, tombstones and their clocks. Only the plan's `versioning` can read the clocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Versions(Vec<Version<Bytes>>);
 
 impl Versions {
-    /// Whether the replica has never heard of the key.
+    /// True if the replica has no version of the key, not even a tombstone.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// A hash that is equal if the replicas are.
+    /// A hash of the versions. Replicas that hold the same versions have the same digest.
     #[must_use]
     pub fn digest(&self) -> u64 {
         versioning::digest(&self.stored())
     }
 
+    /// Converts the node's own form of versions into the form that a plugin sees.
     fn of(stored: &versioning::Versions) -> Self {
-        let version = |it: &StoredVersion| {
+        let convert = |version: &StoredVersion| {
             Version::new(
-                it.value.clone(),
-                OperationId::from_bits(it.operation),
-                it.clock.clone(),
+                version.value.clone(),
+                OperationId::from_bits(version.operation),
+                version.clock.clone(),
             )
         };
-        Self(stored.iter().map(version).collect())
+        Self(stored.iter().map(convert).collect())
     }
 
+    /// Converts the versions back into the node's own form.
     fn stored(&self) -> versioning::Versions {
-        let stored = |it: &Version<Bytes>| StoredVersion {
-            clock: it.clock.clone(),
-            value: it.value.clone(),
-            operation: it.write.bits(),
+        let convert = |version: &Version<Bytes>| StoredVersion {
+            clock: version.clock.clone(),
+            value: version.value.clone(),
+            operation: version.write.bits(),
         };
-        self.0.iter().map(stored).collect()
+        self.0.iter().map(convert).collect()
     }
 }
 
-/// What a repair can do on its node: everything in [`Node`], and also read and merge versions.
-pub struct RepairNode<'a, R: Repair>(Node<'a, R::Message>);
+/// A repair strategy's access to its node: everything in [`Node`], and also reading and merging stored versions.
+pub struct RepairNode<'a, R: Repair> {
+    node: Node<'a, R::Message>,
+}
 
 impl<R: Repair> RepairNode<'_, R> {
     /// Every key that this node has stored.
     pub fn keys(&self) -> Vec<Bytes> {
-        (self.0.context.local_store.storage).keys(0..=u64::MAX, None, usize::MAX)
+        self.node
+            .context
+            .local_store
+            .storage
+            .keys(0..=u64::MAX, None, usize::MAX)
     }
 
-    /// What this node holds of a key. A damaged copy counts as missing.
+    /// The versions that this node holds of a key. A damaged copy counts as missing.
     pub fn load(&mut self, key: &[u8]) -> Versions {
-        Versions::of(
-            &self
-                .0
-                .context
-                .load(key, OperationId::NONE)
-                .unwrap_or_default(),
-        )
+        let stored = self.node.context.load(key, OperationId::NONE);
+        Versions::of(&stored.unwrap_or_default())
     }
 
-    /// What a replica would hold that had received both.
+    /// The versions that a replica would hold after receiving both `one` and `other`. Nothing is stored. The result is empty if either has
+    /// a clock that the plan's `versioning` cannot read.
     pub fn join(&mut self, one: &Versions, other: &Versions) -> Versions {
-        let (context, both) = (&mut self.0.context, [one.stored(), other.stored()]);
-        if !both.iter().all(|it| context.accepts(it, OperationId::NONE)) {
+        let context = &mut self.node.context;
+        let left = one.stored();
+        let right = other.stored();
+        if !context.accepts(&left, OperationId::NONE) || !context.accepts(&right, OperationId::NONE)
+        {
             return Versions::default();
         }
-        Versions::of(&context.local_store.versioning.sync(&both[0], &both[1]))
+        Versions::of(&context.local_store.versioning.sync(&left, &right))
     }
 
-    /// Joins versions with those that this node holds, and stores the result. Returns whether that changed anything. Nothing changes if
-    /// this node is no replica of the key, or if its disk is full.
+    /// Joins versions with those that this node holds, and stores the result. Returns `true` if that changed anything. Nothing changes if
+    /// this node is not a replica of the key, or if its disk is full.
     pub fn merge(&mut self, key: &Bytes, versions: &Versions) -> bool {
-        let (context, came) = (&mut self.0.context, versions.stored());
-        if came.is_empty()
+        let context = &mut self.node.context;
+        let incoming = versions.stored();
+        if incoming.is_empty()
             || !context.is_holder(context.id, key)
-            || !context.accepts(&came, OperationId::NONE)
+            || !context.accepts(&incoming, OperationId::NONE)
         {
             return false;
         }
         // A damaged copy is replaced.
-        let held = context.local_store.load(key).unwrap_or_default();
-        let joined = context.local_store.versioning.sync(&held, &came);
+        let stored = context.local_store.load(key).unwrap_or_default();
+        let joined = context.local_store.versioning.sync(&stored, &incoming);
+
+        // The history shows the write under the type of the message that caused it, or else as "repair".
         let message_type = self
-            .0
+            .node
             .runtime
             .cause
             .message_type
             .or_else(|| MessageType::named("repair"));
-        let by = message_type.map_or(Method::Repair, Method::Custom);
-        joined != held && context.replace(key, joined, OperationId::NONE, by).is_ok()
+        let method = message_type.map_or(Method::Repair, Method::Custom);
+        joined != stored
+            && context
+                .replace(key, joined, OperationId::NONE, method)
+                .is_ok()
     }
 }
 
@@ -150,16 +163,17 @@ impl<'a, R: Repair> Deref for RepairNode<'a, R> {
     type Target = Node<'a, R::Message>;
 
     fn deref(&self) -> &Self::Target {
-        &self.0
+        &self.node
     }
 }
 
 impl<R: Repair> DerefMut for RepairNode<'_, R> {
     fn deref_mut(&mut self) -> &mut Self::Target {
-        &mut self.0
+        &mut self.node
     }
 }
 
+/// Builds the repair strategy `R` for one node, from options that a plan has resolved.
 pub(super) fn build<R: Repair>(
     options: &registry::Options,
     identity: NodeIdentity,
@@ -172,28 +186,33 @@ pub(super) fn build<R: Repair>(
     }))
 }
 
+/// Runs a plugin's [`Repair`] as one of the node's own repair strategies.
 struct RepairAdapter<R: Repair> {
     identity: NodeIdentity,
-    /// The first input takes them, and starts the repair.
+    /// The first input takes these options, and starts the repair with them.
     options: Option<R::Options>,
+    /// `None` until the first input.
     repair: Option<R>,
     runtime: PluginRuntime,
 }
 
 impl<R: Repair> RepairAdapter<R> {
-    /// Has the repair handle an input, and then the messages that it has sent to itself.
+    /// Lets the repair handle one input through `handle`, and then the messages that it has sent to itself. Starts the repair if this is
+    /// its first input.
     fn step(
         &mut self,
         context: &mut Context<'_>,
         handle: impl FnOnce(&mut R, &mut RepairNode<'_, R>),
     ) {
-        let node = &mut RepairNode(Node::new(context, &mut self.runtime));
+        let node = &mut RepairNode {
+            node: Node::new(context, &mut self.runtime),
+        };
         if let Some(options) = self.options.take() {
             self.repair = Some(R::start(options, node));
         }
         let repair = self.repair.as_mut().expect("it has started");
         handle(repair, node);
-        while let Some(message) = node.0.runtime.next_loopback(&mut node.0.context) {
+        while let Some(message) = node.node.runtime.next_loopback(&mut node.node.context) {
             repair.on_message(node, node.id(), message);
         }
         self.runtime.cause = InputCause::default();
@@ -214,12 +233,14 @@ impl<R: Repair> repair::Repair for RepairAdapter<R> {
         self.step(context, |repair, node| repair.on_change(node, key));
     }
 
-    fn on_notification(&mut self, context: &mut Context<'_>, news: &Notification) {
-        if let Notification::ReadFinished(read) = news {
+    fn on_notification(&mut self, context: &mut Context<'_>, notification: &Notification) {
+        if let Notification::ReadFinished(read) = notification {
             let answers = read
                 .answers
                 .iter()
-                .map(|(node, held)| (*node, Versions::of(held)));
+                .map(|(node, versions)| (*node, Versions::of(versions)));
+
+            // To a plugin, a damaged copy looks like a missing one.
             let damaged = read.damaged.iter().map(|node| (*node, Versions::default()));
             let answers: Vec<_> = answers.chain(damaged).collect();
             self.step(context, |repair, node| {
@@ -247,6 +268,7 @@ impl<R: Repair> repair::Repair for RepairAdapter<R> {
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
+        // An empty step starts the repair if this is its first input.
         self.step(context, |_, _| {});
         while let Some(timer) = self.runtime.due_timer(context.now.elapsed) {
             self.step(context, |repair, node| repair.on_timer(node, timer));
@@ -256,6 +278,7 @@ impl<R: Repair> repair::Repair for RepairAdapter<R> {
     fn next_timeout(&self, _: &LocalStore) -> Option<Duration> {
         match self.repair {
             Some(_) => self.runtime.next_timer(),
+            // A repair that has not started yet asks for an input at once.
             None => Some(Duration::ZERO),
         }
     }

@@ -13,12 +13,12 @@ use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
 use tidemark_core::registry::{self, OptionError};
 
-/// A way of choosing which replicas a read of the built-in Dynamo asks. Every node and gateway has one value of this type, from its start
-/// until it crashes.
+/// A strategy that chooses which replicas a read of the built-in Dynamo asks. Every node and gateway has one value of this type, from its
+/// start until it crashes.
 pub trait Selection: Sized + Send + Sync + 'static {
-    /// The keys of `[selection]` in a plan.
+    /// The options that a plan sets in its `[selection]` table.
     type Options: Options;
-    /// What nodes send to each other; `()` if nothing.
+    /// The messages that the nodes of this strategy send to each other; `()` if there are none.
     type Message: Data;
 
     /// Called when the node starts, also after a crash.
@@ -42,7 +42,8 @@ pub trait Selection: Sized + Send + Sync + 'static {
     ) {
     }
 
-    /// Called on a replica when it serves a coordinator's read. `queue_delay` is how long its latest input had to wait.
+    /// Called on a replica when it serves a coordinator's read. `queue_delay` is how long the replica's latest input had to wait in its
+    /// queue.
     fn on_serve(
         &mut self,
         _node: &mut Node<'_, Self::Message>,
@@ -60,7 +61,7 @@ pub trait Selection: Sized + Send + Sync + 'static {
     ) {
     }
 
-    /// Called when a timer is due.
+    /// Called when a timer from [`Node::set_timer`] is due.
     fn on_timer(&mut self, _node: &mut Node<'_, Self::Message>, _timer: u64) {}
 }
 
@@ -68,12 +69,13 @@ pub trait Selection: Sized + Send + Sync + 'static {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Candidate {
-    /// The replica.
+    /// The replica's node.
     pub id: NodeId,
-    /// How many reads of this coordinator it has yet to answer.
+    /// How many reads from this coordinator the replica has yet to answer.
     pub outstanding: usize,
 }
 
+/// Builds the replica selection `S` for one node, from options that a plan has resolved.
 pub(super) fn build<S: Selection>(
     options: &registry::Options,
     identity: NodeIdentity,
@@ -86,17 +88,27 @@ pub(super) fn build<S: Selection>(
     }))
 }
 
+/// Runs a plugin's [`Selection`] as the node's own replica selection.
 struct SelectionAdapter<S: Selection> {
-    /// The first input takes them, and starts the selection.
+    /// The first input takes these options, and starts the selection with them.
     options: Option<S::Options>,
+    /// `None` until the first input.
     selection: Option<S>,
     runtime: PluginRuntime,
-    /// For each replica, the numbers of the reads that it has not answered and when they were sent, oldest first.
-    outstanding: BTreeMap<NodeId, Vec<(u64, Duration)>>,
+    /// For each replica, the reads that it has not answered, oldest first.
+    outstanding: BTreeMap<NodeId, Vec<SentRead>>,
+}
+
+/// A read that this node has sent to a replica.
+struct SentRead {
+    /// The number that the reply repeats.
+    request: u64,
+    sent_at: Duration,
 }
 
 impl<S: Selection> SelectionAdapter<S> {
-    /// Has the selection handle an input, and then the messages that it has sent to itself.
+    /// Lets the selection handle one input through `handle`, and then the messages that it has sent to itself. Starts the selection if this
+    /// is its first input.
     fn step(
         &mut self,
         context: &mut Context<'_>,
@@ -124,10 +136,12 @@ impl<S: Selection> selection::Selection for SelectionAdapter<S> {
         nodes: &mut [NodeId],
         timeout: Duration,
     ) {
-        let (now, mut candidates) = (context.now.elapsed, Vec::with_capacity(nodes.len()));
+        let now = context.now.elapsed;
+        let mut candidates = Vec::with_capacity(nodes.len());
         for &id in nodes.iter() {
+            // A read that has timed out counts as lost. The plugin hears of it as a response that took the whole timeout.
             let reads = self.outstanding.entry(id).or_default();
-            let lost = reads.partition_point(|(_, sent)| *sent + timeout <= now);
+            let lost = reads.partition_point(|read| read.sent_at + timeout <= now);
             reads.drain(..lost);
             candidates.push(Candidate {
                 id,
@@ -142,16 +156,20 @@ impl<S: Selection> selection::Selection for SelectionAdapter<S> {
         self.step(context, |selection, node| {
             selection.rank(node, key, &mut candidates)
         });
-        let place = |node: &NodeId| candidates.iter().position(|it| it.id == *node);
-        nodes.sort_by_key(|node| place(node).expect("rank may only reorder the candidates"));
+        let position = |node: &NodeId| {
+            candidates
+                .iter()
+                .position(|candidate| candidate.id == *node)
+        };
+        nodes.sort_by_key(|node| position(node).expect("rank may only reorder the candidates"));
     }
 
     fn on_send(&mut self, now: Duration, to: NodeId, message: &Message) {
         if let Message::Fetch(fetch) = message {
-            self.outstanding
-                .entry(to)
-                .or_default()
-                .push((fetch.request, now));
+            self.outstanding.entry(to).or_default().push(SentRead {
+                request: fetch.request,
+                sent_at: now,
+            });
         }
     }
 
@@ -168,11 +186,11 @@ impl<S: Selection> selection::Selection for SelectionAdapter<S> {
             }),
             Message::FetchReply(reply) => {
                 let reads = self.outstanding.entry(from).or_default();
-                if let Some(index) = reads
-                    .iter()
-                    .position(|(number, _)| *number == reply.request)
-                {
-                    let latency = context.now.elapsed.saturating_sub(reads.remove(index).1);
+                if let Some(index) = reads.iter().position(|read| read.request == reply.request) {
+                    let latency = context
+                        .now
+                        .elapsed
+                        .saturating_sub(reads.remove(index).sent_at);
                     self.step(context, |selection, node| {
                         selection.on_response(node, from, latency)
                     });
@@ -190,6 +208,7 @@ impl<S: Selection> selection::Selection for SelectionAdapter<S> {
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
+        // An empty step starts the selection if this is its first input.
         self.step(context, |_, _| {});
         while let Some(timer) = self.runtime.due_timer(context.now.elapsed) {
             self.step(context, |selection, node| selection.on_timer(node, timer));
@@ -199,6 +218,7 @@ impl<S: Selection> selection::Selection for SelectionAdapter<S> {
     fn next_timeout(&self) -> Option<Duration> {
         match self.selection {
             Some(_) => self.runtime.next_timer(),
+            // A selection that has not started yet asks for an input at once.
             None => Some(Duration::ZERO),
         }
     }

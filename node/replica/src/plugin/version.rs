@@ -13,15 +13,15 @@ use tidemark_core::id::{NodeId, OperationId};
 pub struct Version<C> {
     /// `None` for a tombstone, which a delete leaves.
     pub value: Option<Bytes>,
-    /// The write. It is unique, so it can break ties between equal clocks.
-    #[serde(deserialize_with = "read_carried")]
+    /// The ID of the write that made this version. It is unique, so it can break ties between equal clocks.
+    #[serde(deserialize_with = "deserialize_write")]
     pub write: OperationId,
-    /// Whatever the protocol orders versions by.
+    /// The value by which the protocol orders versions, such as a timestamp or a vector clock.
     pub clock: C,
 }
 
 impl<C> Version<C> {
-    /// Makes a version again from its parts.
+    /// Creates a version from its parts.
     pub const fn new(value: Option<Bytes>, write: OperationId, clock: C) -> Self {
         Self {
             value,
@@ -31,7 +31,8 @@ impl<C> Version<C> {
     }
 }
 
-/// Encodes a message, and returns the writes that it carries. With those, the history can tell which lost message made a read stale.
+/// Runs `encode`, and returns its bytes with the IDs of the writes whose versions it serialized. With these, the history can tell which
+/// lost message made a read stale.
 pub(super) fn with_writes(encode: impl FnOnce() -> Bytes) -> (Bytes, Vec<OperationId>) {
     CARRIED.set(Some(Vec::new()));
     let bytes = encode();
@@ -45,11 +46,17 @@ impl<C: Serialize> Serialize for Version<C> {
             write,
             clock,
         } = self;
+
+        // In a trace, a version is shown as its write and its clock, without the value.
         if is_describing() {
             let kind = if value.is_some() { "" } else { "deleted by " };
             return serializer.serialize_str(&format!("{kind}{write}@{}", describe(clock)));
         }
-        CARRIED.with_borrow_mut(|carried| carried.iter_mut().for_each(|it| it.push(*write)));
+        CARRIED.with_borrow_mut(|carried| {
+            if let Some(writes) = carried {
+                writes.push(*write);
+            }
+        });
         let mut fields = serializer.serialize_struct("Version", 3)?;
         fields.serialize_field("value", value)?;
         fields.serialize_field("write", &(write.issuer().bits(), write.sequence()))?;
@@ -58,14 +65,17 @@ impl<C: Serialize> Serialize for Version<C> {
     }
 }
 
-fn read_carried<'de, D: Deserializer<'de>>(deserializer: D) -> Result<OperationId, D::Error> {
+/// Reads the ID of a version's write, and refuses one that no participant can have issued.
+fn deserialize_write<'de, D: Deserializer<'de>>(deserializer: D) -> Result<OperationId, D::Error> {
     let (issuer, sequence) = Deserialize::deserialize(deserializer)?;
-    let write = Some(OperationId::new(NodeId::from_bits(issuer), sequence));
-    (write.filter(|it| it.is_known()))
-        .ok_or_else(|| serde::de::Error::custom("no participant issued the write"))
+    let write = OperationId::new(NodeId::from_bits(issuer), sequence);
+    if !write.is_known() {
+        return Err(serde::de::Error::custom("no participant issued the write"));
+    }
+    Ok(write)
 }
 
 thread_local! {
-    /// The writes in the message that is being encoded. Serde has no other way to look into a type.
+    /// The writes in the message that is being encoded; `None` outside [`with_writes`]. Serde has no other way to look into a type.
     static CARRIED: RefCell<Option<Vec<OperationId>>> = const { RefCell::new(None) };
 }

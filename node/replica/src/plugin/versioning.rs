@@ -10,15 +10,16 @@ use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::registry::{self, OptionError};
 use tidemark_core::wire::StoredVersion;
 
-/// A way of ordering the versions of a key in the built-in Dynamo. A replica keeps the versions that no other version supersedes. If
-/// several are left, they are siblings if the strategy promises `KeepsConcurrent`; otherwise the one with the greatest write wins.
+/// A strategy that orders the versions of a key in the built-in Dynamo. A replica keeps the versions that no other version supersedes. If
+/// several are left, they are siblings if the strategy promises `KeepsConcurrent`; otherwise the one with the greatest operation ID wins.
 pub trait Versioning: Sized + Send + 'static {
-    /// The keys of `[versioning]` in a plan.
+    /// The options that a plan sets in its `[versioning]` table.
     type Options: Options;
-    /// What a version is stamped with. A client's context has the clocks of the versions that it read.
+    /// The clock that each version is stamped with. A client's context has the clocks of the versions that it read.
     type Clock: Data;
 
-    /// What it guarantees with these options. Every versioning also promises that replicas agree if they receive the same writes.
+    /// The guarantees that the strategy gives with these options. Every versioning also promises that replicas agree if they receive the
+    /// same writes.
     fn promises(_options: &Self::Options) -> Vec<Promise> {
         Vec::new()
     }
@@ -29,7 +30,7 @@ pub trait Versioning: Sized + Send + 'static {
     /// Gives a write its clock, on the node that coordinates it.
     fn stamp(&mut self, write: NewWrite<Self::Clock>) -> Self::Clock;
 
-    /// Whether a version with the clock `newer` replaces one with `older`. This must be transitive, and false for equal clocks.
+    /// True if a version with the clock `newer` replaces one with `older`. This must be transitive, and false for equal clocks.
     fn supersedes(&self, newer: &Self::Clock, older: &Self::Clock) -> bool;
 }
 
@@ -37,20 +38,21 @@ pub trait Versioning: Sized + Send + 'static {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct NewWrite<C> {
-    /// The operation. A retry has the same one, and may come to another coordinator.
+    /// The operation's ID. A retry has the same ID, and may come to another coordinator.
     pub id: OperationId,
-    /// The clocks of the versions that its client had read.
+    /// The clocks of the versions that the client had read.
     pub context: Vec<C>,
-    /// The clocks of the versions that the coordinator holds; empty if it is no replica of the key.
+    /// The clocks of the versions that the coordinator holds; empty if it is not a replica of the key.
     pub stored: Vec<C>,
     /// The coordinator.
     pub node: NodeId,
-    /// How often the coordinator has started. A counter in its memory is unique only together with this.
+    /// How many times the coordinator has started. A counter that it keeps in memory is unique only together with this number.
     pub incarnation: u32,
     /// The coordinator's wall clock, in nanoseconds since 1970.
     pub wall_clock: u64,
 }
 
+/// Builds the versioning strategy `V` for one node, from options that a plan has resolved.
 pub(super) fn build<V: Versioning>(
     options: &registry::Options,
     identity: NodeIdentity,
@@ -63,22 +65,28 @@ pub(super) fn build<V: Versioning>(
     }))
 }
 
+/// Runs a plugin's [`Versioning`] as the node's own versioning strategy.
 struct VersioningAdapter<V> {
     versioning: V,
     identity: NodeIdentity,
+    /// True if the plugin promises to keep concurrent versions.
     has_siblings: bool,
 }
 
 impl<V: Versioning> versioning::Versioning for VersioningAdapter<V> {
     fn update(&mut self, stored: &Versions, write: versioning::NewWrite<'_>) -> StampedWrite {
+        // A retry of a write that is stored already keeps its clock.
         let original = stored
             .iter()
-            .find(|it| it.operation == write.operation.bits());
+            .find(|version| version.operation == write.operation.bits());
         let version = original.cloned().unwrap_or_else(|| {
             let clock = self.versioning.stamp(NewWrite {
                 id: write.operation,
                 context: clocks_in(write.context).expect("admission has opened the context"),
-                stored: stored.iter().map(|it| decode_own(&it.clock)).collect(),
+                stored: stored
+                    .iter()
+                    .map(|version| decode_own(&version.clock))
+                    .collect(),
                 node: self.identity.id,
                 incarnation: self.identity.life,
                 wall_clock: write.now.wall.0,
@@ -98,23 +106,29 @@ impl<V: Versioning> versioning::Versioning for VersioningAdapter<V> {
     }
 
     fn sync(&self, a: &Versions, b: &Versions) -> Versions {
-        let mut all: Vec<_> = a.iter().chain(b).collect();
-        all.sort_by_key(|it| (it.operation, &it.clock, &it.value));
-        all.dedup();
-        let clocks: Vec<V::Clock> = all.iter().map(|it| decode_own(&it.clock)).collect();
+        // Sorting gives every replica the same order, and puts the greatest operation ID last.
+        let mut candidates: Vec<_> = a.iter().chain(b).collect();
+        candidates.sort_by_key(|version| (version.operation, &version.clock, &version.value));
+        candidates.dedup();
+        let clocks: Vec<V::Clock> = candidates
+            .iter()
+            .map(|version| decode_own(&version.clock))
+            .collect();
         let is_latest = |index: &usize| {
             !clocks
                 .iter()
                 .any(|other| self.versioning.supersedes(other, &clocks[*index]))
         };
-        let mut latest: Versions = (0..all.len())
+        let mut latest: Versions = (0..candidates.len())
             .filter(is_latest)
-            .map(|index| all[index].clone())
+            .map(|index| candidates[index].clone())
             .collect();
         assert!(
-            all.is_empty() || !latest.is_empty(),
+            candidates.is_empty() || !latest.is_empty(),
             "every version of a key is superseded; supersedes must be false for equal clocks, and have no cycle"
         );
+
+        // Without siblings, only the last of the concurrent versions stays.
         if !self.has_siblings {
             latest.drain(..latest.len().saturating_sub(1));
         }
@@ -122,7 +136,7 @@ impl<V: Versioning> versioning::Versioning for VersioningAdapter<V> {
     }
 
     fn resolve(&self, versions: &Versions) -> Bytes {
-        context_of(versions.iter().map(|it| &it.clock))
+        context_of(versions.iter().map(|version| &version.clock))
     }
 
     fn describe(&self, _: &[u8]) -> Vec<(Actor, u64)> {
@@ -136,6 +150,6 @@ impl<V: Versioning> versioning::Versioning for VersioningAdapter<V> {
     fn accepts_versions(&self, versions: &Versions) -> bool {
         versions
             .iter()
-            .all(|it| decode::<V::Clock>(&it.clock).is_some())
+            .all(|version| decode::<V::Clock>(&version.clock).is_some())
     }
 }

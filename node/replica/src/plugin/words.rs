@@ -1,4 +1,5 @@
-//! Turns the words of a command into a data type's own enum. To draw a command, it makes up each word when the enum asks for it.
+//! A serde deserializer that turns the words of a command (its name and arguments) into a data type's own enum. It can also draw a random
+//! command, by making up each word when the enum asks for it.
 
 use crate::datatype::RandomBelow;
 use bytes::Bytes;
@@ -8,50 +9,63 @@ use serde::de::{
     VariantAccess, Visitor,
 };
 
-/// The name of a command, and then its arguments.
+/// A deserializer over the words of one command: its name, and then its arguments.
 #[derive(Default)]
 pub(super) struct Words<'a> {
     words: Vec<Bytes>,
+    /// How many words have been read.
     read: usize,
-    /// If further words are drawn: from how many values, and with which chance.
-    random: Option<(u64, RandomBelow<'a>)>,
-    /// The variants of the enum that was asked for last.
+    /// Makes up further words when those in `words` run out; `None` when a client's command is parsed.
+    generator: Option<WordGenerator<'a>>,
+    /// The variant names of the enum that was deserialized last.
     variants: &'static [&'static str],
-    /// How many lists, structs and options are open.
+    /// How many lists, structs, enums and options are being read, one inside the other.
     depth: usize,
 }
 
+/// The source of random arguments.
+struct WordGenerator<'a> {
+    /// How many different values an argument can have.
+    values: u64,
+    random: RandomBelow<'a>,
+}
+
 impl Words<'_> {
+    /// Parses a command's name and arguments into the enum `C`. Fails if an argument is missing, malformed or left over.
     pub(super) fn parse<C: DeserializeOwned>(name: &str, arguments: &[Bytes]) -> Result<C, Error> {
         let mut words = Words::beginning_with(name);
         words.words.extend_from_slice(arguments);
         let command = C::deserialize(&mut words)?;
-        match words.words.len() - words.read {
-            0 => Ok(command),
-            _ => Err(Error::custom(format!(
+        if words.read < words.words.len() {
+            return Err(Error::custom(format!(
                 "too many arguments: it takes {}, but got {}",
                 words.read.saturating_sub(1),
                 arguments.len()
-            ))),
+            )));
         }
+        Ok(command)
     }
 
-    /// The names of the commands; empty if `C` is no enum.
+    /// The names of the variants of `C`, in lower case; empty if `C` is not an enum.
     pub(super) fn commands<C: DeserializeOwned>() -> Vec<String> {
         let mut words = Words::default();
-        _ = C::deserialize(&mut words);
+
+        // This fails for lack of words, but by then serde has passed the names of the variants.
+        let _ = C::deserialize(&mut words);
         words.names()
     }
 
-    /// Draws arguments until the command accepts them. If it never does, a node refuses the last ones.
+    /// Draws random arguments for the command `name` until `C` accepts them. If it never does, the last attempt is returned, and a node
+    /// will refuse it. `values` is how many different values each argument can have.
     pub(super) fn draw<C: DeserializeOwned>(
         name: &str,
         values: u64,
         random: RandomBelow<'_>,
     ) -> Vec<Bytes> {
         let mut words = Words::beginning_with(name);
-        words.random = Some((values, random));
-        for _ in 0..MOST_DRAWS {
+        words.generator = Some(WordGenerator { values, random });
+        for _ in 0..MAX_DRAWS {
+            // Each attempt keeps only the command's name.
             words.words.truncate(1);
             words.read = 0;
             if C::deserialize(&mut words).is_ok() {
@@ -61,6 +75,7 @@ impl Words<'_> {
         words.words.split_off(1)
     }
 
+    /// Starts with the name of a command as the only word.
     fn beginning_with(name: &str) -> Self {
         Self {
             words: vec![Bytes::copy_from_slice(name.as_bytes())],
@@ -68,12 +83,18 @@ impl Words<'_> {
         }
     }
 
+    /// The variant names of the enum that was deserialized last, in lower case.
     fn names(&self) -> Vec<String> {
-        Vec::from_iter(self.variants.iter().map(|it| it.to_ascii_lowercase()))
+        Vec::from_iter(
+            self.variants
+                .iter()
+                .map(|variant| variant.to_ascii_lowercase()),
+        )
     }
 
+    /// Reads the next word. When a command is being drawn and the words have run out, `draw` makes one up.
     fn next(&mut self, draw: impl FnOnce(u64, RandomBelow<'_>) -> String) -> Result<Bytes, Error> {
-        if let Some((values, random)) = &mut self.random
+        if let Some(WordGenerator { values, random }) = &mut self.generator
             && self.read == self.words.len()
         {
             self.words.push(draw(*values, *random).into());
@@ -84,35 +105,39 @@ impl Words<'_> {
         Ok(word)
     }
 
-    fn parsed<T: std::str::FromStr>(
+    /// Reads the next word and parses it. `expected` describes a valid word for the error message.
+    fn parse_next<T: std::str::FromStr>(
         &mut self,
         expected: &str,
         draw: impl FnOnce(u64, RandomBelow<'_>) -> String,
     ) -> Result<T, Error> {
         let word = self.next(draw)?;
-        let parsed = str::from_utf8(&word).ok().and_then(|it| it.parse().ok());
-        parsed.ok_or_else(|| self.wrong(&word, &format!("expected {expected}")))
+        let parsed = str::from_utf8(&word)
+            .ok()
+            .and_then(|text| text.parse().ok());
+        parsed.ok_or_else(|| self.wrong_word_error(&word, &format!("expected {expected}")))
     }
 
-    /// The error for the word that was read last.
-    fn wrong(&self, word: &[u8], advice: &str) -> Error {
+    /// The error for a wrong `word`, which is the word that was read last.
+    fn wrong_word_error(&self, word: &[u8], advice: &str) -> Error {
         let word = String::from_utf8_lossy(word);
         Error::custom(match self.read - 1 {
             0 => format!("there is no command \"{word:.64}\"; {advice}"),
-            place => format!("argument {place} is \"{word:.64}\"; {advice}"),
+            position => format!("argument {position} is \"{word:.64}\"; {advice}"),
         })
     }
 
+    /// True if an optional value or another element of a list follows. When drawing, that has a probability of 2/3.
     fn has_more(&mut self) -> bool {
-        match &mut self.random {
-            Some((_, random)) => random(3) > 0,
+        match &mut self.generator {
+            Some(generator) => (generator.random)(3) > 0,
             None => self.read < self.words.len(),
         }
     }
 
-    /// Keeps a recursive type from overflowing the stack.
+    /// Calls `read` one level deeper. The depth is limited, so that a recursive type cannot overflow the stack.
     fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
-        if self.depth == MOST_DEPTH {
+        if self.depth == MAX_DEPTH {
             return Err(Error::custom("the arguments are nested too deeply"));
         }
         self.depth += 1;
@@ -122,10 +147,12 @@ impl Words<'_> {
     }
 }
 
+/// Defines a method of `Deserializer` for each scalar type, from its name, its visitor's method, the description of a valid word, and the
+/// function that draws one.
 macro_rules! scalars {
     ($($method:ident $visit:ident $expected:literal $draw:expr;)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            visitor.$visit(self.parsed($expected, $draw)?)
+            visitor.$visit(self.parse_next($expected, $draw)?)
         }
     )*};
 }
@@ -134,27 +161,27 @@ impl<'de> Deserializer<'de> for &mut Words<'_> {
     type Error = Error;
 
     scalars! {
-        deserialize_any visit_string "UTF-8 text" text;
+        deserialize_any visit_string "UTF-8 text" draw_text;
         deserialize_bool visit_bool "true or false" |_, random| (random(2) == 0).to_string();
-        deserialize_char visit_char "one character" unsigned;
-        deserialize_u8 visit_u8 "an integer from 0 to 255" unsigned;
-        deserialize_u16 visit_u16 "an unsigned 16-bit integer" unsigned;
-        deserialize_u32 visit_u32 "an unsigned 32-bit integer" unsigned;
-        deserialize_u64 visit_u64 "an unsigned 64-bit integer" unsigned;
-        deserialize_u128 visit_u128 "an unsigned 128-bit integer" unsigned;
-        deserialize_i8 visit_i8 "an integer from -128 to 127" signed;
-        deserialize_i16 visit_i16 "a 16-bit integer" signed;
-        deserialize_i32 visit_i32 "a 32-bit integer" signed;
-        deserialize_i64 visit_i64 "a 64-bit integer" signed;
-        deserialize_i128 visit_i128 "a 128-bit integer" signed;
-        deserialize_f32 visit_f32 "a number" signed;
-        deserialize_f64 visit_f64 "a number" signed;
+        deserialize_char visit_char "one character" draw_unsigned;
+        deserialize_u8 visit_u8 "an integer from 0 to 255" draw_unsigned;
+        deserialize_u16 visit_u16 "an unsigned 16-bit integer" draw_unsigned;
+        deserialize_u32 visit_u32 "an unsigned 32-bit integer" draw_unsigned;
+        deserialize_u64 visit_u64 "an unsigned 64-bit integer" draw_unsigned;
+        deserialize_u128 visit_u128 "an unsigned 128-bit integer" draw_unsigned;
+        deserialize_i8 visit_i8 "an integer from -128 to 127" draw_signed;
+        deserialize_i16 visit_i16 "a 16-bit integer" draw_signed;
+        deserialize_i32 visit_i32 "a 32-bit integer" draw_signed;
+        deserialize_i64 visit_i64 "a 64-bit integer" draw_signed;
+        deserialize_i128 visit_i128 "a 128-bit integer" draw_signed;
+        deserialize_f32 visit_f32 "a number" draw_signed;
+        deserialize_f64 visit_f64 "a number" draw_signed;
     }
 
     serde::forward_to_deserialize_any! { str string unit unit_struct map identifier ignored_any }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_bytes(&self.next(text)?)
+        visitor.visit_bytes(&self.next(draw_text)?)
     }
 
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -162,18 +189,29 @@ impl<'de> Deserializer<'de> for &mut Words<'_> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.has_more() {
-            true => self.nested(|words| visitor.visit_some(words)),
-            false => visitor.visit_none(),
+        if self.has_more() {
+            self.nested(|words| visitor.visit_some(words))
+        } else {
+            visitor.visit_none()
         }
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.nested(|words| visitor.visit_seq(Elements(words, None)))
+        self.nested(|words| {
+            visitor.visit_seq(Elements {
+                words,
+                remaining: None,
+            })
+        })
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, n: usize, visitor: V) -> Result<V::Value, Error> {
-        self.nested(|words| visitor.visit_seq(Elements(words, Some(n))))
+        self.nested(|words| {
+            visitor.visit_seq(Elements {
+                words,
+                remaining: Some(n),
+            })
+        })
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
@@ -218,13 +256,14 @@ impl<'de> EnumAccess<'de> for &mut Words<'_> {
     type Variant = Self;
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Error> {
-        let all = self.variants;
-        let word = self.next(|_, random| all[random(all.len() as u64) as usize].to_owned())?;
-        let Some(name) = all
+        let variants = self.variants;
+        let word =
+            self.next(|_, random| variants[random(variants.len() as u64) as usize].to_owned())?;
+        let Some(name) = variants
             .iter()
-            .find(|it| word.eq_ignore_ascii_case(it.as_bytes()))
+            .find(|variant| word.eq_ignore_ascii_case(variant.as_bytes()))
         else {
-            return Err(self.wrong(
+            return Err(self.wrong_word_error(
                 &word,
                 &format!("choose one of: {}", self.names().join(", ")),
             ));
@@ -248,13 +287,21 @@ impl<'de> VariantAccess<'de> for &mut Words<'_> {
         self.deserialize_tuple(n, visitor)
     }
 
-    fn struct_variant<V: Visitor<'de>>(self, all: &[&str], visitor: V) -> Result<V::Value, Error> {
-        self.deserialize_tuple(all.len(), visitor)
+    fn struct_variant<V: Visitor<'de>>(
+        self,
+        fields: &[&str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        self.deserialize_tuple(fields.len(), visitor)
     }
 }
 
-/// The elements of a list, which takes all remaining words, or this many fields.
-struct Elements<'a, 'b>(&'a mut Words<'b>, Option<usize>);
+/// Reads the elements of a list, or the fields of a tuple or struct.
+struct Elements<'a, 'b> {
+    words: &'a mut Words<'b>,
+    /// How many fields are left; `None` for a list, which takes all remaining words.
+    remaining: Option<usize>,
+}
 
 impl<'de> SeqAccess<'de> for Elements<'_, '_> {
     type Error = Error;
@@ -263,28 +310,37 @@ impl<'de> SeqAccess<'de> for Elements<'_, '_> {
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, Error> {
-        if !self.1.map_or_else(|| self.0.has_more(), |left| left > 0) {
+        let has_next = match self.remaining {
+            Some(remaining) => remaining > 0,
+            None => self.words.has_more(),
+        };
+        if !has_next {
             return Ok(None);
         }
-        self.1 = self.1.map(|left| left - 1);
-        seed.deserialize(&mut *self.0).map(Some)
+        self.remaining = self.remaining.map(|remaining| remaining - 1);
+        seed.deserialize(&mut *self.words).map(Some)
     }
 }
 
-fn text(values: u64, random: RandomBelow<'_>) -> String {
+/// Draws one of `values` different strings, like `v3`.
+fn draw_text(values: u64, random: RandomBelow<'_>) -> String {
     format!("v{}", random(values))
 }
 
-fn unsigned(values: u64, random: RandomBelow<'_>) -> String {
+/// Draws a number below `values`.
+fn draw_unsigned(values: u64, random: RandomBelow<'_>) -> String {
     random(values).to_string()
 }
 
-fn signed(values: u64, random: RandomBelow<'_>) -> String {
+/// Draws one of `values` different numbers around zero.
+fn draw_signed(values: u64, random: RandomBelow<'_>) -> String {
     (i128::from(random(values)) - i128::from(values / 2)).to_string()
 }
 
-const MOST_DRAWS: usize = 20;
-const MOST_DEPTH: usize = 16;
+/// How many times the arguments of one command are drawn, at most.
+const MAX_DRAWS: usize = 20;
+/// How deeply the arguments of a command may be nested.
+const MAX_DEPTH: usize = 16;
 
 #[cfg(test)]
 mod tests {
@@ -314,7 +370,7 @@ mod tests {
     fn parse(line: &str) -> Result<Command, String> {
         let mut words = line.split(' ');
         let name = words.next().unwrap();
-        let arguments = Vec::from_iter(words.map(|it| Bytes::from(it.to_owned())));
+        let arguments = Vec::from_iter(words.map(|word| Bytes::from(word.to_owned())));
         Words::parse(name, &arguments).map_err(|error| error.to_string())
     }
 
@@ -327,7 +383,8 @@ mod tests {
             Ok(Command::Add(vec!["a".into(), "1".into()]))
         );
         for (line, note) in [("move back -2", None), ("move back -2 x", Some("x".into()))] {
-            let (to, by) = (End::Back, -2);
+            let to = End::Back;
+            let by = -2;
             assert_eq!(parse(line), Ok(Command::Move { to, by, note }));
         }
     }

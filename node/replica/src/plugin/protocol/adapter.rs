@@ -19,7 +19,7 @@ use tidemark_core::id::{Actor, NodeId};
 use tidemark_core::message::Message;
 use tidemark_core::registry::{OptionError, Options};
 
-/// Builds a protocol from options that a plan has resolved.
+/// Builds the replication strategy that runs the protocol `P` on one node, from options that a plan has resolved.
 pub fn build<P: Protocol>(
     options: &Options,
     identity: NodeIdentity,
@@ -40,9 +40,11 @@ pub fn build<P: Protocol>(
     }))
 }
 
+/// Runs a plugin's [`Protocol`] as the node's replication strategy.
 struct ProtocolAdapter<P: Protocol> {
-    /// The first input takes them, and starts the protocol.
+    /// The first input takes these options, and starts the protocol with them.
     options: Option<P::Options>,
+    /// `None` until the first input.
     protocol: Option<P>,
     runtime: PluginRuntime,
     state: ProtocolState,
@@ -50,39 +52,47 @@ struct ProtocolAdapter<P: Protocol> {
 }
 
 impl<P: Protocol> ProtocolAdapter<P> {
+    /// Starts the protocol, if this is the node's first input.
     fn start_once(&mut self, context: &mut Context<'_>) {
         if let Some(options) = self.options.take() {
-            let (node, state) = (Node::new(context, &mut self.runtime), &mut self.state);
+            let node = Node::new(context, &mut self.runtime);
+            let state = &mut self.state;
             self.protocol = Some(P::start(options, &mut ProtocolNode { node, state }));
+
+            // An empty step delivers the messages that the protocol has sent while it started.
             self.step(context, |_, _| {});
         }
     }
 
-    /// Has the protocol handle an input, and then the messages that it has sent to itself.
+    /// Lets the protocol handle one input through `handle`, and then the messages that it has sent to itself.
     fn step(
         &mut self,
         context: &mut Context<'_>,
         handle: impl FnOnce(&mut P, &mut ProtocolNode<'_, P>),
     ) {
         let protocol = self.protocol.as_mut().expect("every input starts it first");
-        let (node, state) = (Node::new(context, &mut self.runtime), &mut self.state);
+        let node = Node::new(context, &mut self.runtime);
+        let state = &mut self.state;
         let node = &mut ProtocolNode { node, state };
         handle(protocol, node);
         while let Some(message) = node.node.runtime.next_loopback(&mut node.node.context) {
             protocol.on_message(node, node.id(), message);
         }
+
+        // Messages and replies may only leave once the writes before them are stored.
         if !self.state.is_stuck() {
             self.runtime.flush(context);
         }
     }
 
+    /// Decodes the context and tokens of an admitted request, and passes the request to the protocol.
     fn on_request(&mut self, context: &mut Context<'_>, admitted: Option<AdmittedRequest>) {
         let Some(AdmittedRequest {
             number,
             operation,
             key,
             write,
-            context: seen,
+            context: client_context,
             tokens,
         }) = admitted
         else {
@@ -91,7 +101,7 @@ impl<P: Protocol> ProtocolAdapter<P> {
         let Some(tokens) = tokens.iter().map(|mark| decode(&mark.clock)).collect() else {
             return self.state.reject(context, number, foreign());
         };
-        let seen = clocks_in(&seen).expect("admission has opened the context");
+        let client_context = clocks_in(&client_context).expect("admission has opened the context");
         self.runtime.cause = InputCause {
             operation,
             is_read: write.is_none(),
@@ -100,7 +110,7 @@ impl<P: Protocol> ProtocolAdapter<P> {
         let request = Request {
             id: operation,
             key,
-            context: seen,
+            context: client_context,
             tokens,
             write,
             number,
@@ -115,9 +125,9 @@ impl<P: Protocol> Replication for ProtocolAdapter<P> {
     }
 
     fn versioning(&self) -> Option<Box<dyn Versioning>> {
-        Some(Box::new(ProtocolVersioning(|context| {
-            clocks_in::<P::Clock>(context).is_some()
-        })))
+        Some(Box::new(ProtocolVersioning {
+            is_valid_context: |context| clocks_in::<P::Clock>(context).is_some(),
+        }))
     }
 
     fn has_fixed_members(&self) -> bool {
@@ -173,6 +183,8 @@ impl<P: Protocol> Replication for ProtocolAdapter<P> {
         self.state.expire(context);
         if self.state.is_stuck() {
             self.state.retry(context);
+
+            // If the disk has room again, an empty step releases the messages and replies that were held back.
             self.step(context, |_, _| {});
         }
         while !self.state.is_stuck()
@@ -183,17 +195,25 @@ impl<P: Protocol> Replication for ProtocolAdapter<P> {
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        let own = match self.protocol {
+        let protocol_timeout = match self.protocol {
+            // A protocol that has not started yet asks for an input at once.
             None => Some(Duration::ZERO),
             Some(_) if self.state.is_stuck() => Some(self.state.retry_at),
             Some(_) => self.runtime.next_timer(),
         };
-        own.into_iter().chain(self.state.open.next_alarm()).min()
+        protocol_timeout
+            .into_iter()
+            .chain(self.state.open.next_alarm())
+            .min()
     }
 }
 
-/// Only the protocol stamps and joins versions. This has the function that says whether a context is one of its own.
-struct ProtocolVersioning(fn(&[u8]) -> bool);
+/// The versioning of a node that runs a plugin's protocol. The protocol stamps and joins versions itself, so this only makes and checks the
+/// contexts of clients.
+struct ProtocolVersioning {
+    /// True if a client's context consists of the protocol's clocks.
+    is_valid_context: fn(&[u8]) -> bool,
+}
 
 impl Versioning for ProtocolVersioning {
     fn update(&mut self, stored: &Versions, _: NewWrite<'_>) -> StampedWrite {
@@ -204,12 +224,12 @@ impl Versioning for ProtocolVersioning {
         }
     }
 
-    fn sync(&self, held: &Versions, _: &Versions) -> Versions {
-        held.clone()
+    fn sync(&self, stored: &Versions, _: &Versions) -> Versions {
+        stored.clone()
     }
 
     fn resolve(&self, versions: &Versions) -> Bytes {
-        context_of(versions.iter().map(|it| &it.clock))
+        context_of(versions.iter().map(|version| &version.clock))
     }
 
     fn describe(&self, _: &[u8]) -> Vec<(Actor, u64)> {
@@ -217,7 +237,7 @@ impl Versioning for ProtocolVersioning {
     }
 
     fn open(&self, _: &[u8], given: &Bytes) -> Option<Bytes> {
-        self.0(given).then(|| given.clone())
+        (self.is_valid_context)(given).then(|| given.clone())
     }
 
     fn accepts_versions(&self, _: &Versions) -> bool {

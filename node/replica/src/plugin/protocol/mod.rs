@@ -5,7 +5,7 @@ mod state;
 
 pub use adapter::build;
 
-use super::encoding::{Data, context_of, decode_own, encode};
+use super::encoding::{Data, decode_own, encode};
 use super::entry::Options;
 use super::node::Node;
 use super::trace::{describe, note};
@@ -22,35 +22,35 @@ use tidemark_core::wire::StoredVersion;
 
 /// A replication protocol. Every node has one value of this type, from its start until it crashes.
 pub trait Protocol: Sized + Send + 'static {
-    /// The keys of `[replication]` in a plan.
+    /// The options that a plan sets in its `[replication]` table.
     type Options: Options;
-    /// What nodes send to each other, usually an enum.
+    /// The messages that the protocol's nodes send to each other, usually an enum.
     type Message: Data;
-    /// What orders the versions of a key.
+    /// The clock that orders the versions of a key.
     type Clock: Data;
-    /// What a client carries from its replies to its next requests; `()` if nothing.
+    /// The session state that a client carries from its replies to its next requests; `()` if there is none.
     type Token: Data;
 
-    /// What it guarantees with these options. Every protocol also promises to return only what was written, and to serve requests again
-    /// after faults.
+    /// The guarantees that the protocol gives with these options. Every protocol also promises to return only what was written, and to
+    /// serve requests again after faults.
     fn promises(_options: &Self::Options) -> Vec<Promise> {
         Vec::new()
     }
 
-    /// What its promises depend on. The fuzzer keeps within these assumptions, and a run outside them breaks no promise.
+    /// The assumptions that the protocol's promises depend on. The fuzzer keeps within them, and a run outside them breaks no promise.
     fn assumptions(_options: &Self::Options) -> Vec<Assumption> {
         Vec::new()
     }
 
-    /// Which nodes should hold a key. Convergence and visibility are measured on these.
+    /// Which nodes should hold a key. Convergence and visibility are measured on these nodes.
     fn placement(_options: &Self::Options) -> Placement {
         Placement::AllNodes
     }
 
-    /// Called when the node starts, also after a crash. Only what it has stored or saved is left then.
+    /// Called when the node starts, also after a crash. Only what the protocol has stored or saved survives a crash.
     fn start(options: Self::Options, node: &mut ProtocolNode<'_, Self>) -> Self;
 
-    /// Handles a client's read, write or delete. Reply now, or keep the request and reply later. Without a reply, it times out.
+    /// Handles a client's read, write or delete. Reply now, or keep the request and reply later. A request without a reply times out.
     fn on_request(&mut self, node: &mut ProtocolNode<'_, Self>, request: Request<Self>);
 
     /// Handles a message from another node.
@@ -61,33 +61,33 @@ pub trait Protocol: Sized + Send + 'static {
         message: Self::Message,
     );
 
-    /// Called when a timer is due.
+    /// Called when a timer from [`Node::set_timer`] is due.
     fn on_timer(&mut self, _node: &mut ProtocolNode<'_, Self>, _timer: u64) {}
 }
 
 /// A client's read, write or delete of one key.
 pub struct Request<P: Protocol> {
-    /// The operation. A retry has the same one, and may come to another node.
+    /// The operation's ID. A retry has the same ID, and may come to another node.
     pub id: OperationId,
-    /// The key.
+    /// The key to read, write or delete.
     pub key: Bytes,
     /// For a write or delete, the clocks of the versions that the client had read.
     pub context: Vec<P::Clock>,
-    /// The tokens of the client's latest replies. It has several if its requests overlapped.
+    /// The tokens of the client's latest replies. A client has several if its requests overlapped.
     pub tokens: Vec<P::Token>,
-    /// `None` for a read, and `Some(None)` for a delete.
+    /// `None` for a read, `Some(None)` for a delete, and otherwise the value to write.
     write: Option<Option<Bytes>>,
-    /// Its number among the open requests.
+    /// The request's number among the node's open requests.
     number: u64,
 }
 
 impl<P: Protocol> Request<P> {
-    /// Whether it is a read.
+    /// True if the request is a read.
     pub fn is_read(&self) -> bool {
         self.write.is_none()
     }
 
-    /// The version that a write makes, or the tombstone of a delete.
+    /// The version that this write makes, or the tombstone of this delete, with the given clock.
     ///
     /// # Panics
     /// The request is a read.
@@ -101,10 +101,10 @@ impl<P: Protocol> Request<P> {
     }
 }
 
-/// What a protocol can do on its node: everything in [`Node`], and also store and reply.
+/// A protocol's access to its node: everything in [`Node`], and also storing versions and replying to clients.
 ///
-/// All that one input stores or saves reaches the disk before any of its messages or replies leave. While the disk is full, the node
-/// stands still: it refuses requests, drops messages, and delays timers.
+/// Everything that the protocol stores or saves during one input reaches the disk before any message or reply of that input leaves. While
+/// the disk is full, the node stands still: it refuses requests, drops messages, and delays timers.
 pub struct ProtocolNode<'a, P: Protocol> {
     node: Node<'a, P::Message>,
     state: &'a mut ProtocolState,
@@ -116,11 +116,11 @@ impl<P: Protocol> ProtocolNode<'_, P> {
     pub fn load(&mut self, key: &[u8]) -> Vec<Version<P::Clock>> {
         let stored = self.state.load(&mut self.node.context, key);
         let mut versions = Vec::with_capacity(stored.len());
-        for it in stored {
+        for version in stored {
             versions.push(Version::new(
-                it.value,
-                OperationId::from_bits(it.operation),
-                decode_own(&it.clock),
+                version.value,
+                OperationId::from_bits(version.operation),
+                decode_own(&version.clock),
             ));
         }
         versions
@@ -145,10 +145,15 @@ impl<P: Protocol> ProtocolNode<'_, P> {
 
     /// Every key that this node has stored.
     pub fn keys(&self) -> Vec<Bytes> {
-        (self.node.context.local_store.storage).keys(0..=u64::MAX, None, usize::MAX)
+        self.node
+            .context
+            .local_store
+            .storage
+            .keys(0..=u64::MAX, None, usize::MAX)
     }
 
-    /// Keeps any other state under a name, so that it survives a crash. That needs a `storage` on disk, as stored versions do.
+    /// Saves any state other than versions under a name, so that it survives a crash. That needs a `storage` on disk, as stored versions
+    /// do.
     #[track_caller]
     pub fn save(&mut self, name: &str, value: &impl Serialize) {
         note(|| format!("saves {name} = {}", describe(value)));
@@ -156,16 +161,16 @@ impl<P: Protocol> ProtocolNode<'_, P> {
             .save(&mut self.node.context, name, Some(encode(value)));
     }
 
-    /// Removes what was saved under a name.
+    /// Removes the state that was [saved](Self::save) under a name.
     pub fn forget(&mut self, name: &str) {
         note(|| format!("forgets {name}"));
         self.state.save(&mut self.node.context, name, None);
     }
 
-    /// What was saved under names that begin with `prefix`, in the order of the names.
+    /// The [saved](Self::save) values whose names begin with `prefix`, with their names and in the order of the names.
     ///
     /// # Panics
-    /// One of them was saved as another type.
+    /// One of the values was saved as another type.
     #[track_caller]
     pub fn saved<T: DeserializeOwned>(&self, prefix: &str) -> Vec<(String, T)> {
         let mut records = Vec::new();
@@ -179,13 +184,13 @@ impl<P: Protocol> ProtocolNode<'_, P> {
     /// client's next write. Only the first reply counts, and none after the request has timed out.
     ///
     /// # Panics
-    /// As [`store`](Self::store).
+    /// There are several versions, but the protocol does not promise `KeepsConcurrent`.
     #[track_caller]
     pub fn reply(&mut self, request: &Request<P>, versions: &[Version<P::Clock>]) {
         self.answer(request, versions, Bytes::new());
     }
 
-    /// Like [`reply`](Self::reply), and gives the client a token in place of those that the request had.
+    /// Replies like [`reply`](Self::reply), and gives the client a session token in place of those that the request had.
     #[track_caller]
     pub fn reply_with_token(
         &mut self,
@@ -207,13 +212,14 @@ impl<P: Protocol> ProtocolNode<'_, P> {
         );
     }
 
-    /// Hands a request to another node, whose reply goes back through this one.
+    /// Forwards a request to another node, whose reply goes back to the client through this node.
     ///
     /// # Panics
-    /// `to` is this node, or none of the cluster.
+    /// `to` is this node, or is not a node of the cluster.
     #[track_caller]
     pub fn forward(&mut self, request: Request<P>, to: NodeId) {
-        let (id, nodes) = (self.id(), self.node.context.view.nodes());
+        let id = self.id();
+        let nodes = self.node.context.view.nodes();
         assert!(
             to != id && nodes.contains(&to),
             "{id} forwards a request to {to}, which is not another node"
@@ -222,20 +228,16 @@ impl<P: Protocol> ProtocolNode<'_, P> {
             .forward(&mut self.node.runtime.outbox, request.number, to);
     }
 
+    /// Queues the reply to a request. `token` is the encoded session token, or empty.
     #[track_caller]
     fn answer(&mut self, request: &Request<P>, versions: &[Version<P::Clock>], token: Bytes) {
         let versions = self.stored(versions);
-        let covered = context_of(versions.iter().map(|it| &it.clock));
         let outbox = &mut self.node.runtime.outbox;
-        self.state.reply(
-            &self.node.context,
-            outbox,
-            request.number,
-            (&versions, covered),
-            token,
-        );
+        self.state
+            .reply(&self.node.context, outbox, request.number, &versions, token);
     }
 
+    /// Converts the protocol's versions into the node's own form. Panics if there are siblings that the protocol has not promised to keep.
     #[track_caller]
     fn stored(&self, versions: &[Version<P::Clock>]) -> Versions {
         assert!(
@@ -243,12 +245,12 @@ impl<P: Protocol> ProtocolNode<'_, P> {
             "a key has {} versions, but the protocol does not promise keeps-concurrent; keep only one, or make that promise",
             versions.len()
         );
-        let stored = |it: &Version<P::Clock>| StoredVersion {
-            clock: encode(&it.clock),
-            value: it.value.clone(),
-            operation: it.write.bits(),
+        let convert = |version: &Version<P::Clock>| StoredVersion {
+            clock: encode(&version.clock),
+            value: version.value.clone(),
+            operation: version.write.bits(),
         };
-        versions.iter().map(stored).collect()
+        versions.iter().map(convert).collect()
     }
 }
 

@@ -1,9 +1,11 @@
-//! What a node keeps for a protocol, whatever its types: the open requests, and the writes that a full disk has refused.
+//! The state that a node keeps for a plugin's protocol, whatever its types: the open requests, and the writes that wait for room on a full
+//! disk.
 
 use crate::context::Context;
 use crate::declaration::{Declaration, DeclaredPromise};
 use crate::identity::NodeIdentity;
 use crate::input::Output;
+use crate::plugin::encoding::context_of;
 use crate::plugin::node::InputCause;
 use crate::replication::admission;
 use crate::replication::answer::{answer, known_here};
@@ -23,40 +25,54 @@ use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire::{self, SessionMark};
 
+/// The part of a protocol's adapter that does not depend on the protocol's types.
 pub(super) struct ProtocolState {
+    /// True if the protocol promises to keep concurrent writes, so that a key may have several versions.
     pub(super) has_siblings: bool,
+    /// The timeout of a request that sets none.
     timeout: Duration,
     tokens: TokenCodec,
     pub(super) open: PendingRequests<OpenRequest>,
     /// For each open read, the nodes that have sent a message for it. Never iterated.
     responders: HashMap<OperationId, Vec<NodeId>, FixedState>,
     duplicates: DuplicateFilter,
-    /// The number of the last operation that this node named.
-    named: u64,
-    /// In order. The node stands still until they are written.
+    /// The number in the last operation ID that this node made up for a request without one.
+    last_operation_number: u64,
+    /// The writes for which the disk had no room, in order. The node stands still until they are written.
     unwritten: VecDeque<DiskWrite>,
-    /// When to try them again.
+    /// When to try the writes in `unwritten` again.
     pub(super) retry_at: Duration,
 }
 
+/// A request that the protocol has not answered yet, and where its reply goes.
 pub(super) struct OpenRequest {
     requester: Requester,
     request: Request,
 }
 
-/// A request that the protocol is to handle, still encoded.
+/// A request that has passed the node's checks and goes to the protocol next. Its context and tokens are still encoded.
 pub(super) struct AdmittedRequest {
+    /// The request's number among the open requests.
     pub(super) number: u64,
     pub(super) operation: OperationId,
     pub(super) key: Bytes,
+    /// `None` for a read, `Some(None)` for a delete, and otherwise the value of a put.
     pub(super) write: Option<Option<Bytes>>,
     pub(super) context: Bytes,
     pub(super) tokens: Vec<SessionMark>,
 }
 
+/// A write that the protocol has asked for.
 enum DiskWrite {
-    Key(Bytes, Versions, OperationId, Method),
-    Record(String, Option<Bytes>),
+    /// Replaces the versions of a key. The history attributes the change to `operation` and `method`.
+    Key {
+        key: Bytes,
+        versions: Versions,
+        operation: OperationId,
+        method: Method,
+    },
+    /// Saves a named record, or removes it if `value` is `None`.
+    Record { name: String, value: Option<Bytes> },
 }
 
 impl ProtocolState {
@@ -68,13 +84,13 @@ impl ProtocolState {
             open: PendingRequests::default(),
             responders: HashMap::default(),
             duplicates: DuplicateFilter::default(),
-            named: identity.first_number(),
+            last_operation_number: identity.first_number(),
             unwritten: VecDeque::new(),
             retry_at: Duration::ZERO,
         }
     }
 
-    /// Opens a request. Returns `None` if it has been answered or refused without the protocol.
+    /// Checks a request and adds it to the open ones. Returns `None` if it was answered or refused without asking the protocol.
     pub(super) fn admit(
         &mut self,
         context: &mut Context<'_>,
@@ -82,25 +98,29 @@ impl ProtocolState {
         mut request: Request,
     ) -> Option<AdmittedRequest> {
         if request.operation.is_none() {
-            self.named += 1;
-            request.operation = OperationId::new(context.id, self.named);
+            self.last_operation_number += 1;
+            request.operation = OperationId::new(context.id, self.last_operation_number);
         }
         let operation = request.operation;
-        self.try_admit(context, requester, request)
-            .unwrap_or_else(|refusal| {
+        match self.try_admit(context, requester, request) {
+            Ok(admitted) => admitted,
+            Err(refusal) => {
                 requester.refuse(context, operation, refusal);
                 None
-            })
+            }
+        }
     }
 
+    /// Checks a request and adds it to the open ones, or returns why it is refused. A probe is answered here, and gives `Ok(None)`.
     fn try_admit(
         &mut self,
         context: &mut Context<'_>,
         requester: Requester,
         request: Request,
     ) -> Result<Option<AdmittedRequest>, Refusal> {
-        let (operation, key) = (request.operation, request.key.clone());
-        let (write, seen) = match &request.call {
+        let operation = request.operation;
+        let key = request.key.clone();
+        let (write, client_context) = match &request.call {
             RequestKind::Get { .. } | RequestKind::Probe => (None, Bytes::new()),
             RequestKind::Put { value, context, .. } => (Some(Some(value.clone())), context.clone()),
             RequestKind::Delete { context, .. } => {
@@ -117,15 +137,15 @@ impl ProtocolState {
             }
         };
         admission::check(context, &request, self.open.len())?;
-        let takes = SupportedOptions {
+        let supported = SupportedOptions {
             levels: false,
             sessions: true,
             timestamps: false,
         };
-        request.options.check(&request.call, takes)?;
+        request.options.check(&request.call, supported)?;
         if request.call == RequestKind::Probe {
-            let known = known_here(context, &key, operation)?;
-            requester.answer(context, operation, Reply::Got(known));
+            let local_answer = known_here(context, &key, operation)?;
+            requester.answer(context, operation, Reply::Got(local_answer));
             return Ok(None);
         }
         if self.is_stuck() {
@@ -138,7 +158,7 @@ impl ProtocolState {
         if write.is_none() {
             self.responders.entry(operation).or_default();
         } else if operation.issuer().role() != Role::Client {
-            // A run's clients report where their own keys are.
+            // The history must know which nodes hold each key. A run's clients report that themselves.
             context.place(&key, &context.view.preference(&key, context.replicas));
         }
         let deadline = context.now.elapsed + request.timeout.unwrap_or(self.timeout);
@@ -150,12 +170,13 @@ impl ProtocolState {
             operation,
             key,
             write,
-            context: seen,
+            context: client_context,
             tokens,
         }))
     }
 
-    /// Handles a forwarded request or its reply. Returns a request that the protocol is to handle.
+    /// Handles a message that is not the protocol's own: a forwarded request, or the reply to one. Returns the request if the protocol must
+    /// handle it.
     pub(super) fn on_built_in(
         &mut self,
         context: &mut Context<'_>,
@@ -165,16 +186,22 @@ impl ProtocolState {
         let operation = message.operation();
         match message {
             Message::Forward(forward) => match Request::forwarded(forward.call) {
-                Ok(request)
-                    if !request.method().may_store()
-                        || self.duplicates.is_new((from, forward.request, operation)) =>
-                {
-                    return self.admit(context, Requester::Peer(from, forward.request), request);
+                Ok(request) => {
+                    // The network may duplicate a message, and a write must not be applied twice.
+                    let is_duplicate_write = request.method().may_store()
+                        && !self.duplicates.is_new((from, forward.request, operation));
+                    if !is_duplicate_write {
+                        return self.admit(
+                            context,
+                            Requester::Peer(from, forward.request),
+                            request,
+                        );
+                    }
                 }
-                Ok(_) => {}
                 Err(refusal) => context.refuse(operation, refusal.message),
             },
             Message::ForwardReply(reply) => {
+                // A reply is ignored unless its request is still open, and has the same operation ID.
                 self.open.find(reply.request, operation)?;
                 let (open, _) = self.close(reply.request)?;
                 open.requester
@@ -185,46 +212,59 @@ impl ProtocolState {
         None
     }
 
-    /// Notes that a node has taken part in a read.
+    /// Records that a node has sent a message for an open read, so that the reply lists it among the nodes that answered.
     pub(super) fn note_responder(&mut self, read: OperationId, node: NodeId) {
-        if let Some(nodes) = self
-            .responders
-            .get_mut(&read)
-            .filter(|it| !it.contains(&node))
+        if let Some(nodes) = self.responders.get_mut(&read)
+            && !nodes.contains(&node)
         {
             nodes.push(node);
         }
     }
 
+    /// Queues the protocol's reply to the open request with this number. The versions are returned only to a get, but their clocks always
+    /// become the client's context. Does nothing if the request is no longer open.
     pub(super) fn reply(
         &mut self,
         context: &Context<'_>,
         outbox: &mut Vec<Output>,
         number: u64,
-        (versions, covered): (&Versions, Bytes),
+        versions: &Versions,
         token: Bytes,
     ) {
+        let client_context = context_of(versions.iter().map(|version| &version.clock));
         let Some((open, mut answered)) = self.close(number) else {
             return;
         };
         let key = &open.request.key;
+
+        // This node counts among those that answered if it holds the key, or if no other node took part.
         if !answered.contains(&context.id)
             && (answered.is_empty() || context.is_holder(context.id, key))
         {
             answered.insert(0, context.id);
         }
         let reply = match open.request.method() {
-            Method::Get => Reply::Got(answer(context, key, versions, covered, answered)),
-            _ => Reply::Written(answer(context, key, &Versions::new(), covered, answered)),
+            Method::Get => Reply::Got(answer(context, key, versions, client_context, answered)),
+            _ => Reply::Written(answer(
+                context,
+                key,
+                &Versions::new(),
+                client_context,
+                answered,
+            )),
         };
-        let mark = (!token.is_empty()).then(|| SessionMark {
-            clock: token,
-            ..SessionMark::default()
-        });
-        let token = mark.map(|mark| self.tokens.seal(vec![mark]));
-        outbox.push(open.output(reply.with_session(token.unwrap_or_default())));
+        let session = if token.is_empty() {
+            Bytes::new()
+        } else {
+            self.tokens.seal(vec![SessionMark {
+                clock: token,
+                ..SessionMark::default()
+            }])
+        };
+        outbox.push(open.output(reply.with_session(session)));
     }
 
+    /// Queues the protocol's refusal of the open request with this number. Does nothing if the request is no longer open.
     pub(super) fn refuse(
         &mut self,
         context: &mut Context<'_>,
@@ -241,7 +281,7 @@ impl ProtocolState {
         }
     }
 
-    /// Refuses a request at once, because its context or token is not the protocol's.
+    /// Refuses an open request at once, without asking the protocol, because its context or token is not the protocol's.
     pub(super) fn reject(&mut self, context: &mut Context<'_>, number: u64, refusal: Refusal) {
         if let Some((open, _)) = self.close(number) {
             open.requester
@@ -249,6 +289,7 @@ impl ProtocolState {
         }
     }
 
+    /// Queues a message that forwards an open request to another node. The request stays open here until that node replies.
     pub(super) fn forward(&mut self, outbox: &mut Vec<Output>, number: u64, to: NodeId) {
         if let Some(open) = self.open.peek(number) {
             let call = wire::forward::Call::try_from(open.request.clone()).ok();
@@ -262,7 +303,7 @@ impl ProtocolState {
         }
     }
 
-    /// Ends the requests that the protocol has not answered in time.
+    /// Refuses the requests that the protocol has not answered in time.
     pub(super) fn expire(&mut self, context: &mut Context<'_>) {
         while let Some(due) = self.open.pop_due(context.now.elapsed) {
             if let ExpiredTimer::Deadline(OpenRequest { requester, request }) = due {
@@ -276,20 +317,27 @@ impl ProtocolState {
         }
     }
 
+    /// Removes an open request. Returns it with the nodes that took part, if it is a read.
     fn close(&mut self, number: u64) -> Option<(OpenRequest, Vec<NodeId>)> {
         let open = self.open.remove(number)?;
         let responders = self.responders.remove(&open.request.operation);
         Some((open, responders.unwrap_or_default()))
     }
 
+    /// The versions of a key, including a write that still waits for room on the disk. A damaged copy counts as missing.
     pub(super) fn load(&self, context: &mut Context<'_>, key: &[u8]) -> Versions {
         let unwritten = self.unwritten.iter().rev().find_map(|write| match write {
-            DiskWrite::Key(its, versions, ..) if its == key => Some(versions.clone()),
-            DiskWrite::Key(..) | DiskWrite::Record(..) => None,
+            DiskWrite::Key {
+                key: written_key,
+                versions,
+                ..
+            } if written_key == key => Some(versions.clone()),
+            DiskWrite::Key { .. } | DiskWrite::Record { .. } => None,
         });
         unwritten.unwrap_or_else(|| context.load(key, OperationId::NONE).unwrap_or_default())
     }
 
+    /// Replaces the versions of a key, unless they are stored already. `cause` is the input that the protocol is handling.
     pub(super) fn store(
         &mut self,
         context: &mut Context<'_>,
@@ -297,64 +345,75 @@ impl ProtocolState {
         key: &Bytes,
         versions: Versions,
     ) {
-        let held = context.local_store.load(key);
-        if !self.is_stuck() && held.as_ref() == Ok(&versions) {
+        // While other writes wait for the disk, one of them may be about to change the stored versions.
+        let stored = context.local_store.load(key);
+        if !self.is_stuck() && stored.as_ref() == Ok(&versions) {
             return;
         }
-        let held = held.unwrap_or_else(|CorruptData| Versions::new());
-        let is_new =
-            |it: &&wire::StoredVersion| held.iter().all(|old| old.operation != it.operation);
-        let new = versions.iter().find(is_new);
-        let operation = new.map_or(cause.operation, |it| OperationId::from_bits(it.operation));
-        let by = match (cause.message_type, new) {
-            (Some(message_type), _) => Method::Custom(message_type),
-            (None, Some(new)) if operation == cause.operation && new.value.is_some() => Method::Put,
-            (None, Some(_)) if operation == cause.operation => Method::Delete,
-            (None, _) => MessageType::named(if cause.operation.is_none() {
-                "timer"
-            } else {
-                "request"
-            })
-            .map_or(Method::Store, Method::Custom),
-        };
+
+        // The history attributes the change to the first write that is new to this node.
+        let stored = stored.unwrap_or_else(|CorruptData| Versions::new());
+        let new_version = versions
+            .iter()
+            .find(|version| stored.iter().all(|old| old.operation != version.operation));
+        let operation = new_version.map_or(cause.operation, |version| {
+            OperationId::from_bits(version.operation)
+        });
+        let method = method_of_change(cause, new_version);
         self.write(
             context,
-            DiskWrite::Key(key.clone(), versions, operation, by),
+            DiskWrite::Key {
+                key: key.clone(),
+                versions,
+                operation,
+                method,
+            },
         );
     }
 
+    /// Saves one of the protocol's records under a name, or removes it if `value` is `None`.
     pub(super) fn save(&mut self, context: &mut Context<'_>, name: &str, value: Option<Bytes>) {
         self.write(
             context,
-            DiskWrite::Record(format!("{RECORDS}{name}"), value),
+            DiskWrite::Record {
+                name: format!("{RECORD_PREFIX}{name}"),
+                value,
+            },
         );
     }
 
+    /// The names and values of the protocol's records whose names begin with `prefix`, in the order of the names.
     pub(super) fn saved(&self, context: &Context<'_>, prefix: &str) -> Vec<(String, Bytes)> {
-        let prefix = format!("{RECORDS}{prefix}");
-        let records = (context.local_store.storage).records(prefix.as_bytes(), None, usize::MAX);
-        let named = |(name, value): (Bytes, Bytes)| {
-            (String::from_utf8_lossy(&name).into_owned(), Some(value))
-        };
-        let mut all: BTreeMap<_, _> = records.into_iter().map(named).collect();
+        let prefix = format!("{RECORD_PREFIX}{prefix}");
+        let records = context
+            .local_store
+            .storage
+            .records(prefix.as_bytes(), None, usize::MAX);
+        let mut values_by_name: BTreeMap<String, Option<Bytes>> = records
+            .into_iter()
+            .map(|(name, value)| (String::from_utf8_lossy(&name).into_owned(), Some(value)))
+            .collect();
+
+        // Writes that wait for room on the disk count too. A removal leaves `None`.
         for write in &self.unwritten {
-            if let DiskWrite::Record(name, value) = write
+            if let DiskWrite::Record { name, value } = write
                 && name.starts_with(&prefix)
             {
-                all.insert(name.clone(), value.clone());
+                values_by_name.insert(name.clone(), value.clone());
             }
         }
-        let own = |(name, value): (String, Option<Bytes>)| {
-            Some((name[RECORDS.len()..].to_owned(), value?))
-        };
-        all.into_iter().filter_map(own).collect()
+        values_by_name
+            .into_iter()
+            .filter_map(|(name, value)| Some((name[RECORD_PREFIX.len()..].to_owned(), value?)))
+            .collect()
     }
 
-    /// Whether writes wait for room on the disk.
+    /// True if writes wait for room on the disk.
     pub(super) fn is_stuck(&self) -> bool {
         !self.unwritten.is_empty()
     }
 
+    /// Writes to the disk at once, unless earlier writes still wait for room. Then this one waits behind them.
     fn write(&mut self, context: &mut Context<'_>, write: DiskWrite) {
         self.unwritten.push_back(write);
         if self.unwritten.len() == 1 {
@@ -362,15 +421,20 @@ impl ProtocolState {
         }
     }
 
-    /// Writes as much as there is room for.
+    /// Carries out the waiting writes in order, as far as the disk has room.
     pub(super) fn retry(&mut self, context: &mut Context<'_>) {
         self.retry_at = context.now.elapsed + RETRY_AFTER;
         while let Some(write) = self.unwritten.front() {
             let is_written = match write {
-                DiskWrite::Key(key, versions, operation, by) => context
-                    .replace(key, versions.clone(), *operation, *by)
+                DiskWrite::Key {
+                    key,
+                    versions,
+                    operation,
+                    method,
+                } => context
+                    .replace(key, versions.clone(), *operation, *method)
                     .is_ok(),
-                DiskWrite::Record(name, value) => context
+                DiskWrite::Record { name, value } => context
                     .local_store
                     .storage
                     .write_record(name.as_bytes(), value.clone())
@@ -385,11 +449,37 @@ impl ProtocolState {
 }
 
 impl OpenRequest {
+    /// The output that carries a reply to the client, or to the node that forwarded the request.
     fn output(&self, reply: Reply) -> Output {
         self.requester.output(self.request.operation, reply)
     }
 }
 
-/// The names of a protocol's records begin with this.
-const RECORDS: &str = "protocol/";
+/// The method under which the history shows a change of a key. `new_version` is the first version that the node did not have before.
+fn method_of_change(cause: InputCause, new_version: Option<&wire::StoredVersion>) -> Method {
+    if let Some(message_type) = cause.message_type {
+        return Method::Custom(message_type);
+    }
+
+    // The protocol is handling a client's write, and stores that very write.
+    if let Some(version) = new_version
+        && OperationId::from_bits(version.operation) == cause.operation
+    {
+        return if version.value.is_some() {
+            Method::Put
+        } else {
+            Method::Delete
+        };
+    }
+    let input = if cause.operation.is_none() {
+        "timer"
+    } else {
+        "request"
+    };
+    MessageType::named(input).map_or(Method::Store, Method::Custom)
+}
+
+/// The prefix of the names of a protocol's records in the storage.
+const RECORD_PREFIX: &str = "protocol/";
+/// How long a node waits before it tries to write to a full disk again.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
