@@ -11,7 +11,7 @@ use std::cell::Cell;
 use std::env;
 use tidemark_core::registry::Promise;
 
-/// Whether a bug is switched on. With three arguments, evaluates to `$wrong` if it is on, and to `$right` otherwise.
+/// True if the named bug is switched on. With three arguments, evaluates to `$wrong` if it is on, and to `$right` otherwise.
 macro_rules! planted {
     ($bug:literal) => {
         $crate::planted::is_on($bug)
@@ -21,58 +21,59 @@ macro_rules! planted {
     };
 }
 
-/// A planted bug.
+/// A bug that can be switched on, to test that the check of a promise finds it.
 #[derive(Clone, Copy, Debug)]
 pub struct Bug {
-    /// Its name.
+    /// The name by which the bug is switched on.
     pub name: &'static str,
     /// A description of the wrong behaviour.
     pub about: &'static str,
     /// The promise whose check must find it.
     pub breaks: Promise,
-    /// Other promises that it may break as a consequence.
+    /// Other promises that the bug may break as a consequence.
     pub follows: &'static [Promise],
 }
 
-/// A planted bug that only shows if a node never returns. The check of membership changes must find it.
+/// A planted bug in membership changes, which only shows if a node never returns. The check of membership changes must find it.
 #[derive(Clone, Copy, Debug)]
 pub struct ChangeBug {
-    /// Its name.
+    /// The name by which the bug is switched on.
     pub name: &'static str,
     /// A description of the wrong behaviour.
     pub about: &'static str,
 }
 
-/// Switches a bug on in the current thread, and any other off. Without the feature, this has no effect.
+/// Switches a bug on in the current thread, and any other off. Without the cargo feature `planted`, this has no effect.
 pub fn plant(bug: Option<&'static str>) {
-    ON.set(bug);
+    ACTIVE_BUG.set(bug);
 }
 
-/// Whether a bug is switched on in the current thread.
+/// True if the named bug is switched on in the current thread.
 #[inline(always)]
 pub(crate) fn is_on(bug: &str) -> bool {
-    cfg!(feature = "planted") && ON.get() == Some(bug)
+    cfg!(feature = "planted") && ACTIVE_BUG.get() == Some(bug)
 }
 
-/// Whether any bug is switched on in the current thread.
+/// True if any bug is switched on in the current thread.
 pub(crate) fn is_any_on() -> bool {
-    cfg!(feature = "planted") && ON.get().is_some()
+    cfg!(feature = "planted") && ACTIVE_BUG.get().is_some()
 }
 
 thread_local! {
-    static ON: Cell<Option<&'static str>> = Cell::new(at_start());
+    /// The name of the bug that is switched on in this thread.
+    static ACTIVE_BUG: Cell<Option<&'static str>> = Cell::new(bug_from_environment());
 }
 
-/// The bug named by the environment variable, which is how the processes of a real cluster receive it.
-fn at_start() -> Option<&'static str> {
+/// The bug that the environment variable names, which is how the processes of a real cluster receive it. Panics if there is no such bug.
+fn bug_from_environment() -> Option<&'static str> {
     let name = env::var(VARIABLE).ok()?;
-    let of_levels = LEVEL_BUGS.iter().map(|bug| bug.name);
-    let of_changes = CHANGE_BUGS.iter().map(|bug| bug.name);
+    let level_bugs = LEVEL_BUGS.iter().map(|bug| bug.name);
+    let change_bugs = CHANGE_BUGS.iter().map(|bug| bug.name);
     let names: Vec<&str> = BUGS
         .iter()
         .map(|bug| bug.name)
-        .chain(of_levels)
-        .chain(of_changes)
+        .chain(level_bugs)
+        .chain(change_bugs)
         .collect();
     let bug = names.iter().copied().find(|bug| *bug == name);
     Some(bug.unwrap_or_else(|| {
@@ -84,7 +85,7 @@ fn at_start() -> Option<&'static str> {
 /// The environment variable that switches a bug on in all threads of a process.
 pub const VARIABLE: &str = "TIDEMARK_PLANTED";
 
-/// The planted bugs, except those in the consistency levels.
+/// The planted bugs, except those in consistency levels and those that only show when a membership change waits for a dead node.
 pub const BUGS: &[Bug] = &[
     Bug {
         name: "acknowledges-without-storing",
@@ -359,7 +360,7 @@ pub const BUGS: &[Bug] = &[
     },
 ];
 
-/// The planted bugs in the ways out of a membership change.
+/// The planted bugs in how a membership change gets past a node that never returns.
 pub const CHANGE_BUGS: &[ChangeBug] = &[
     ChangeBug {
         name: "change-waits-for-the-dead",

@@ -30,7 +30,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
         Ok(Box::new(ForgetfulStorage {
             disk: modelled(&disk)?,
             every,
-            asked: 0,
+            requested_syncs: 0,
             is_dirty: false,
         }))
     },
@@ -45,11 +45,14 @@ struct ForgetsOptions {
     disk: Options,
 }
 
+/// A modelled disk that reports every sync as done, but carries out only some of them.
 struct ForgetfulStorage {
     disk: Box<dyn Storage>,
+    /// One in this many syncs is carried out.
     every: u64,
     /// How many syncs were requested.
-    asked: u64,
+    requested_syncs: u64,
+    /// True if something was written since the last requested sync, whether or not that sync was carried out.
     is_dirty: bool,
 }
 
@@ -94,8 +97,8 @@ impl Storage for ForgetfulStorage {
 
     fn sync(&mut self) -> Result<(), StorageError> {
         self.is_dirty = false;
-        self.asked += 1;
-        if self.asked.is_multiple_of(self.every) {
+        self.requested_syncs += 1;
+        if self.requested_syncs.is_multiple_of(self.every) {
             return self.disk.sync();
         }
         Ok(())

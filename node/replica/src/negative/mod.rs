@@ -1,8 +1,8 @@
 //! Negative controls: stores that are wrong on purpose, since a testbed that cannot tell a broken store from a sound one
 //! measures nothing.
 //!
-//! A hand-written [`Config`](crate::config::Config) can name them, but a plan cannot. Plans, tables, laws and terminal output use
-//! only the seams' own lists. So the controls need no switch, and nobody can choose one by accident.
+//! A hand-written [`Config`](crate::config::Config) can name them, but a plan cannot, because they are not in the lists of strategies that
+//! plans, tests and terminal output use. So the controls need no switch, and nobody can choose one by accident.
 
 mod forgets;
 mod never_replicates;

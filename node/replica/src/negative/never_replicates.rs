@@ -27,28 +27,28 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Replication>, OptionError> {
     let quorums: Quorums = parse(options)?;
     quorums.check(1)?;
-    let alone = Quorums {
+    let quorums_of_one = Quorums {
         r: 1,
         w: 1,
         ..quorums
     };
-    Ok(Box::new(NeverReplicates(Coordinator::new(
-        identity,
-        alone,
-        Route::to_replicas,
-    ))))
+    let coordinator = Coordinator::new(identity, quorums_of_one, Route::to_replicas);
+    Ok(Box::new(NeverReplicates { coordinator }))
 }
 
 /// A coordinator whose messages to replicas are dropped.
-struct NeverReplicates(Coordinator);
+struct NeverReplicates {
+    coordinator: Coordinator,
+}
 
 impl NeverReplicates {
-    fn alone(
+    /// Lets the coordinator do `work`, and then drops the writes and reads that it has sent to other replicas.
+    fn without_replication(
         &mut self,
         context: &mut Context<'_>,
         work: impl FnOnce(&mut Coordinator, &mut Context<'_>),
     ) {
-        work(&mut self.0, context);
+        work(&mut self.coordinator, context);
         context.outputs.retain(|output| {
             !matches!(
                 output,
@@ -60,38 +60,44 @@ impl NeverReplicates {
 
 impl Replication for NeverReplicates {
     fn replicas(&self) -> usize {
-        self.0.replicas()
+        self.coordinator.replicas()
     }
 
     fn in_flight(&self) -> usize {
-        self.0.in_flight()
+        self.coordinator.in_flight()
     }
 
     fn oldest_write(&self) -> Option<u64> {
-        self.0.oldest_write()
+        self.coordinator.oldest_write()
     }
 
     fn may_leave_behind(&self) -> usize {
-        self.0.may_leave_behind()
+        self.coordinator.may_leave_behind()
     }
 
     fn request(&mut self, context: &mut Context<'_>, call_id: CallId, request: Request) {
-        self.alone(context, |it, context| it.request(context, call_id, request));
+        self.without_replication(context, |coordinator, context| {
+            coordinator.request(context, call_id, request)
+        });
     }
 
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
-        self.alone(context, |it, context| it.message(context, from, message));
+        self.without_replication(context, |coordinator, context| {
+            coordinator.message(context, from, message)
+        });
     }
 
     fn believed(&mut self, context: &mut Context<'_>, node: NodeId, belief: PeerStatus) {
-        self.alone(context, |it, context| it.believed(context, node, belief));
+        self.without_replication(context, |coordinator, context| {
+            coordinator.believed(context, node, belief)
+        });
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        self.alone(context, |it, context| it.timeout(context));
+        self.without_replication(context, |coordinator, context| coordinator.timeout(context));
     }
 
     fn next_timeout(&self) -> Option<Duration> {
-        self.0.next_timeout()
+        self.coordinator.next_timeout()
     }
 }

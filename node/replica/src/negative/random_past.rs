@@ -57,42 +57,46 @@ fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Replicatio
     Ok(Box::new(RandomPast {
         coordinator: Coordinator::new(identity, quorums, Route::to_replicas),
         states,
-        chance: stream(seed, ENTRY.name, identity.id),
-        asked: BTreeMap::new(),
+        rng: stream(seed, ENTRY.name, identity.id),
+        pending_reads: BTreeMap::new(),
         past: BTreeMap::new(),
     }))
 }
 
+/// A quorum coordinator whose replies to reads are replaced with earlier ones.
 struct RandomPast {
     coordinator: Coordinator,
+    /// How many different results of a key are remembered.
     states: usize,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
     /// The keys of reads in flight.
-    asked: BTreeMap<CallId, Bytes>,
+    pending_reads: BTreeMap<CallId, Bytes>,
     /// The recent read results for each key, oldest first.
     past: BTreeMap<Bytes, VecDeque<Answer>>,
 }
 
 impl RandomPast {
-    fn wrongly(
+    /// Lets the coordinator do `work`, and then falsifies the replies to reads that it has made.
+    fn with_falsified_reads(
         &mut self,
         context: &mut Context<'_>,
         work: impl FnOnce(&mut Coordinator, &mut Context<'_>),
     ) {
-        let before = context.outputs.len();
+        let first_new_output = context.outputs.len();
         work(&mut self.coordinator, context);
-        for output in &mut context.outputs[before..] {
+        for output in &mut context.outputs[first_new_output..] {
             if let Output::Reply(call_id, reply) = output
-                && let Some(key) = self.asked.remove(call_id)
+                && let Some(key) = self.pending_reads.remove(call_id)
                 && let Reply::Got(answer) = reply
             {
-                self.recall(key, answer);
+                self.replace_with_past(key, answer);
             }
         }
     }
 
-    /// Remembers an answer and replaces it with a random remembered one. The coordinator and the answering replicas are unchanged.
-    fn recall(&mut self, key: Bytes, answer: &mut Answer) {
+    /// Remembers a read's answer, and replaces its versions with those of a random remembered answer for the key. The fields that say which
+    /// nodes answered are unchanged.
+    fn replace_with_past(&mut self, key: Bytes, answer: &mut Answer) {
         let past = self.past.entry(key).or_default();
         let last = past.back();
         if last.is_none_or(|last| last.versions != answer.versions) {
@@ -101,7 +105,7 @@ impl RandomPast {
         if past.len() > self.states {
             past.pop_front();
         }
-        let drawn = past[below(&mut self.chance, past.len())].clone();
+        let drawn = past[below(&mut self.rng, past.len())].clone();
         *answer = Answer {
             versions: drawn.versions,
             lapsed: drawn.lapsed,
@@ -135,21 +139,27 @@ impl Replication for RandomPast {
 
     fn request(&mut self, context: &mut Context<'_>, call_id: CallId, request: Request) {
         if let RequestKind::Get { .. } = request.call {
-            self.asked.insert(call_id, request.key.clone());
+            self.pending_reads.insert(call_id, request.key.clone());
         }
-        self.wrongly(context, |it, context| it.request(context, call_id, request));
+        self.with_falsified_reads(context, |coordinator, context| {
+            coordinator.request(context, call_id, request)
+        });
     }
 
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message) {
-        self.wrongly(context, |it, context| it.message(context, from, message));
+        self.with_falsified_reads(context, |coordinator, context| {
+            coordinator.message(context, from, message)
+        });
     }
 
     fn believed(&mut self, context: &mut Context<'_>, node: NodeId, belief: PeerStatus) {
-        self.wrongly(context, |it, context| it.believed(context, node, belief));
+        self.with_falsified_reads(context, |coordinator, context| {
+            coordinator.believed(context, node, belief)
+        });
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        self.wrongly(context, |it, context| it.timeout(context));
+        self.with_falsified_reads(context, |coordinator, context| coordinator.timeout(context));
     }
 
     fn next_timeout(&self) -> Option<Duration> {

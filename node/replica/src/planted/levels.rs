@@ -2,11 +2,11 @@
 
 use crate::promises::LevelPromise;
 
-/// A planted bug that breaks the promise of a level. It may keep replicas from converging too.
+/// A planted bug that breaks the promise of a consistency level. It may keep replicas from converging too.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct LevelBug {
-    /// Its name.
+    /// The name by which the bug is switched on.
     pub name: &'static str,
     /// A description of the wrong behaviour.
     pub about: &'static str,
@@ -14,7 +14,7 @@ pub struct LevelBug {
     pub breaks: LevelPromise,
 }
 
-/// Every such bug.
+/// All planted bugs in the consistency levels.
 pub const LEVEL_BUGS: &[LevelBug] = &[
     LevelBug {
         name: "local-read-goes-anywhere",
