@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-/// Doubles the wait for the first few tries only, so that a slow link is not flooded and a restored link is noticed soon.
+/// How long to wait after `tries` unanswered tries. The wait doubles for the first few tries only, so that a slow link is not flooded and a
+/// restored link is noticed soon.
 pub(crate) fn backoff(wait: Duration, tries: u32) -> Duration {
-    wait.saturating_mul(1 << tries.min(MOST_DOUBLINGS))
+    wait.saturating_mul(1 << tries.min(MAX_DOUBLINGS))
 }
 
-const MOST_DOUBLINGS: u32 = 2;
+const MAX_DOUBLINGS: u32 = 2;

@@ -6,20 +6,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tidemark_core::skew::Skew;
 
-/// The conditions under which a node works. By default, nothing is wrong.
+/// The faults of the machine that a node runs on. By default, nothing is wrong.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MachineConditions {
-    /// The error of its clocks.
+    /// How wrong the machine's clocks are.
     pub skew: Skew,
     /// How much longer than usual a sync takes.
     pub slow_sync: Duration,
-    /// Whether its disk is full.
+    /// True if the machine's disk is full.
     pub disk_full: bool,
-    /// The seed that chooses which bits flip on its disk. They flip only once.
+    /// Bit rot: the seed that chooses which bits flip on the disk. They flip only once.
     pub rot: Option<u64>,
 }
 
-/// The conditions of a machine, shared by whatever changes them and the parts that they affect.
+/// A handle to the conditions of one machine. It is shared by the code that injects faults and the parts of a node that they affect.
 #[derive(Clone, Debug, Default)]
 pub struct SharedConditions(Arc<ConditionsState>);
 
@@ -31,7 +31,7 @@ struct ConditionsState {
 }
 
 impl SharedConditions {
-    /// Replaces the conditions.
+    /// Replaces the conditions. Bit rot that has not been applied yet stays, unless the new conditions have their own.
     pub fn set(&self, conditions: MachineConditions) {
         let mut current = self.conditions();
         let rot = conditions.rot.or(current.rot);
@@ -40,7 +40,7 @@ impl SharedConditions {
         is_full.store(conditions.disk_full, Ordering::Relaxed);
     }
 
-    /// Returns the conditions and clears `rot`, so that it is applied only once.
+    /// Returns the conditions and clears `rot`, so that bit rot is applied only once.
     #[must_use]
     pub fn take(&self) -> MachineConditions {
         let mut current = self.conditions();
@@ -49,13 +49,13 @@ impl SharedConditions {
         conditions
     }
 
-    /// The error of the machine's clocks.
+    /// How wrong the machine's clocks are.
     #[must_use]
     pub fn skew(&self) -> Skew {
         self.conditions().skew
     }
 
-    /// Whether the disk is full.
+    /// True if the disk is full.
     #[must_use]
     pub fn is_disk_full(&self) -> bool {
         self.0.is_disk_full.load(Ordering::Relaxed)

@@ -25,13 +25,13 @@ use tidemark_core::registry::{
 };
 use tidemark_core::span::Span;
 
-/// A strategy, chosen by name.
+/// A strategy, chosen by name, with its options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StrategyChoice {
-    /// The entry's name. A former name, as stored plans have it, is read as the current one.
+    /// The strategy's name. A former name, as stored plans have it, is read as the current one.
     #[serde(deserialize_with = "current_kind")]
     pub kind: String,
-    /// The entry's options.
+    /// The strategy's options.
     #[serde(flatten)]
     pub options: Options,
 }
@@ -42,23 +42,28 @@ impl StrategyChoice {
     pub fn replicas(&self) -> Option<usize> {
         let n = self.placement_options().get("n")?;
         match per_site(n) {
-            Some(sites) => (sites.iter()).try_fold(0_usize, |sum, (_, n)| sum.checked_add(*n)),
+            Some(sites) => sites
+                .iter()
+                .try_fold(0_usize, |total, (_, n)| total.checked_add(*n)),
             None => usize::try_from(n.as_u64()?).ok(),
         }
     }
 
-    /// The table that has `n` and `sites`. A protocol's own options may use these names for something else.
+    /// The table with the options `n` and `sites` of a replication strategy. For a protocol from another crate, that is its declaration,
+    /// because its own options may use these names for something else.
     pub(crate) fn placement_options(&self) -> &Options {
         let declared = self.options.get(Declaration::KEY);
-        (declared.and_then(|it| it.as_object())).unwrap_or(&self.options)
+        declared
+            .and_then(serde_json::Value::as_object)
+            .unwrap_or(&self.options)
     }
 
-    /// What a strategy from another crate says about itself; `None` for a built-in one.
+    /// The promises and placement that a strategy from another crate declares; `None` for a built-in strategy.
     pub fn declaration(&self) -> Option<Declaration> {
         Declaration::of(&self.options)
     }
 
-    /// Whether a replication strategy is a whole protocol from another crate, or in Python.
+    /// True if this replication strategy is a whole protocol from another crate, or one written in Python.
     pub fn is_protocol(&self) -> bool {
         self.options.contains_key(Declaration::KEY)
     }
@@ -73,7 +78,7 @@ impl StrategyChoice {
         StreamOptions::of(&self.kind, &self.options)?.ok()
     }
 
-    /// Whether the replies of a replication strategy carry session tokens.
+    /// True if the replies of this replication strategy carry session tokens.
     pub fn has_sessions(&self) -> bool {
         if let Some(declared) = self.declaration() {
             return declared.makes(DeclaredPromise::Session)
@@ -82,7 +87,7 @@ impl StrategyChoice {
         self.kind == StreamOptions::CAUSAL || self.options.contains_key("session")
     }
 
-    /// After how long a membership strategy removes a dead member; `None` if it never does.
+    /// How long this membership strategy waits before it removes a dead member; `None` if it never does.
     pub fn remove_after(&self) -> Option<Duration> {
         let Span(time) = self.options.get("remove_after")?.as_str()?.parse().ok()?;
         Some(time)
@@ -91,15 +96,20 @@ impl StrategyChoice {
     /// The options of a replication strategy that keeps a log; `None` for any other.
     #[must_use]
     pub fn log(&self) -> Option<LogOptions> {
-        (self.has_log()).then(|| parse(&self.options).ok())?
+        if !self.has_log() {
+            return None;
+        }
+        parse(&self.options).ok()
     }
 
+    /// True if this is a built-in replication strategy that keeps a replicated log.
     fn has_log(&self) -> bool {
         let entry = find("replication", replication::ENTRIES, &self.kind);
         entry.is_ok_and(|entry| entry.promises.contains(&Promise::OneLog))
     }
 }
 
+/// Reads the name of a strategy, and replaces a former name with the current one.
 fn current_kind<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     Ok(current_name(&String::deserialize(deserializer)?).to_owned())
 }
@@ -116,20 +126,20 @@ pub struct Config {
     pub spares: Vec<NodeId>,
     /// The gateways, which coordinate requests and hold no keys.
     pub gateways: Vec<NodeId>,
-    /// Which nodes hold a key.
+    /// The strategy that decides which nodes hold a key.
     pub partitioner: StrategyChoice,
-    /// How versions are ordered.
+    /// The strategy that orders the versions of a key.
     pub versioning: StrategyChoice,
-    /// How nodes detect failures.
+    /// The strategy by which nodes detect failures.
     pub membership: StrategyChoice,
-    /// How a write reaches its replicas.
+    /// The strategy by which a write reaches its replicas.
     pub replication: StrategyChoice,
     /// Which replicas a read asks first; `None` for the order of the preference list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selection: Option<StrategyChoice>,
-    /// How replicas are made equal again.
+    /// The strategies that make replicas equal again, such as read repair and anti-entropy.
     pub repair: Vec<StrategyChoice>,
-    /// When tombstones are collected.
+    /// The strategy that decides when tombstones are collected.
     #[serde(default = "default_deletion")]
     pub deletion: StrategyChoice,
     /// The storage engine.
@@ -150,17 +160,17 @@ pub struct Config {
 /// Why a node cannot be built.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// A seam has no such entry.
+    /// There is no strategy with the chosen name.
     #[error(transparent)]
     Kind(#[from] UnknownKind),
-    /// An entry rejects its options.
+    /// A strategy rejects its options.
     #[error("{seam} {kind:?}: {error}")]
     Options {
-        /// The seam.
+        /// The component that the strategy is for, such as `storage`.
         seam: &'static str,
-        /// The entry.
+        /// The strategy's name.
         kind: String,
-        /// The reason.
+        /// What is wrong with the options.
         error: OptionError,
     },
 }
@@ -168,20 +178,20 @@ pub enum ConfigError {
 /// Builds the cluster's partitioner. Clients that know the ring use it too.
 ///
 /// # Errors
-/// As [`Replica::new`](crate::replica::Replica::new).
+/// The partitioner is unknown, or rejects its options.
 pub fn partitioner(config: &Config) -> Result<Box<dyn Partitioner>, ConfigError> {
     partitioner_of(config, &MemberList::of(config.nodes.iter().copied()))
 }
 
-/// Builds the partitioner for the members in `roster`. A log strategy places its keys itself.
+/// Builds the cluster's partitioner for these members. With a log strategy, it is the log's own placement of partitions.
 ///
 /// # Errors
-/// As [`Replica::new`](crate::replica::Replica::new).
+/// The partitioner is unknown, or rejects its options.
 pub fn partitioner_of(
     config: &Config,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, ConfigError> {
-    PlacementConfig::of(config).partitioner(roster)
+    PlacementConfig::of(config).partitioner(members)
 }
 
 /// The part of a configuration that decides where keys belong.
@@ -191,7 +201,7 @@ pub(crate) struct PlacementConfig {
     partitioner: StrategyChoice,
     /// The replication strategy, if it keeps a log.
     log: Option<StrategyChoice>,
-    /// The replicas of each site, if they are placed by site.
+    /// The number of replicas in each site, if replicas are placed by site.
     quotas: Option<ReplicasPerSite>,
 }
 
@@ -208,15 +218,16 @@ impl PlacementConfig {
         }
     }
 
-    fn partitioner(&self, roster: &MemberList) -> Result<Box<dyn Partitioner>, ConfigError> {
+    /// Builds a new partitioner for these members.
+    fn partitioner(&self, members: &MemberList) -> Result<Box<dyn Partitioner>, ConfigError> {
         if let Some(log) = self.log.as_ref().and_then(StrategyChoice::log) {
-            return Ok(Box::new(Placement::new(&log, roster.nodes())));
+            return Ok(Box::new(Placement::new(&log, members.nodes())));
         }
         let choice = &self.partitioner;
         let ring = build("partitioner", partitioner::ENTRIES, choice, |build| {
-            build(&choice.options, self.seed, roster)
+            build(&choice.options, self.seed, members)
         })?;
-        let nodes = roster.nodes().len();
+        let nodes = members.nodes().len();
         Ok(match self.quotas.clone() {
             Some(quotas) => Box::new(SiteAwarePartitioner {
                 ring,
@@ -227,37 +238,52 @@ impl PlacementConfig {
         })
     }
 
-    /// A partitioner that the nodes of a simulation share. A ring for each of them would take quadratic time and memory. The latest
-    /// few are kept, since nodes go through a membership change at different times.
-    pub(crate) fn shared(&self, roster: &MemberList) -> Result<Arc<dyn Partitioner>, ConfigError> {
-        type Built = (PlacementConfig, MemberList, Weak<dyn Partitioner>);
+    /// Returns a partitioner for these members that all nodes on this thread share. In a simulation, a ring for each node would take
+    /// quadratic time and memory.
+    pub(crate) fn shared(&self, members: &MemberList) -> Result<Arc<dyn Partitioner>, ConfigError> {
         thread_local! {
-            static LATEST: RefCell<VecDeque<Built>> = const { RefCell::new(VecDeque::new()) };
+            static RECENT: RefCell<VecDeque<CachedPartitioner>> = const { RefCell::new(VecDeque::new()) };
         }
-        LATEST.with_borrow_mut(|latest| {
-            let mut same = latest.iter().filter(|it| (&it.1, &it.0) == (roster, self));
-            if let Some(shared) = same.find_map(|it| it.2.upgrade()) {
+        RECENT.with_borrow_mut(|recent| {
+            let mut matching = recent
+                .iter()
+                .filter(|cached| cached.members == *members && cached.config == *self);
+            if let Some(shared) = matching.find_map(|cached| cached.partitioner.upgrade()) {
                 return Ok(shared);
             }
-            let new = Arc::from(self.partitioner(roster)?);
-            latest.truncate(2);
-            latest.push_front((self.clone(), roster.clone(), Arc::downgrade(&new)));
-            Ok(new)
+            let partitioner = Arc::from(self.partitioner(members)?);
+            recent.truncate(CACHED_PARTITIONERS - 1);
+            recent.push_front(CachedPartitioner {
+                config: self.clone(),
+                members: members.clone(),
+                partitioner: Arc::downgrade(&partitioner),
+            });
+            Ok(partitioner)
         })
     }
 }
 
-/// The storage of a node in its first life.
+/// A partitioner that is shared for as long as some node uses it, and what it was built from.
+struct CachedPartitioner {
+    config: PlacementConfig,
+    members: MemberList,
+    partitioner: Weak<dyn Partitioner>,
+}
+
+/// How many partitioners a thread remembers. One is not enough, since nodes go through a membership change at different times.
+const CACHED_PARTITIONERS: usize = 3;
+
+/// Opens the storage for a node that starts for the first time. An engine that keeps its data on disk uses `folder`.
 ///
 /// # Errors
-/// As [`Replica::new`](crate::replica::Replica::new), and if the folder cannot be opened.
+/// The storage engine is unknown or rejects its options, or the folder cannot be opened.
 pub fn storage(
     config: &Config,
     id: NodeId,
     folder: Option<&Path>,
 ) -> Result<Box<dyn Storage>, ConfigError> {
     let choice = &config.storage;
-    build("storage", storages(&choice.kind), choice, |build| {
+    build("storage", storage_entries(&choice.kind), choice, |build| {
         build(&choice.options, id, folder)
     })
 }
@@ -265,10 +291,10 @@ pub fn storage(
 /// Builds the storage of a simulated node. Any engine that survives crashes is replaced by a model.
 ///
 /// # Errors
-/// As [`Replica::new`](crate::replica::Replica::new).
+/// The storage engine is unknown, or rejects its options.
 pub fn simulated_storage(config: &Config, id: NodeId) -> Result<Box<dyn Storage>, ConfigError> {
     let choice = &config.storage;
-    let entry = find("storage", storages(&choice.kind), &choice.kind)?;
+    let entry = find("storage", storage_entries(&choice.kind), &choice.kind)?;
     if !entry.promises.contains(&Promise::SurvivesCrash) {
         return storage(config, id, None);
     }
@@ -280,16 +306,16 @@ pub fn simulated_storage(config: &Config, id: NodeId) -> Result<Box<dyn Storage>
     })
 }
 
-/// Refuses sessions on quorums whose versions cannot tell which replica is ahead.
+/// Refuses session guarantees on quorums if the versioning strategy cannot tell whether a replica is behind a session.
 pub(crate) fn check_sessions(
     config: &Config,
     versioning: &dyn Versioning,
 ) -> Result<(), ConfigError> {
     let choice = &config.replication;
-    if !choice.has_sessions()
-        || choice.quorums().is_none()
-        || versioning.join_marks(&[], &[]).is_some()
-    {
+    let has_quorum_sessions = choice.has_sessions() && choice.quorums().is_some();
+
+    // A versioning strategy that cannot compare a replica with a session joins no marks, not even empty ones.
+    if !has_quorum_sessions || versioning.join_marks(&[], &[]).is_some() {
         return Ok(());
     }
     let reason = "session is set, but with this versioning no replica can tell whether it is behind; use dotted, vector without prune, or \
@@ -301,10 +327,12 @@ pub(crate) fn check_sessions(
     })
 }
 
-fn storages(kind: &str) -> &'static [Entry<storage::Build>] {
+/// The list in which to look up the storage engine `kind`, which may be a negative control.
+fn storage_entries(kind: &str) -> &'static [Entry<storage::Build>] {
     negative::among(storage::ENTRIES, negative::STORAGE, kind)
 }
 
+/// Looks up the chosen strategy in `entries`, and calls `build` with its constructor. An error names the seam and the strategy.
 pub(crate) fn build<B: Copy, T>(
     seam: &'static str,
     entries: &[Entry<B>],

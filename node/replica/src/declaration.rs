@@ -32,7 +32,7 @@ pub enum DeclaredPromise {
     SupersedesWhatWasRead,
 }
 
-/// What the promises of a protocol depend on.
+/// An assumption that the promises of a protocol depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -43,7 +43,7 @@ pub enum Assumption {
     NoDuplicates,
     /// No node crashes or loses power.
     NoCrashes,
-    /// Timers and `now` gain or lose at most this many seconds in a second; at least 0, and below 1.
+    /// A node's timers and `now` gain or lose at most this many seconds in a second; at least 0, and below 1.
     MaxDrift(f64),
     /// Each wall clock is at most this far from the true time.
     MaxClockOffset(Span),
@@ -64,29 +64,33 @@ pub enum ReplicaPlacement {
     Nodes(usize),
 }
 
-/// The value of the option [`Declaration::KEY`].
+/// What a strategy from another crate says about itself: its promises and, for a protocol, its assumptions and placement. A resolved plan
+/// keeps this among the strategy's options, under [`Declaration::KEY`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Declaration {
     pub promises: Vec<DeclaredPromise>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub assumptions: Vec<Assumption>,
-    /// Only a whole protocol has one.
+    /// Which nodes hold a key. Only a whole protocol has a placement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<ReplicaPlacement>,
-    /// The placement as the option `n` of quorums would have it. Plans add this and the next two fields for a protocol's nodes.
+    /// The number of replicas that follows from `placement`, in the form of the option `n` of quorums. A plan fills in this field, `sites`
+    /// and `timeout` for a protocol's nodes.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub n: Value,
+    /// The cluster's sites.
     #[serde(default, skip_serializing_if = "Sites::is_empty")]
     pub sites: Sites,
-    /// How long clients wait.
+    /// How long clients wait for a reply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Span>,
-    /// The hash of the file, for a protocol that is read from one.
+    /// The hash of the source file, for a protocol that is read from one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_hash: Option<String>,
 }
 
 impl Declaration {
+    /// The key under which a strategy's options hold its declaration.
     pub const KEY: &str = "declared";
 
     /// The declaration among a strategy's options; `None` for a built-in strategy.
@@ -95,22 +99,27 @@ impl Declaration {
         Self::deserialize(options.get(Self::KEY)?).ok()
     }
 
-    /// Refuses a bound that no clock can have.
+    /// Refuses an assumed clock drift that is negative, or 1 or more.
     pub fn check(&self) -> Result<(), String> {
-        self.assumptions.iter().try_for_each(|it| match it {
-            Assumption::MaxDrift(drift) if !(0.0..1.0).contains(drift) => Err(format!(
-                "it assumes a drift of {drift}; choose at least 0, and below 1"
-            )),
-            _ => Ok(()),
-        })
+        for assumption in &self.assumptions {
+            if let Assumption::MaxDrift(drift) = assumption
+                && !(0.0..1.0).contains(drift)
+            {
+                return Err(format!(
+                    "it assumes a drift of {drift}; choose at least 0, and below 1"
+                ));
+            }
+        }
+        Ok(())
     }
 
-    /// Puts it among a strategy's options.
+    /// Stores this declaration among a strategy's options.
     pub fn write_to(&self, options: &mut Options) {
         let value = serde_json::to_value(self).expect("it has only names and numbers");
         options.insert(Self::KEY.to_owned(), value);
     }
 
+    /// True if the strategy makes this promise.
     #[must_use]
     pub fn makes(&self, promise: DeclaredPromise) -> bool {
         self.promises.contains(&promise)

@@ -4,7 +4,7 @@
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Like `assert!`, if invariants are checked.
+/// Like `assert!`, but does nothing unless invariants are being checked.
 macro_rules! invariant {
     ($holds:expr, $($message:tt)+) => {
         if $crate::invariants::are_checked() {
@@ -13,12 +13,12 @@ macro_rules! invariant {
     };
 }
 
-/// Checks invariants from now on, also in a release build.
+/// Switches the checks of invariants on for the whole process, even in a release build.
 pub fn check() {
-    IS_ASKED_FOR.store(true, Ordering::Relaxed);
+    IS_SWITCHED_ON.store(true, Ordering::Relaxed);
 }
 
-/// The text of a panic that was caught.
+/// The message of a panic that was caught.
 #[must_use]
 pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
@@ -26,13 +26,15 @@ pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
     text.unwrap_or("a panic without a message")
 }
 
-/// A planted bug switches the checks off, because the check of a promise must find it.
+/// True if invariants are checked: in a debug build, or after [`check`]. They are not checked while a planted bug is on, because the check
+/// of a promise must find that bug.
 #[inline]
 pub(crate) fn are_checked() -> bool {
-    (cfg!(debug_assertions) || IS_ASKED_FOR.load(Ordering::Relaxed)) && !crate::planted::is_any_on()
+    (cfg!(debug_assertions) || IS_SWITCHED_ON.load(Ordering::Relaxed))
+        && !crate::planted::is_any_on()
 }
 
-static IS_ASKED_FOR: AtomicBool = AtomicBool::new(false);
+static IS_SWITCHED_ON: AtomicBool = AtomicBool::new(false);
 
 #[cfg(test)]
 mod tests {

@@ -36,6 +36,7 @@ impl Level {
         Self::EachQuorum,
     ];
 
+    /// The names of the levels, in the order of the variants.
     pub(crate) const NAMES: [&str; 6] = [
         "one",
         "quorum",
@@ -45,25 +46,26 @@ impl Level {
         "each-quorum",
     ];
 
-    /// Its name in plans and requests.
+    /// The level's name in plans and requests.
     #[must_use]
     pub fn name(self) -> &'static str {
         Self::NAMES[self as usize]
     }
 
-    /// Whether only replicas in the coordinator's site count.
+    /// True if only replicas in the coordinator's site count towards this level.
     #[must_use]
     pub fn is_local(self) -> bool {
         matches!(self, Self::LocalOne | Self::LocalQuorum)
     }
 
-    /// Whether it matters in which sites the replicas are.
+    /// True if the level counts replicas within sites, rather than across the whole cluster.
     #[must_use]
     pub fn is_by_site(self) -> bool {
         self.is_local() || self == Self::EachQuorum
     }
 
-    /// How many of these replicas it needs: those of the cluster, or of one site if the level [is by site](Self::is_by_site).
+    /// How many out of `replicas` must answer at this level. `replicas` is the key's number of replicas in the cluster, or in one site if
+    /// the level [is by site](Self::is_by_site).
     #[must_use]
     pub fn of(self, replicas: usize) -> usize {
         match self {
@@ -83,7 +85,7 @@ impl fmt::Display for Level {
 impl FromStr for Level {
     type Err = String;
 
-    /// Also takes Cassandra's spelling, like `LOCAL_QUORUM`.
+    /// Parses the name of a level. Cassandra's spelling, like `LOCAL_QUORUM`, is accepted too.
     fn from_str(text: &str) -> Result<Self, String> {
         let name = text.to_ascii_lowercase().replace('_', "-");
         let level = Self::ALL.into_iter().find(|level| level.name() == name);

@@ -86,16 +86,17 @@ pub struct FeedLimits {
 }
 
 impl FeedLimits {
-    /// The option `patience`, but long enough that timers cannot keep a node busy.
+    /// How long a scan waits for a node before asking again: the option `patience`, but at least 5 ms, so that timers cannot keep a node
+    /// busy.
     #[must_use]
     pub fn patience(&self) -> Duration {
-        self.patience.0.max(SHORTEST)
+        self.patience.0.max(MIN_FEED_INTERVAL)
     }
 
-    /// The option `lease`, with the same lower bound.
+    /// How long a watch survives without being read or renewed: the option `lease`, but at least 5 ms.
     #[must_use]
     pub fn lease(&self) -> Duration {
-        self.lease.0.max(SHORTEST)
+        self.lease.0.max(MIN_FEED_INTERVAL)
     }
 }
 
@@ -117,7 +118,7 @@ impl Default for FeedLimits {
 }
 
 impl Limits {
-    /// These limits, as far as a storage engine can serve them.
+    /// These limits, lowered to what the storage engine with this name can serve.
     pub(crate) fn within(&self, storage: &str) -> Self {
         let mut limits = self.clone();
         if storage == "lsm" {
@@ -145,13 +146,15 @@ impl Default for Limits {
     }
 }
 
+/// True if `recorded_value_bytes` has its default value, so that it need not be serialized.
 fn is_usual(recorded_value_bytes: &u32) -> bool {
     *recorded_value_bytes == RECORDED_VALUE_BYTES
 }
 
 /// The default of [`Limits::recorded_value_bytes`].
 pub const RECORDED_VALUE_BYTES: u32 = 1_024;
-const SHORTEST: Duration = Duration::from_millis(5);
+/// The lower bound on the options `patience` and `lease`.
+const MIN_FEED_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The engine's own keys have at most 65,535 bytes, and a key's prefix is part of them.
+/// The longest key that `lsm` can store. The engine's own keys have at most 65,535 bytes, which must also hold a prefix.
 const LSM_KEY_BYTES: u32 = 65_000;

@@ -5,27 +5,27 @@ use crate::view::PeerStatus;
 use bytes::Bytes;
 use tidemark_core::id::{NodeId, OperationId};
 
-/// A notification for repair strategies.
+/// Something that has happened inside a node, and that its repair strategies may react to.
 #[derive(Clone, Debug)]
 pub enum Notification {
     /// A read that this node coordinated expects no more answers.
     ReadFinished(FinishedRead),
     /// This node stored a hint for the given node.
     HintKept(NodeId),
-    /// This node changed its belief about another.
+    /// This node changed its belief about whether the given node is up.
     Believed(NodeId, PeerStatus),
-    /// This node adopted a new configuration.
+    /// This node adopted a new membership configuration.
     Enrolled,
 }
 
 /// The replicas' answers to one read.
 #[derive(Clone, Debug)]
 pub struct FinishedRead {
-    /// The read.
+    /// The ID of the read.
     pub operation: OperationId,
-    /// Its key.
+    /// The key that was read.
     pub key: Bytes,
-    /// Each node's answer, in order of arrival.
+    /// The versions that each node returned, in order of arrival.
     pub answers: Vec<(NodeId, Versions)>,
     /// The nodes that reported a damaged copy.
     pub damaged: Vec<NodeId>,

@@ -4,68 +4,79 @@ use crate::config::{Config, StrategyChoice};
 use crate::declaration::DeclaredPromise;
 use crate::level::Level;
 use crate::replication::log::CollectionMode;
-use crate::replication::quorum::{FailedWrite, Quorums};
+use crate::replication::quorum::{FailedWrite, QuorumOptions, Quorums};
 use crate::sites::ReplicasPerSite;
 use crate::{deletion, membership, partitioner, repair, replication, storage, versioning};
 use std::collections::BTreeSet;
 use tidemark_core::registry::{Entry, Promise};
 
-/// The promises of a cluster. `deletes` is whether its clients ever delete keys.
+/// The promises that a cluster with this configuration makes. `deletes` is true if its clients ever delete keys.
 #[must_use]
 pub fn promises(config: &Config, deletes: bool) -> BTreeSet<Promise> {
     let mut promises = BTreeSet::new();
-    promises.extend(of(membership::ENTRIES, &config.membership));
-    promises.extend(of(replication::ENTRIES, &config.replication));
-    promises.extend(of(storage::ENTRIES, &config.storage));
+    promises.extend(strategy_promises(membership::ENTRIES, &config.membership));
+    promises.extend(strategy_promises(replication::ENTRIES, &config.replication));
+    promises.extend(strategy_promises(storage::ENTRIES, &config.storage));
     promises.extend(config.selection.iter().flat_map(declared_promises));
-    // A log places, orders and repairs its keys itself.
+
+    // A log places, orders and repairs its keys itself, so the other strategies do not count.
     if let Some(log) = config.replication.log() {
-        let of_reads = [Promise::Linearizable, Promise::NoDeposedReads];
-        promises.retain(|promise| log.is_linearizable() || !of_reads.contains(promise));
+        let read_promises = [Promise::Linearizable, Promise::NoDeposedReads];
+        promises.retain(|promise| log.is_linearizable() || !read_promises.contains(promise));
         return promises;
     }
+
+    // If replicas are placed by site, the partitioner's only remaining promise is that every key is placed.
     let is_by_site = ReplicasPerSite::of(config.replication.placement_options()).is_some();
-    let of_ring = of(partitioner::ENTRIES, &config.partitioner);
-    promises.extend(of_ring.filter(|promise| !is_by_site || *promise == Promise::PlacesEveryKey));
-    // Streams order and repair their keys themselves.
+    let partitioner_promises = strategy_promises(partitioner::ENTRIES, &config.partitioner);
+    promises.extend(
+        partitioner_promises.filter(|promise| !is_by_site || *promise == Promise::PlacesEveryKey),
+    );
+
+    // Causal and bounded replication order and repair their keys themselves, and so does a protocol from another crate.
     if config.replication.stream().is_some() {
         return promises;
     }
     if config.replication.is_protocol() {
-        promises.extend(without_siblings(&config.replication));
+        promises.extend(implied_no_siblings(&config.replication));
         return promises;
     }
-    promises.extend(of(versioning::ENTRIES, &config.versioning));
+    promises.extend(strategy_promises(versioning::ENTRIES, &config.versioning));
     if config.versioning.declaration().is_some() {
-        promises.extend(without_siblings(&config.versioning));
+        promises.extend(implied_no_siblings(&config.versioning));
         promises.insert(Promise::AgreesInAnyOrder);
     }
-    promises.extend(of(deletion::ENTRIES, &config.deletion));
+    promises.extend(strategy_promises(deletion::ENTRIES, &config.deletion));
     for choice in &config.repair {
-        promises.extend(of(repair::ENTRIES, choice));
+        promises.extend(strategy_promises(repair::ENTRIES, choice));
     }
+    without_unsupported(promises, deletes)
+}
+
+/// Removes every promise that depends on one that is not made. That can leave others without support, so it repeats until all are
+/// supported.
+fn without_unsupported(mut promises: BTreeSet<Promise>, deletes: bool) -> BTreeSet<Promise> {
     loop {
-        let rests = |promise: &Promise| {
+        let is_supported = |promise: &Promise| {
             let conditions = promise.conditions();
-            let with_deletes = conditions.with_deletes.iter().filter(|_| deletes);
-            let mut needs = conditions.needs.iter().chain(with_deletes);
-            needs.all(|need| promises.contains(need))
+            let are_made = |needed: &[Promise]| needed.iter().all(|need| promises.contains(need));
+            are_made(conditions.needs) && (!deletes || are_made(conditions.with_deletes))
         };
-        let kept: BTreeSet<_> = promises.iter().copied().filter(rests).collect();
-        if kept.len() == promises.len() {
-            return kept;
+        let supported: BTreeSet<_> = promises.iter().copied().filter(is_supported).collect();
+        if supported.len() == promises.len() {
+            return supported;
         }
-        promises = kept;
+        promises = supported;
     }
 }
 
-/// What a consistency level guarantees.
+/// A guarantee that comes with a consistency level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum LevelPromise {
-    /// Local quorums overlap within a site.
+    /// With local quorums, a read misses no write that was coordinated in its own site.
     FreshWithinSite,
-    /// A local quorum overlaps with a quorum in every site.
+    /// With a local quorum on one side and a quorum in every site on the other, reads are never stale.
     FreshInEverySite,
     /// Read your writes, monotonic reads, monotonic writes and writes follow reads, for each key.
     Session,
@@ -73,13 +84,13 @@ pub enum LevelPromise {
     Causal,
     /// Causal consistency costs a client nothing while it stays in its site.
     StaysAvailable,
-    /// Bounded staleness.
+    /// Bounded staleness: a read misses no write that is older than `max_staleness`.
     Bounded,
-    /// Overlapping quorums on a store whose latest timestamp wins.
+    /// With overlapping quorums on a store whose latest timestamp wins, reads are never stale if clocks agree.
     FreshByTimestamps,
     /// Liveness: no fault makes requests fail for good. Every level promises it.
     Recovers,
-    /// No stale reads, by whatever means.
+    /// Reads are never stale, by whatever means a strategy from another crate achieves that.
     Fresh,
 }
 
@@ -119,60 +130,84 @@ impl LevelPromise {
     }
 }
 
-/// The promises of a cluster's consistency levels. `deletes` is as for [`promises`].
+/// The promises of a cluster's consistency levels. `deletes` is true if its clients ever delete keys.
 #[must_use]
 pub fn level_promises(config: &Config, deletes: bool) -> BTreeSet<LevelPromise> {
-    let choice = &config.replication;
-    let mut made = Vec::new();
-    if let Some(stream) = choice.stream() {
-        made = vec![
-            (LevelPromise::Causal, stream.bound().is_none()),
-            (LevelPromise::StaysAvailable, stream.bound().is_none()),
-            (LevelPromise::Bounded, stream.bound().is_some()),
-        ];
-    } else if let Some(log) = choice.log() {
-        let waits = log
+    let replication = &config.replication;
+    let mut made = BTreeSet::new();
+    if let Some(stream) = replication.stream() {
+        if stream.bound().is_some() {
+            made.insert(LevelPromise::Bounded);
+        } else {
+            made.extend([LevelPromise::Causal, LevelPromise::StaysAvailable]);
+        }
+    } else if let Some(log) = replication.log() {
+        // An asynchronous collection acknowledges writes before they are committed.
+        let all_use_consensus = log
             .collections
             .iter()
-            .all(|it| it.mode == CollectionMode::Consensus);
-        made = vec![
-            (LevelPromise::Session, waits && log.session.is_some()),
-            (LevelPromise::Bounded, waits && log.max_staleness.is_some()),
-        ];
-    } else if let Some(options) = choice.quorums() {
-        let others = promises(config, deletes);
-        let by_timestamps = [Promise::NoSiblings, Promise::AgreesInAnyOrder]
-            .iter()
-            .all(|promise| others.contains(promise))
-            && of(replication::ENTRIES, choice).any(|it| it == Promise::FreshWhenQuorumsOverlap);
-        let overlap = |r, w| {
-            (by_timestamps || others.contains(&Promise::FreshWhenQuorumsOverlap))
-                && (options.r, options.w) == (Some(r), Some(w))
-        };
-        let (local, each) = (Level::LocalQuorum, Level::EachQuorum);
-        let Quorums { n, r, w, .. } = options.quorums;
-        // A write that is rolled back takes away what a session has seen.
-        let is_kept = options.quorums.failed_write != FailedWrite::RollBack;
-        made = vec![
-            (LevelPromise::FreshWithinSite, overlap(local, local)),
-            (
-                LevelPromise::FreshInEverySite,
-                overlap(local, each) || overlap(each, local),
-            ),
-            (LevelPromise::FreshByTimestamps, by_timestamps && r + w > n),
-            (LevelPromise::Session, choice.has_sessions() && is_kept),
-        ];
+            .all(|collection| collection.mode == CollectionMode::Consensus);
+        if all_use_consensus && log.session.is_some() {
+            made.insert(LevelPromise::Session);
+        }
+        if all_use_consensus && log.max_staleness.is_some() {
+            made.insert(LevelPromise::Bounded);
+        }
+    } else if let Some(options) = replication.quorums() {
+        made = quorum_level_promises(config, &options, deletes);
     }
-    let others = config.repair.iter().chain(&config.selection);
-    let declared = [choice, &config.versioning].into_iter().chain(others);
-    made.extend(declared.flat_map(declared_levels).map(|it| (it, true)));
-    made.push((LevelPromise::Recovers, true));
-    let made = made.into_iter().filter(|(_, is_made)| *is_made);
-    made.map(|(promise, _)| promise).collect()
+
+    let strategies = [replication, &config.versioning]
+        .into_iter()
+        .chain(&config.repair)
+        .chain(&config.selection);
+    made.extend(strategies.flat_map(declared_levels));
+    made.insert(LevelPromise::Recovers);
+    made
 }
 
-/// A strategy's promises, except those that its options break.
-fn of<'a, B>(
+/// The promises of the consistency levels of a cluster that replicates with quorums.
+fn quorum_level_promises(
+    config: &Config,
+    options: &QuorumOptions,
+    deletes: bool,
+) -> BTreeSet<LevelPromise> {
+    let cluster_promises = promises(config, deletes);
+    let is_last_write_wins = cluster_promises.contains(&Promise::NoSiblings)
+        && cluster_promises.contains(&Promise::AgreesInAnyOrder);
+    let is_fresh_by_timestamps = is_last_write_wins
+        && strategy_promises(replication::ENTRIES, &config.replication)
+            .any(|promise| promise == Promise::FreshWhenQuorumsOverlap);
+    let is_fresh_with_overlap =
+        is_fresh_by_timestamps || cluster_promises.contains(&Promise::FreshWhenQuorumsOverlap);
+
+    let mut made = BTreeSet::new();
+    if is_fresh_with_overlap {
+        match (options.r, options.w) {
+            (Some(Level::LocalQuorum), Some(Level::LocalQuorum)) => {
+                made.insert(LevelPromise::FreshWithinSite);
+            }
+            (Some(Level::LocalQuorum), Some(Level::EachQuorum))
+            | (Some(Level::EachQuorum), Some(Level::LocalQuorum)) => {
+                made.insert(LevelPromise::FreshInEverySite);
+            }
+            _ => {}
+        }
+    }
+    let Quorums { n, r, w, .. } = options.quorums;
+    if is_fresh_by_timestamps && r + w > n {
+        made.insert(LevelPromise::FreshByTimestamps);
+    }
+
+    // A write that is rolled back takes away what a session has seen.
+    if config.replication.has_sessions() && options.quorums.failed_write != FailedWrite::RollBack {
+        made.insert(LevelPromise::Session);
+    }
+    made
+}
+
+/// The promises of the chosen strategy: those of its entry in `entries` that its options do not break, and those that it declares itself.
+fn strategy_promises<'a, B>(
     entries: &'a [Entry<B>],
     choice: &'a StrategyChoice,
 ) -> impl Iterator<Item = Promise> + 'a {
@@ -180,12 +215,17 @@ fn of<'a, B>(
     let promises = entry.map_or(&[][..], |entry| entry.promises);
     let listed = promises.iter().copied().filter(|promise| {
         let mut broken_by = promise.conditions().broken_by.iter();
-        !broken_by.any(|(option, value)| choice.options.get(*option).is_some_and(|is| is == value))
+        !broken_by.any(|(option, value)| {
+            choice
+                .options
+                .get(*option)
+                .is_some_and(|actual| actual == value)
+        })
     });
     listed.chain(declared_promises(choice))
 }
 
-/// What a strategy from another crate promises, in words.
+/// The promises that a strategy from another crate declares, as sentences for the user.
 #[must_use]
 pub fn declared_texts(choice: &StrategyChoice) -> Vec<&'static str> {
     let levels = declared_levels(choice).map(LevelPromise::text);
@@ -196,12 +236,14 @@ pub fn declared_texts(choice: &StrategyChoice) -> Vec<&'static str> {
             promise.text()
         }
     };
-    (declared_promises(choice).map(text).chain(levels)).collect()
+    declared_promises(choice).map(text).chain(levels).collect()
 }
 
-/// [`Promise::Converges`] for a strategy from another crate, of whose messages nobody knows which are repairs.
+/// The text of [`Promise::Converges`] for a strategy from another crate. It does not mention repairs, because Tidemark cannot tell which of
+/// that strategy's messages are repairs.
 pub const REPLICAS_AGREE: &str = "once all replicas are up and writes stop, they become equal";
 
+/// The promises that a strategy from another crate declares, except for those of consistency levels.
 fn declared_promises(choice: &StrategyChoice) -> impl Iterator<Item = Promise> + use<> {
     let declared = choice.declaration().unwrap_or_default().promises;
     declared.into_iter().filter_map(|promise| match promise {
@@ -214,6 +256,7 @@ fn declared_promises(choice: &StrategyChoice) -> impl Iterator<Item = Promise> +
     })
 }
 
+/// The promises of consistency levels that a strategy from another crate declares.
 fn declared_levels(choice: &StrategyChoice) -> impl Iterator<Item = LevelPromise> + use<> {
     let declared = choice.declaration().unwrap_or_default();
     let levels = [
@@ -221,14 +264,15 @@ fn declared_levels(choice: &StrategyChoice) -> impl Iterator<Item = LevelPromise
         (DeclaredPromise::Session, LevelPromise::Session),
         (DeclaredPromise::Causal, LevelPromise::Causal),
     ];
-    (levels.into_iter())
+    levels
+        .into_iter()
         .filter_map(move |(promise, level)| declared.makes(promise).then_some(level))
 }
 
-/// A protocol or versioning from another crate keeps one version of a key, unless it says otherwise.
-fn without_siblings(choice: &StrategyChoice) -> Option<Promise> {
-    let keeps_them = choice
+/// Returns `NoSiblings` for a protocol or versioning from another crate, unless it declares that it keeps concurrent writes.
+fn implied_no_siblings(choice: &StrategyChoice) -> Option<Promise> {
+    let keeps_siblings = choice
         .declaration()?
         .makes(DeclaredPromise::KeepsConcurrent);
-    (!keeps_them).then_some(Promise::NoSiblings)
+    (!keeps_siblings).then_some(Promise::NoSiblings)
 }
