@@ -32,22 +32,22 @@ pub struct CallId(pub u64);
 /// A client's request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// The operation it belongs to. If there is none, the coordinator assigns one.
+    /// The operation that the request belongs to. If the client sent none, the coordinator assigns one.
     pub operation: OperationId,
-    /// The key.
+    /// The key, or for a scan or a poll the prefix of keys.
     pub key: Bytes,
     /// How long to wait for the quorum; `None` for the cluster's timeout.
     pub timeout: Option<Duration>,
-    /// Whether this write may arrive again, as a retry or as a late copy: the store then remembers that it was applied.
+    /// True if this write may arrive again, as a retry or as a late copy. The store then remembers that it was applied.
     pub may_repeat: bool,
     /// The kind of request and its arguments.
     pub call: RequestKind,
-    /// Its consistency level, session and timestamp.
+    /// The request's consistency level, session and timestamp.
     pub options: RequestOptions,
 }
 
 impl Request {
-    /// The method that carries this request.
+    /// The class of message in which a client sends this request.
     #[must_use]
     pub fn method(&self) -> Method {
         match self.call {
@@ -96,16 +96,16 @@ pub enum RequestKind {
     },
     /// Read a key, change it and write it back.
     Update {
-        /// The change.
+        /// The change to apply.
         update: Update,
         /// Which acknowledgements to wait for.
         needs: WriteQuorumOptions,
     },
     /// Poll one partition's log. The request's key is a prefix that the changed keys must have.
     Changes {
-        /// The partition.
+        /// The partition whose log is polled.
         partition: u64,
-        /// The last index that the client knows; `None` to begin now.
+        /// The last log index that the client has seen; `None` to begin at the log's current end.
         after: Option<u64>,
         /// The largest number of changes to return.
         limit: u32,
@@ -119,9 +119,9 @@ pub enum RequestKind {
 /// Which answers a read waits for. Unset fields use the cluster's settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadQuorumOptions {
-    /// How many replicas must answer.
+    /// R: how many replicas must answer.
     pub quorum: Option<u32>,
-    /// How many of them must be among the first N of the preference list.
+    /// PR: how many answers must come from the first N of the preference list.
     pub primaries: Option<u32>,
     /// How many distinct nodes must answer.
     pub nodes: Option<u32>,
@@ -134,22 +134,22 @@ pub struct ReadQuorumOptions {
 /// Which acknowledgements a write waits for. Unset fields use the cluster's settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WriteQuorumOptions {
-    /// How many replicas must acknowledge.
+    /// W: how many replicas must acknowledge.
     pub quorum: Option<u32>,
-    /// How many of them must be among the first N of the preference list.
+    /// PW: how many acknowledgements must come from the first N of the preference list.
     pub primaries: Option<u32>,
-    /// How many of them must have synced.
+    /// DW: how many of the acknowledging replicas must have the write on disk.
     pub durable: Option<u32>,
     /// How many distinct nodes must acknowledge.
     pub nodes: Option<u32>,
 }
 
-/// Whether a put returns the versions that are held after it.
+/// Whether the reply to a put lists the key's siblings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReturnSiblings {
     /// The reply and its context cover the write alone.
     Omitted,
-    /// The reply lists them and its context covers them.
+    /// The reply lists all versions that the coordinator has after the put, and its context covers them.
     Returned,
 }
 
@@ -194,11 +194,13 @@ impl Reply {
 
     /// Removes the session token, and returns it; empty if there is none.
     pub fn take_session(&mut self) -> Bytes {
-        let token = self.answer_mut().map(|it| std::mem::take(&mut it.session));
+        let token = self
+            .answer_mut()
+            .map(|answer| std::mem::take(&mut answer.session));
         token.unwrap_or_default()
     }
 
-    /// The [answer](Self::answer), to be changed.
+    /// Mutable access to the [answer](Self::answer), if the reply has one.
     pub fn answer_mut(&mut self) -> Option<&mut Answer> {
         match self {
             Self::Got(answer) | Self::Written(answer) => Some(answer),
@@ -213,15 +215,16 @@ impl Reply {
 pub struct MembershipStatus {
     /// The members and the change in progress.
     pub roll: MembershipConfig,
-    /// Which of them the node believes to be down.
+    /// The members that the node believes to be down.
     pub down: Vec<NodeId>,
-    /// The member that the node believes to be the registrar.
+    /// The member that the node believes to be the registrar, which leads membership changes.
     pub registrar: Option<NodeId>,
     /// On the registrar: the nodes that have yet to confirm the current step, or to finish moving keys.
     pub awaited: Vec<NodeId>,
     /// While keys move: the percentage of its keys that the node has processed.
     pub moved_percent: Option<u32>,
-    /// The nodes that the change needs, and that are down or have long not answered. Only the registrar knows all of them.
+    /// The nodes that block the change: it needs them, but they are down or have been silent for long.
+    /// Only the registrar knows all of them.
     pub blocked_by: BTreeSet<NodeId>,
 }
 
@@ -232,12 +235,13 @@ pub struct Answer {
     pub versions: Vec<ReturnedVersion>,
     /// The writes whose versions are left out because they have expired or are empty collections.
     pub lapsed: Vec<OperationId>,
-    /// Further writes that the context covers. A delete without a context lists those that it superseded, and then itself, unless the
-    /// store does not say. In a write's reply that has crossed the network, this also has the writes of `lapsed`.
+    /// Writes that the context covers, although `versions` does not list them. For a delete without a context, these are the writes that it
+    /// superseded and then the delete itself, or none if the store does not know them. The wire format of a write's reply has no `lapsed`,
+    /// so after decoding, those writes are here too.
     pub covered_writes: Vec<OperationId>,
     /// A context that covers these versions and any tombstones.
     pub context: Bytes,
-    /// The context in readable form.
+    /// The context in readable form: each actor with its counter.
     pub clock: Vec<(Actor, u64)>,
     /// The replicas that had answered, in the order in which they did.
     pub answered: Vec<NodeId>,
@@ -245,12 +249,12 @@ pub struct Answer {
     pub coordinator: Option<NodeId>,
     /// The token for the session's next request; empty without sessions.
     pub session: Bytes,
-    /// Whether it answers a local read at a node that is not a replica of the key.
+    /// True if this answers a read of one node's own copy, and that node is not a replica of the key.
     pub is_off_replica: bool,
 }
 
 impl Answer {
-    /// The status of its operation in the history.
+    /// The status that the history records for the operation that got this answer.
     #[must_use]
     pub fn status(&self) -> &'static str {
         if self.is_off_replica {
@@ -268,14 +272,14 @@ pub struct ReturnedVersion {
     pub value: Bytes,
     /// The operation that wrote it.
     pub operation: OperationId,
-    /// Its clock in readable form. Siblings that share a clock show only their own dot.
+    /// The version's clock in readable form. Siblings that share a clock show only their own dot.
     pub clock: Vec<(Actor, u64)>,
 }
 
 /// Why a request was not carried out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The kind of reason.
+    /// The category of the reason.
     pub code: StatusCode,
     /// An explanation that names the problem, the offending value and the valid choices.
     pub message: Cow<'static, str>,
@@ -308,7 +312,7 @@ impl StatusCode {
         Self::DataLoss,
     ];
 
-    /// The name that the gRPC specification gives it.
+    /// The code's name in the gRPC specification.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -321,7 +325,7 @@ impl StatusCode {
         }
     }
 
-    /// Whether a write that was refused with this code may still take effect.
+    /// True if a write that was refused with this code may still take effect.
     #[must_use]
     pub fn leaves_unknown(self) -> bool {
         match self {

@@ -9,20 +9,20 @@ use tidemark_core::wire;
 pub struct ChangePage {
     /// The changes of keys with the requested prefix, in order.
     pub changes: Vec<Change>,
-    /// The last index that the poll covered. The next poll continues after it.
+    /// The last log index that the poll covered. The next poll continues after it.
     pub through: u64,
-    /// The partition that split off at index `through`. Parent and child both continue after that index.
+    /// The new partition, if this one split at index `through`. The logs of both partitions continue after that index.
     pub split: Option<u64>,
-    /// The cluster's initial partitions, or the current ones if the poll had no `after`.
+    /// The partitions at which a client starts to poll: the cluster's initial ones, or the current ones if the poll had no `after`.
     pub partitions: Vec<u64>,
 }
 
 /// One change of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Its index in the partition's log.
+    /// The change's index in the partition's log.
     pub index: u64,
-    /// The key.
+    /// The key that changed.
     pub key: Bytes,
     /// The new value; `None` if the key was deleted.
     pub value: Option<Bytes>,

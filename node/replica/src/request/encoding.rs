@@ -23,23 +23,22 @@ impl Request {
     pub fn decode(method: Method, message: Bytes) -> Result<Self, Refusal> {
         let call = match method {
             Method::Get => {
-                let get: wire::GetRequest = decoded(message)?;
-                let is_plain = get
-                    .read_quorum
-                    .or(get.primary_read)
-                    .or(get.node_confirms)
-                    .is_none()
-                    && get.not_found_ok.or(get.basic_quorum).is_none();
-                if get.local && !is_plain {
-                    return Err(Refusal::invalid(LOCAL));
+                let get: wire::GetRequest = decode_message(message)?;
+                let has_quorum_options = get.read_quorum.is_some()
+                    || get.primary_read.is_some()
+                    || get.node_confirms.is_some()
+                    || get.not_found_ok.is_some()
+                    || get.basic_quorum.is_some();
+                if get.local && has_quorum_options {
+                    return Err(Refusal::invalid(LOCAL_WITH_QUORUM));
                 }
                 wire::forward::Call::Get(get)
             }
-            Method::Put => wire::forward::Call::Put(decoded(message)?),
-            Method::Delete => wire::forward::Call::Delete(decoded(message)?),
-            Method::Update => wire::forward::Call::Update(decoded(message)?),
-            Method::Changes => wire::forward::Call::Changes(decoded(message)?),
-            Method::Scan => wire::forward::Call::Scan(decoded(message)?),
+            Method::Put => wire::forward::Call::Put(decode_message(message)?),
+            Method::Delete => wire::forward::Call::Delete(decode_message(message)?),
+            Method::Update => wire::forward::Call::Update(decode_message(message)?),
+            Method::Changes => wire::forward::Call::Changes(decode_message(message)?),
+            Method::Scan => wire::forward::Call::Scan(decode_message(message)?),
             other => {
                 let reason = format!("{} is not a method for clients", other.name());
                 return Err(Refusal::invalid(reason));
@@ -74,21 +73,22 @@ impl Reply {
     /// Decodes the reply to a request for this method.
     pub fn decode(method: Method, message: Bytes) -> Result<Self, Refusal> {
         Ok(match method {
-            Method::Get => Self::Got(decoded::<wire::GetReply>(message)?.into()),
-            Method::Update => {
-                Self::Updated(Box::new(decoded::<wire::UpdateReply>(message)?.into()))
-            }
-            Method::Changes => {
-                Self::Changes(Box::new(decoded::<wire::ChangesReply>(message)?.into()))
-            }
-            Method::Scan => Self::Scanned(decoded::<wire::ScanReply>(message)?.into()),
-            _ => Self::Written(decoded::<wire::PutReply>(message)?.into()),
+            Method::Get => Self::Got(decode_message::<wire::GetReply>(message)?.into()),
+            Method::Update => Self::Updated(Box::new(
+                decode_message::<wire::UpdateReply>(message)?.into(),
+            )),
+            Method::Changes => Self::Changes(Box::new(
+                decode_message::<wire::ChangesReply>(message)?.into(),
+            )),
+            Method::Scan => Self::Scanned(decode_message::<wire::ScanReply>(message)?.into()),
+            _ => Self::Written(decode_message::<wire::PutReply>(message)?.into()),
         })
     }
 }
 
-fn decoded<T: Message + Default>(message: Bytes) -> Result<T, Refusal> {
+/// Decodes a protobuf message, and turns a failure into a refusal.
+fn decode_message<T: Message + Default>(message: Bytes) -> Result<T, Refusal> {
     T::decode(message).map_err(|error| Refusal::invalid(error.to_string()))
 }
 
-const LOCAL: &str = "local = true reads only from this node, so it cannot be combined with a quorum; leave one of them out";
+const LOCAL_WITH_QUORUM: &str = "local = true reads only from this node, so it cannot be combined with a quorum; leave one of them out";

@@ -25,7 +25,7 @@ pub struct Scan {
 pub enum ScanFrom {
     /// In key order.
     Key {
-        /// The first key.
+        /// The first key of the range.
         from: Bytes,
         /// The first key after the range; `None` to scan to the end.
         until: Option<Bytes>,
@@ -37,9 +37,9 @@ pub enum ScanFrom {
 /// Whether a scan returns values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScanValues {
-    /// It returns only keys.
+    /// The scan returns only keys.
     Omitted,
-    /// It returns the versions of each key.
+    /// The scan returns the versions of each key.
     Returned,
 }
 
@@ -52,11 +52,11 @@ pub struct ScanPage {
     pub next: Option<ScanFrom>,
     /// The nodes whose keys the page is based on.
     pub answered: Vec<NodeId>,
-    /// The other members.
+    /// The members that are not in `answered`.
     pub missing: Vec<NodeId>,
 }
 
-/// A key of a page.
+/// One key in a scan's page, with its versions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScanEntry {
     /// The key.
@@ -65,7 +65,7 @@ pub struct ScanEntry {
     pub answer: Answer,
 }
 
-/// One step of a watch.
+/// A request to begin a watch, or to poll one for changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Watch {
     /// Begins to watch the request's key. The reply has the number of the watch.
@@ -79,7 +79,7 @@ pub enum Watch {
 /// The changes that a watch has seen since its last reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WatchBatch {
-    /// The number of the watch.
+    /// The number that identifies the watch in later polls.
     pub watch: u64,
     /// The changes, in order of arrival.
     pub changes: Vec<WatchEvent>,
@@ -94,11 +94,12 @@ pub struct WatchEvent {
     pub key: Bytes,
     /// The value; `None` for a delete.
     pub value: Option<Bytes>,
-    /// The write.
+    /// The operation that wrote the value.
     pub operation: OperationId,
 }
 
 impl Scan {
+    /// Builds the wire form of the scan, with the fields that belong to its [`Request`].
     pub(super) fn into_wire(
         self,
         prefix: String,
@@ -106,7 +107,9 @@ impl Scan {
         operation: u64,
     ) -> wire::ScanRequest {
         let (from, until, cursor) = match &self.from {
-            ScanFrom::Key { from, until } => (text(from), until.as_deref().map(text), None),
+            ScanFrom::Key { from, until } => {
+                (key_to_text(from), until.as_deref().map(key_to_text), None)
+            }
             ScanFrom::Hash(cursor) => (String::new(), None, Some(*cursor)),
         };
         wire::ScanRequest {
@@ -133,7 +136,7 @@ impl TryFrom<wire::ScanRequest> for Request {
                 until: scan.until.map(Bytes::from),
             },
             Some(cursor) if scan.from.is_empty() && scan.until.is_none() => ScanFrom::Hash(cursor),
-            Some(_) => return Err(Refusal::invalid(TWO_ORDERS)),
+            Some(_) => return Err(Refusal::invalid(CURSOR_WITH_RANGE)),
         };
         Ok(Self {
             operation: OperationId::from_bits(scan.operation),
@@ -143,9 +146,10 @@ impl TryFrom<wire::ScanRequest> for Request {
             call: RequestKind::Scan(Scan {
                 from,
                 limit: scan.limit,
-                values: match scan.keys_only {
-                    true => ScanValues::Omitted,
-                    false => ScanValues::Returned,
+                values: if scan.keys_only {
+                    ScanValues::Omitted
+                } else {
+                    ScanValues::Returned
                 },
                 quorum: scan.read_quorum,
             }),
@@ -157,13 +161,13 @@ impl TryFrom<wire::ScanRequest> for Request {
 impl From<ScanPage> for wire::ScanReply {
     fn from(page: ScanPage) -> Self {
         let entries = page.entries.into_iter().map(|entry| wire::ScannedKey {
-            key: text(&entry.key),
+            key: key_to_text(&entry.key),
             read: Some(entry.answer.into()),
         });
         Self {
             entries: entries.collect(),
             next: page.next.map(|next| match next {
-                ScanFrom::Key { from, .. } => Next::NextKey(text(&from)),
+                ScanFrom::Key { from, .. } => Next::NextKey(key_to_text(&from)),
                 ScanFrom::Hash(cursor) => Next::NextCursor(cursor),
             }),
             answered: page.answered.iter().map(NodeId::to_string).collect(),
@@ -195,8 +199,8 @@ impl From<wire::ScanReply> for ScanPage {
     }
 }
 
-fn text(key: &[u8]) -> String {
+fn key_to_text(key: &[u8]) -> String {
     String::from_utf8_lossy(key).into_owned()
 }
 
-const TWO_ORDERS: &str = "cursor scans in hash order, so it cannot be combined with from or until; leave one of them out";
+const CURSOR_WITH_RANGE: &str = "cursor scans in hash order, so it cannot be combined with from or until; leave one of them out";

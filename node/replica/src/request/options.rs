@@ -1,4 +1,4 @@
-//! What a request may carry beside its call: a consistency level, a session and a timestamp.
+//! What a request may carry in addition to its arguments: a consistency level, a session and a timestamp.
 
 use super::{Refusal, Request, RequestKind};
 use crate::level::Level;
@@ -6,11 +6,11 @@ use bytes::Bytes;
 use tidemark_core::time::Timestamp;
 use tidemark_core::wire::forward;
 
-/// What a client may ask for in any request about one key.
+/// The options that a client can add to any request about one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RequestOptions {
-    /// The quorum by name; `None` for the cluster's.
+    /// The consistency level, such as `quorum`; `None` for the cluster's.
     pub level: Option<Level>,
     /// The token of the session's last reply; empty for a new session.
     pub session: Bytes,
@@ -18,7 +18,7 @@ pub struct RequestOptions {
     pub timestamp: Option<Timestamp>,
 }
 
-/// The options that a cluster can honour.
+/// Which of the [`RequestOptions`] a cluster supports.
 #[derive(Clone, Copy)]
 pub(crate) struct SupportedOptions {
     pub(crate) levels: bool,
@@ -27,90 +27,112 @@ pub(crate) struct SupportedOptions {
 }
 
 impl RequestOptions {
-    /// Takes the options out of a call.
-    pub(super) fn take(call: &mut forward::Call) -> Result<Self, Refusal> {
-        let Some((level, session, timestamp)) = fields(call) else {
+    /// Moves the options out of a request in wire form. Fails if its level is unknown.
+    pub(super) fn take_from(call: &mut forward::Call) -> Result<Self, Refusal> {
+        let Some(fields) = WireFields::of(call) else {
             return Ok(Self::default());
         };
-        let level = Some(std::mem::take(level)).filter(|level| !level.is_empty());
-        let level = level.map(|level| level.parse()).transpose();
+        let level_name = std::mem::take(fields.level);
+        let level = if level_name.is_empty() {
+            None
+        } else {
+            Some(
+                level_name
+                    .parse()
+                    .map_err(|reason: String| Refusal::invalid(reason))?,
+            )
+        };
         Ok(Self {
-            level: level.map_err(|reason: String| Refusal::invalid(reason))?,
-            session: std::mem::take(session),
-            timestamp: timestamp.and_then(Option::take).map(Timestamp),
+            level,
+            session: std::mem::take(fields.session),
+            timestamp: fields.timestamp.and_then(Option::take).map(Timestamp),
         })
     }
 
-    /// Writes the options into a call.
-    pub(super) fn put(self, call: &mut forward::Call) {
-        if let Some((level, session, timestamp)) = fields(call) {
-            *level = self.level.map_or("", Level::name).to_owned();
-            *session = self.session;
-            if let Some(timestamp) = timestamp {
-                *timestamp = self.timestamp.map(|time| time.0);
-            }
+    /// Writes the options into a request in wire form, as far as its kind has fields for them.
+    pub(super) fn write_to(self, call: &mut forward::Call) {
+        let Some(fields) = WireFields::of(call) else {
+            return;
+        };
+        *fields.level = self.level.map_or("", Level::name).to_owned();
+        *fields.session = self.session;
+        if let Some(timestamp) = fields.timestamp {
+            *timestamp = self.timestamp.map(|Timestamp(unix_ns)| unix_ns);
         }
     }
 
-    /// Refuses options that would have no effect.
-    pub(crate) fn check(&self, call: &RequestKind, takes: SupportedOptions) -> Result<(), Refusal> {
-        let message = match self {
-            Self { level, session, .. }
-                if matches!(call, RequestKind::Probe)
-                    && (level.is_some() || !session.is_empty()) =>
-            {
-                "local = true reads only from this node, so it takes no level and no session"
-            }
-            Self { level: Some(_), .. } if !takes.levels => {
-                "the request has a level, but the cluster has no quorums; leave it out"
-            }
-            Self { session, .. } if !session.is_empty() && !takes.sessions => {
-                "the request has a session token, but the cluster has no sessions; set replication.session, or choose causal"
-            }
-            Self {
-                timestamp: Some(_), ..
-            } if !takes.timestamps => {
-                "the request has a timestamp, but the cluster would ignore it; set versioning = { kind = \"last-write\", stamp = \"client\" }"
-            }
-            Self {
-                timestamp: Some(time),
-                ..
-            } if time.0 > LATEST => {
-                "the timestamp is after the year 2262; count nanoseconds since 1970"
-            }
-            Self { .. } => return Ok(()),
+    /// Refuses options that would have no effect on this kind of request or in this cluster, and timestamps that are too late.
+    pub(crate) fn check(
+        &self,
+        call: &RequestKind,
+        supported: SupportedOptions,
+    ) -> Result<(), Refusal> {
+        let has_level = self.level.is_some();
+        let has_session = !self.session.is_empty();
+        let message = if matches!(call, RequestKind::Probe) && (has_level || has_session) {
+            "local = true reads only from this node, so it takes no level and no session"
+        } else if has_level && !supported.levels {
+            "the request has a level, but the cluster has no quorums; leave it out"
+        } else if has_session && !supported.sessions {
+            "the request has a session token, but the cluster has no sessions; set replication.session, or choose causal"
+        } else if self.timestamp.is_some() && !supported.timestamps {
+            "the request has a timestamp, but the cluster would ignore it; set versioning = { kind = \"last-write\", stamp = \"client\" }"
+        } else if self
+            .timestamp
+            .is_some_and(|Timestamp(unix_ns)| unix_ns > MAX_TIMESTAMP_NS)
+        {
+            "the timestamp is after the year 2262; count nanoseconds since 1970"
+        } else {
+            return Ok(());
         };
         Err(Refusal::invalid(message))
     }
 }
 
 impl Request {
-    /// The request in a call that another node has forwarded.
+    /// Decodes a request that another node has forwarded. Fails if it is missing or invalid.
     pub(crate) fn forwarded(call: Option<forward::Call>) -> Result<Self, Refusal> {
         call.ok_or(Refusal::invalid("a forwarded request is empty"))?
             .try_into()
     }
 }
 
-type WireFields<'a> = (&'a mut String, &'a mut Bytes, Option<&'a mut Option<u64>>);
-
-fn fields(call: &mut forward::Call) -> Option<WireFields<'_>> {
-    Some(match call {
-        forward::Call::Get(it) => (&mut it.level, &mut it.session, None),
-        forward::Call::Put(it) => (
-            &mut it.level,
-            &mut it.session,
-            Some(&mut it.timestamp_unix_ns),
-        ),
-        forward::Call::Delete(it) => (
-            &mut it.level,
-            &mut it.session,
-            Some(&mut it.timestamp_unix_ns),
-        ),
-        forward::Call::Update(it) => (&mut it.level, &mut it.session, None),
-        forward::Call::Changes(_) | forward::Call::Scan(_) => return None,
-    })
+/// The fields of a request in wire form that hold its [`RequestOptions`].
+struct WireFields<'a> {
+    level: &'a mut String,
+    session: &'a mut Bytes,
+    /// `None` if this kind of request has no field for a timestamp.
+    timestamp: Option<&'a mut Option<u64>>,
 }
 
-/// Later timestamps would leave no room for writes that must come after them.
-const LATEST: u64 = u64::MAX / 2;
+impl<'a> WireFields<'a> {
+    /// Borrows the option fields of a request; `None` for the kinds of request that have none.
+    fn of(call: &'a mut forward::Call) -> Option<Self> {
+        Some(match call {
+            forward::Call::Get(get) => Self {
+                level: &mut get.level,
+                session: &mut get.session,
+                timestamp: None,
+            },
+            forward::Call::Put(put) => Self {
+                level: &mut put.level,
+                session: &mut put.session,
+                timestamp: Some(&mut put.timestamp_unix_ns),
+            },
+            forward::Call::Delete(delete) => Self {
+                level: &mut delete.level,
+                session: &mut delete.session,
+                timestamp: Some(&mut delete.timestamp_unix_ns),
+            },
+            forward::Call::Update(update) => Self {
+                level: &mut update.level,
+                session: &mut update.session,
+                timestamp: None,
+            },
+            forward::Call::Changes(_) | forward::Call::Scan(_) => return None,
+        })
+    }
+}
+
+/// The latest timestamp that a client may send. Later ones would leave no room for writes that must come after them.
+const MAX_TIMESTAMP_NS: u64 = u64::MAX / 2;

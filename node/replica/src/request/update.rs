@@ -23,7 +23,7 @@ pub enum Update {
     Append(Bytes),
     /// Makes the key expire after this time. Zero deletes it.
     Expire(Duration),
-    /// Removes the key's expiry. It applies only if there is one.
+    /// Removes the key's expiry. The update applies only if the key has an expiry.
     Persist,
     /// Writes a last-write-wins register, which never has siblings.
     Register(Bytes),
@@ -39,7 +39,7 @@ pub enum Update {
     Command {
         /// The type and its command, like `or-set.add`.
         name: String,
-        /// The words after the key.
+        /// The command's arguments, which follow the key.
         arguments: Vec<Bytes>,
     },
 }
@@ -55,7 +55,7 @@ impl Update {
         })
     }
 
-    /// Whether the update deletes the key whenever it applies.
+    /// True if the update, whenever it applies, deletes the key.
     #[must_use]
     pub fn deletes(&self) -> bool {
         matches!(
@@ -64,12 +64,14 @@ impl Update {
         )
     }
 
-    /// The `kind` and `context_from` to record in the history. An update that always deletes is recorded as a delete without a context.
+    /// How the history records this update: the kind of operation, and the operation that its context came from. An update that always
+    /// deletes is a delete without a context. Any other is a put whose context comes from its own read.
     #[must_use]
     pub fn recorded_as(&self, operation: OperationId) -> (OperationKind, Option<OperationId>) {
-        match self.deletes() {
-            true => (OperationKind::Delete, None),
-            false => (OperationKind::Put, Some(operation)),
+        if self.deletes() {
+            (OperationKind::Delete, None)
+        } else {
+            (OperationKind::Put, Some(operation))
         }
     }
 }
@@ -79,7 +81,7 @@ impl Update {
 pub struct ConditionalPut {
     /// The new value.
     pub value: Bytes,
-    /// What the key must hold.
+    /// What the key must hold for the write to apply.
     pub condition: Condition,
     /// When the new value expires.
     pub expiry: Expiry,
@@ -88,24 +90,24 @@ pub struct ConditionalPut {
 /// What a key must hold for a write to apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// Anything, or nothing.
+    /// The write always applies.
     Always,
-    /// Nothing.
+    /// The key must have no value.
     Absent,
-    /// Any value.
+    /// The key must have some value.
     Present,
-    /// This string. If the key has siblings, it is enough that one of them matches.
+    /// The key must hold this string. If the key has siblings, it is enough that one of them matches.
     Equals(Bytes),
 }
 
 /// When a new value expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// Never.
+    /// The value never expires.
     Never,
-    /// When the previous value would have expired.
+    /// The value expires when the previous value would have expired.
     Keep,
-    /// After this time, by the coordinator's wall clock.
+    /// The value expires after this time, by the coordinator's wall clock.
     After(Duration),
 }
 
@@ -138,7 +140,7 @@ pub enum MapUpdate {
 pub enum ListUpdate {
     /// Adds elements one by one. Returns the new length.
     Push(ListEnd, Vec<Bytes>),
-    /// Removes up to this many elements and returns them. It applies if the list exists.
+    /// Removes up to this many elements and returns them. The update applies if the list exists.
     Pop(ListEnd, u32),
     /// Replaces the element at an index.
     Put(i64, Bytes),
@@ -151,16 +153,16 @@ pub enum ListUpdate {
 /// An end of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListEnd {
-    /// Where index 0 is.
+    /// The end with index 0.
     Front,
-    /// Where index -1 is.
+    /// The end with index -1.
     Back,
 }
 
 /// What an update returns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpdateOutcome {
-    /// Whether the condition held and there was something to change.
+    /// True if the condition held and there was something to change.
     pub applied: bool,
     /// The total, length or count that the update returns; 0 if it returns none.
     pub number: i64,
@@ -182,10 +184,13 @@ pub struct UpdateResult {
 impl UpdateResult {
     /// Fills in the history's record of the update. An update that did not apply counts as a failed write.
     pub fn record(&self, operation: &mut Operation) {
-        (operation.outcome, operation.status) = match self.outcome.applied {
-            true => (event::Outcome::Ok, "OK".into()),
-            false => (event::Outcome::Failed, Operation::NOT_APPLIED.into()),
-        };
+        if self.outcome.applied {
+            operation.outcome = event::Outcome::Ok;
+            operation.status = "OK".into();
+        } else {
+            operation.outcome = event::Outcome::Failed;
+            operation.status = Operation::NOT_APPLIED.into();
+        }
         operation.coordinator = self.answer.coordinator;
         operation.answered.clone_from(&self.answer.answered);
         operation.versions.clone_from(&self.read);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::wire;
 
-const STREAMED: &str = "a watch is a stream, and cannot be sent as a single call";
+const WATCH_IS_A_STREAM: &str = "a watch is a stream, and cannot be sent as a single call";
 
 impl From<wire::GetRequest> for Request {
     fn from(get: wire::GetRequest) -> Self {
@@ -130,7 +130,7 @@ impl TryFrom<wire::forward::Call> for Request {
 
     /// Fails if the call is an empty update, or has an unknown level.
     fn try_from(mut call: wire::forward::Call) -> Result<Self, Refusal> {
-        let options = RequestOptions::take(&mut call)?;
+        let options = RequestOptions::take_from(&mut call)?;
         let request: Self = match call {
             wire::forward::Call::Get(get) => get.into(),
             wire::forward::Call::Put(put) => put.into(),
@@ -150,7 +150,8 @@ impl TryFrom<Request> for wire::forward::Call {
     fn try_from(request: Request) -> Result<Self, Refusal> {
         let key = String::from_utf8(request.key.to_vec())
             .map_err(|_| Refusal::invalid("the key is not UTF-8 text"))?;
-        let (operation, may_repeat) = (request.operation.bits(), request.may_repeat);
+        let operation = request.operation.bits();
+        let may_repeat = request.may_repeat;
         let timeout_ms = request.timeout.map(|timeout| {
             // Rounded up: a forwarded request must not be given less time than was asked for.
             u32::try_from(timeout.as_nanos().div_ceil(1_000_000)).unwrap_or(u32::MAX)
@@ -168,7 +169,7 @@ impl TryFrom<Request> for wire::forward::Call {
                 ..wire::GetRequest::default()
             }),
             RequestKind::Scan(scan) => Self::Scan(scan.into_wire(key, timeout_ms, operation)),
-            RequestKind::Watch(_) => return Err(Refusal::invalid(STREAMED)),
+            RequestKind::Watch(_) => return Err(Refusal::invalid(WATCH_IS_A_STREAM)),
             RequestKind::Probe => Self::Get(wire::GetRequest {
                 key,
                 timeout_ms,
@@ -239,7 +240,7 @@ impl TryFrom<Request> for wire::forward::Call {
                 operation,
             }),
         };
-        request.options.put(&mut call);
+        request.options.write_to(&mut call);
         Ok(call)
     }
 }
@@ -254,7 +255,7 @@ impl From<Answer> for wire::GetReply {
             clock: clock_to_wire(&answer.clock),
             versions: versions_to_wire(answer.versions),
             context: answer.context,
-            answered: names(&answer.answered),
+            answered: node_names(&answer.answered),
             coordinator: answer
                 .coordinator
                 .map(|node| node.to_string())
@@ -273,7 +274,7 @@ impl From<Answer> for wire::PutReply {
                 .map(OperationId::bits)
                 .collect(),
             context: answer.context,
-            answered: names(&answer.answered),
+            answered: node_names(&answer.answered),
             coordinator: answer
                 .coordinator
                 .map(|node| node.to_string())
@@ -296,7 +297,7 @@ impl From<wire::GetReply> for Answer {
                 .collect(),
             context: reply.context,
             clock: clock_from_wire(&reply.clock),
-            answered: nodes(&reply.answered),
+            answered: parse_nodes(&reply.answered),
             coordinator: reply.coordinator.parse().ok(),
             session: reply.session,
         }
@@ -316,7 +317,7 @@ impl From<wire::PutReply> for Answer {
             is_off_replica: false,
             context: reply.context,
             clock: clock_from_wire(&reply.clock),
-            answered: nodes(&reply.answered),
+            answered: parse_nodes(&reply.answered),
             coordinator: reply.coordinator.parse().ok(),
             session: reply.session,
         }
@@ -331,7 +332,7 @@ impl From<Reply> for wire::forward_reply::Result {
             Reply::Updated(updated) => Self::Update((*updated).into()),
             Reply::Changes(changes) => Self::Changes((*changes).into()),
             Reply::Scanned(page) => Self::Scan(page.into()),
-            Reply::Watched(_) => Self::Refusal(Refusal::invalid(STREAMED).into()),
+            Reply::Watched(_) => Self::Refusal(Refusal::invalid(WATCH_IS_A_STREAM).into()),
             Reply::Refused(refusal) => Self::Refusal(refusal.into()),
         }
     }
@@ -360,22 +361,22 @@ impl From<Refusal> for wire::Refusal {
 }
 
 impl From<MembershipStatus> for wire::RollReply {
-    fn from(enrolled: MembershipStatus) -> Self {
-        let members_config = enrolled.roll;
+    fn from(status: MembershipStatus) -> Self {
+        let members_config = status.roll;
         let under_way = members_config.under_way;
         let overrides = &members_config.roster.overrides;
         Self {
             number: members_config.number,
-            members: names(members_config.roster.nodes()),
-            change: under_way.map_or_else(String::new, |it| it.change.to_string()),
-            step: under_way.map_or_else(String::new, |it| it.step.name().to_owned()),
-            down: names(&enrolled.down),
-            registrar: enrolled
+            members: node_names(members_config.roster.nodes()),
+            change: under_way.map_or_else(String::new, |pending| pending.change.to_string()),
+            step: under_way.map_or_else(String::new, |pending| pending.step.name().to_owned()),
+            down: node_names(&status.down),
+            registrar: status
                 .registrar
                 .map_or_else(String::new, |node| node.to_string()),
-            awaited: names(&enrolled.awaited),
-            moved_percent: enrolled.moved_percent,
-            blocked_by: enrolled.blocked_by.iter().map(NodeId::to_string).collect(),
+            awaited: node_names(&status.awaited),
+            moved_percent: status.moved_percent,
+            blocked_by: status.blocked_by.iter().map(NodeId::to_string).collect(),
             without: overrides.without.iter().map(NodeId::to_string).collect(),
             cancelled: overrides
                 .cancelled
@@ -389,6 +390,7 @@ impl From<MembershipStatus> for wire::RollReply {
 
 impl From<wire::Refusal> for Refusal {
     fn from(refusal: wire::Refusal) -> Self {
+        // An unknown code becomes `Unavailable`, which leaves the outcome of a write open.
         let code = StatusCode::ALL
             .into_iter()
             .find(|code| *code as u32 == refusal.code);
@@ -400,11 +402,12 @@ fn milliseconds(number: u32) -> Duration {
     Duration::from_millis(number.into())
 }
 
-fn names(nodes: &[NodeId]) -> Vec<String> {
+fn node_names(nodes: &[NodeId]) -> Vec<String> {
     nodes.iter().map(NodeId::to_string).collect()
 }
 
-fn nodes(names: &[String]) -> Vec<NodeId> {
+/// Parses node names such as `n3`, and skips malformed ones.
+fn parse_nodes(names: &[String]) -> Vec<NodeId> {
     names.iter().filter_map(|name| name.parse().ok()).collect()
 }
 
@@ -416,6 +419,7 @@ fn clock_to_wire(clock: &[(Actor, u64)]) -> Vec<wire::ClockEntry> {
     clock.iter().map(entry).collect()
 }
 
+/// Decodes the entries of a clock, and skips those with a malformed actor.
 fn clock_from_wire(clock: &[wire::ClockEntry]) -> Vec<(Actor, u64)> {
     clock
         .iter()

@@ -13,7 +13,7 @@ use tidemark_core::wire::{self, Elements, MapField, Nothing, assign};
 
 impl From<Update> for wire::Update {
     fn from(update: Update) -> Self {
-        let all = |elements| Elements { elements };
+        let wrap = |elements| Elements { elements };
         let field = |(name, value)| MapField { name, value };
         let kind = match update {
             Update::Put(assign) => Kind::Put(assign.into()),
@@ -25,8 +25,8 @@ impl From<Update> for wire::Update {
             Update::Persist => Kind::Persist(Nothing {}),
             Update::Register(value) => Kind::Register(value),
             Update::Increment(amount) => Kind::Increment(amount),
-            Update::Set(SetUpdate::Add(members)) => Kind::SetAdd(all(members)),
-            Update::Set(SetUpdate::Remove(members)) => Kind::SetRemove(all(members)),
+            Update::Set(SetUpdate::Add(members)) => Kind::SetAdd(wrap(members)),
+            Update::Set(SetUpdate::Remove(members)) => Kind::SetRemove(wrap(members)),
             Update::Set(SetUpdate::Pop(count)) => Kind::SetPop(count),
             Update::Map(MapUpdate::Put(fields)) => Kind::MapPut(wire::MapFields {
                 fields: fields.into_iter().map(field).collect(),
@@ -34,15 +34,15 @@ impl From<Update> for wire::Update {
             Update::Map(MapUpdate::PutIfAbsent(name, value)) => {
                 Kind::MapPutIfAbsent(field((name, value)))
             }
-            Update::Map(MapUpdate::Remove(names)) => Kind::MapRemove(all(names)),
+            Update::Map(MapUpdate::Remove(names)) => Kind::MapRemove(wrap(names)),
             Update::Map(MapUpdate::Increment(name, amount)) => {
                 Kind::MapIncrement(wire::MapIncrement { name, amount })
             }
             Update::List(ListUpdate::Push(ListEnd::Front, values)) => {
-                Kind::ListPushFront(all(values))
+                Kind::ListPushFront(wrap(values))
             }
             Update::List(ListUpdate::Push(ListEnd::Back, values)) => {
-                Kind::ListPushBack(all(values))
+                Kind::ListPushBack(wrap(values))
             }
             Update::List(ListUpdate::Pop(ListEnd::Front, count)) => Kind::ListPopFront(count),
             Update::List(ListUpdate::Pop(ListEnd::Back, count)) => Kind::ListPopBack(count),
@@ -69,36 +69,48 @@ impl TryFrom<wire::Update> for Update {
     /// Fails if the message names no update.
     fn try_from(update: wire::Update) -> Result<Self, Refusal> {
         let pair = |field: MapField| -> (Bytes, Bytes) { (field.name, field.value) };
-        Ok(match update.kind.ok_or_else(|| Refusal::invalid(EMPTY))? {
-            Kind::Put(assign) => Self::Put(assign.into()),
-            Kind::Swap(assign) => Self::Swap(assign.into()),
-            Kind::Take(_) => Self::Take,
-            Kind::Delete(_) => Self::Delete,
-            Kind::Append(suffix) => Self::Append(suffix),
-            Kind::ExpireMs(time) => Self::Expire(Duration::from_millis(time)),
-            Kind::Persist(_) => Self::Persist,
-            Kind::Register(value) => Self::Register(value),
-            Kind::Increment(amount) => Self::Increment(amount),
-            Kind::SetAdd(all) => Self::Set(SetUpdate::Add(all.elements)),
-            Kind::SetRemove(all) => Self::Set(SetUpdate::Remove(all.elements)),
-            Kind::SetPop(count) => Self::Set(SetUpdate::Pop(count)),
-            Kind::MapPut(all) => {
-                Self::Map(MapUpdate::Put(all.fields.into_iter().map(pair).collect()))
-            }
-            Kind::MapPutIfAbsent(it) => Self::Map(MapUpdate::PutIfAbsent(it.name, it.value)),
-            Kind::MapRemove(all) => Self::Map(MapUpdate::Remove(all.elements)),
-            Kind::MapIncrement(it) => Self::Map(MapUpdate::Increment(it.name, it.amount)),
-            Kind::ListPushFront(all) => Self::List(ListUpdate::Push(ListEnd::Front, all.elements)),
-            Kind::ListPushBack(all) => Self::List(ListUpdate::Push(ListEnd::Back, all.elements)),
-            Kind::ListPopFront(count) => Self::List(ListUpdate::Pop(ListEnd::Front, count)),
-            Kind::ListPopBack(count) => Self::List(ListUpdate::Pop(ListEnd::Back, count)),
-            Kind::ListPut(it) => Self::List(ListUpdate::Put(it.index, it.value)),
-            Kind::ListRemove(it) => Self::List(ListUpdate::Remove(it.count, it.value)),
-            Kind::ListTrim(it) => Self::List(ListUpdate::Trim(it.first, it.last)),
-            Kind::Command(wire::TypeCommand { name, arguments }) => {
-                Self::Command { name, arguments }
-            }
-        })
+        Ok(
+            match update.kind.ok_or_else(|| Refusal::invalid(EMPTY_UPDATE))? {
+                Kind::Put(assign) => Self::Put(assign.into()),
+                Kind::Swap(assign) => Self::Swap(assign.into()),
+                Kind::Take(_) => Self::Take,
+                Kind::Delete(_) => Self::Delete,
+                Kind::Append(suffix) => Self::Append(suffix),
+                Kind::ExpireMs(time) => Self::Expire(Duration::from_millis(time)),
+                Kind::Persist(_) => Self::Persist,
+                Kind::Register(value) => Self::Register(value),
+                Kind::Increment(amount) => Self::Increment(amount),
+                Kind::SetAdd(operands) => Self::Set(SetUpdate::Add(operands.elements)),
+                Kind::SetRemove(operands) => Self::Set(SetUpdate::Remove(operands.elements)),
+                Kind::SetPop(count) => Self::Set(SetUpdate::Pop(count)),
+                Kind::MapPut(map) => {
+                    Self::Map(MapUpdate::Put(map.fields.into_iter().map(pair).collect()))
+                }
+                Kind::MapPutIfAbsent(field) => {
+                    Self::Map(MapUpdate::PutIfAbsent(field.name, field.value))
+                }
+                Kind::MapRemove(operands) => Self::Map(MapUpdate::Remove(operands.elements)),
+                Kind::MapIncrement(increment) => {
+                    Self::Map(MapUpdate::Increment(increment.name, increment.amount))
+                }
+                Kind::ListPushFront(operands) => {
+                    Self::List(ListUpdate::Push(ListEnd::Front, operands.elements))
+                }
+                Kind::ListPushBack(operands) => {
+                    Self::List(ListUpdate::Push(ListEnd::Back, operands.elements))
+                }
+                Kind::ListPopFront(count) => Self::List(ListUpdate::Pop(ListEnd::Front, count)),
+                Kind::ListPopBack(count) => Self::List(ListUpdate::Pop(ListEnd::Back, count)),
+                Kind::ListPut(put) => Self::List(ListUpdate::Put(put.index, put.value)),
+                Kind::ListRemove(remove) => {
+                    Self::List(ListUpdate::Remove(remove.count, remove.value))
+                }
+                Kind::ListTrim(trim) => Self::List(ListUpdate::Trim(trim.first, trim.last)),
+                Kind::Command(wire::TypeCommand { name, arguments }) => {
+                    Self::Command { name, arguments }
+                }
+            },
+        )
     }
 }
 
@@ -180,9 +192,10 @@ impl From<wire::UpdateReply> for UpdateResult {
     }
 }
 
-/// Rounded up, because zero means that the key expires at once.
+/// Converts a time to live into milliseconds. It is rounded up, because zero means that the key expires at once.
 fn milliseconds(time: Duration) -> u64 {
     u64::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
-const EMPTY: &str = "the update is empty; set one of its fields, such as swap, take or increment";
+const EMPTY_UPDATE: &str =
+    "the update is empty; set one of its fields, such as swap, take or increment";
