@@ -84,15 +84,15 @@ impl AdmissionOptions {
 pub struct AdmissionControl {
     options: AdmissionOptions,
     /// The minimum delay in the previous interval.
-    last: Duration,
+    previous_min_delay: Duration,
     /// The minimum delay in this interval so far.
-    least: Duration,
+    min_delay: Duration,
     /// When this interval ends.
-    until: Duration,
+    interval_end: Duration,
     /// Requests that were admitted and not answered yet.
     unanswered: u64,
     /// The limit on `unanswered`; `None` if there was no recent overload.
-    most: Option<u64>,
+    max_unanswered: Option<u64>,
     /// Requests that were carried out and answered in this interval so far.
     answered: u64,
 }
@@ -103,69 +103,86 @@ impl AdmissionControl {
     pub fn new(options: AdmissionOptions) -> Self {
         Self {
             options,
-            last: Duration::ZERO,
-            least: Duration::ZERO,
-            until: Duration::ZERO,
+            previous_min_delay: Duration::ZERO,
+            min_delay: Duration::ZERO,
+            interval_end: Duration::ZERO,
             unanswered: 0,
-            most: None,
+            max_unanswered: None,
             answered: 0,
         }
     }
 
-    /// Records the queueing delay of the input that is handled now.
+    /// Records that the input which is handled at `now` was queued for `waited`. If the current interval is over, starts the next one.
     pub fn hear(&mut self, now: Duration, waited: Duration) {
-        if now < self.until {
-            self.least = self.least.min(waited);
+        if now < self.interval_end {
+            self.min_delay = self.min_delay.min(waited);
             return;
         }
-        if now < self.until + self.options.interval.0 {
-            self.last = self.least;
-            self.most = self.next_most();
+        if now < self.interval_end + self.options.interval.0 {
+            self.previous_min_delay = self.min_delay;
+            self.max_unanswered = self.next_limit();
         } else {
             // No input arrived for a whole interval, so the queue was empty.
-            (self.last, self.most) = (Duration::ZERO, None);
+            self.previous_min_delay = Duration::ZERO;
+            self.max_unanswered = None;
         }
-        self.least = waited;
+        self.min_delay = waited;
         self.answered = 0;
-        self.until = now + self.options.interval.0;
+        self.interval_end = now + self.options.interval.0;
     }
 
     /// Admits a request that was queued for `waited`. Returns `false` if it must be refused.
     #[must_use]
     pub fn admit(&mut self, waited: Duration) -> bool {
         let is_late = self.is_overloaded() && waited > 2 * self.options.target.0;
-        let is_one_too_many = self.most.is_some_and(|most| self.unanswered >= most);
-        let admits = self.options.policy == OverloadPolicy::Open || !is_late && !is_one_too_many;
-        self.unanswered += u64::from(admits);
+        let is_at_limit = self
+            .max_unanswered
+            .is_some_and(|limit| self.unanswered >= limit);
+        let admits = self.options.policy == OverloadPolicy::Open || (!is_late && !is_at_limit);
+        if admits {
+            self.unanswered += 1;
+        }
         admits
     }
 
     /// Records that a request was answered.
     pub fn answered(&mut self, outcome: RequestOutcome) {
         self.unanswered = self.unanswered.saturating_sub(1);
-        self.answered += u64::from(outcome == RequestOutcome::Ok);
-    }
-
-    fn is_overloaded(&self) -> bool {
-        self.last > self.options.target.0
-    }
-
-    /// The limit on unanswered requests for the next interval.
-    fn next_most(&self) -> Option<u64> {
-        if !self.is_overloaded() {
-            let more = self.most.map(|most| most + most / 10 + 1);
-            return more.filter(|most| *most < LIMITS_NOTHING);
+        if outcome == RequestOutcome::Ok {
+            self.answered += 1;
         }
-        let meant = WAITS * self.options.target.0;
-        let intervals = meant.as_secs_f64() / self.options.interval.0.as_secs_f64();
-        let most = (self.answered as f64 * intervals) as u64 + 1;
-        Some(self.most.map_or(most, |old| old.min(most)))
     }
 
-    /// Whether the queueing delay is high enough to postpone background work.
+    /// True if every input of the previous interval waited longer than the target.
+    fn is_overloaded(&self) -> bool {
+        self.previous_min_delay > self.options.target.0
+    }
+
+    /// The limit on unanswered requests for the next interval; `None` for no limit.
+    fn next_limit(&self) -> Option<u64> {
+        if !self.is_overloaded() {
+            // Raise the limit by 10%. The extra 1 lets a limit below 10 grow too.
+            let raised = self.max_unanswered.map(|limit| limit + limit / 10 + 1);
+            return raised.filter(|limit| *limit < LIFT_LIMIT_AT);
+        }
+        // Little's law: the requests in flight are the rate of answers times the latency.
+        let target_latency = QUEUES_PER_REQUEST * self.options.target.0;
+        let latency_in_intervals =
+            target_latency.as_secs_f64() / self.options.interval.0.as_secs_f64();
+        let limit = (self.answered as f64 * latency_in_intervals) as u64 + 1;
+        // While the overload lasts, the limit can only fall.
+        Some(
+            self.max_unanswered
+                .map_or(limit, |previous| previous.min(limit)),
+        )
+    }
+
+    /// True if the queueing delay is high enough to postpone background work. A delay that was measured before an idle interval does not
+    /// count.
     #[must_use]
     pub fn yields(&self, now: Duration) -> bool {
-        self.last > self.options.yield_above.0 && now < self.until + self.options.interval.0
+        self.previous_min_delay > self.options.yield_above.0
+            && now < self.interval_end + self.options.interval.0
     }
 
     /// The longest time for which a step of background work is postponed.
@@ -178,9 +195,9 @@ impl AdmissionControl {
 /// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestOutcome {
-    /// It was carried out.
+    /// The request was carried out.
     Ok,
-    /// It was refused or timed out.
+    /// The request was refused or timed out.
     Refused,
 }
 
@@ -188,15 +205,15 @@ pub enum RequestOutcome {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BackgroundThrottle {
     /// When the step was first postponed.
-    since: Option<Duration>,
+    postponed_since: Option<Duration>,
 }
 
 impl BackgroundThrottle {
-    /// Returns when to try again, or `None` if the step may run now.
+    /// Decides whether to postpone the next step of background work. Returns when to try again, or `None` if the step may run now.
     pub fn put_off(&mut self, now: Duration, admission: &AdmissionControl) -> Option<Duration> {
-        let since = *self.since.get_or_insert(now);
+        let since = *self.postponed_since.get_or_insert(now);
         if !admission.yields(now) || now >= since + admission.patience() {
-            self.since = None;
+            self.postponed_since = None;
             return None;
         }
         Some(now + PUT_OFF)
@@ -204,9 +221,9 @@ impl BackgroundThrottle {
 }
 
 /// How many times a request is queued: at its coordinator, at a replica, and at its coordinator again.
-const WAITS: u32 = 3;
+const QUEUES_PER_REQUEST: u32 = 3;
 /// The limit on unanswered requests is lifted when it reaches this value.
-const LIMITS_NOTHING: u64 = 10_000;
+const LIFT_LIMIT_AT: u64 = 10_000;
 /// How long a postponed step waits before it is tried again.
 pub(crate) const PUT_OFF: Duration = Duration::from_millis(20);
 
@@ -232,14 +249,14 @@ mod tests {
             ("syncs", |ms| 40 - ms % 40, true),
             ("a burst", |ms| 150_u64.saturating_sub(ms), true),
         ];
-        for (what, waited, admits) in cases {
+        for (case, waited, admits) in cases {
             let mut admission = AdmissionControl::new(AdmissionOptions::default());
             run(&mut admission, 0, 49, waited);
-            assert!(admission.admit(long), "{what}: not yet");
+            assert!(admission.admit(long), "{case}: not yet");
             run(&mut admission, 49, 250, waited);
-            assert_eq!(admission.admit(long), admits, "{what}");
+            assert_eq!(admission.admit(long), admits, "{case}");
             run(&mut admission, 250, 360, |_| 0);
-            assert!(admission.admit(long), "{what}: it is over");
+            assert!(admission.admit(long), "{case}: it is over");
         }
     }
 
@@ -247,26 +264,32 @@ mod tests {
     #[test]
     fn overload_limits_what_is_unanswered_and_its_end_lifts_the_limit() {
         let mut admission = AdmissionControl::new(AdmissionOptions::default());
-        let taken_on = |admission: &mut AdmissionControl| {
+        let admitted_at_most = |admission: &mut AdmissionControl| {
             let before = admission.unanswered;
             while admission.unanswered < 100_000 && admission.admit(Duration::ZERO) {}
-            let all = admission.unanswered;
-            (0..all - before).for_each(|_| admission.answered(RequestOutcome::Refused));
-            all
+            let limit = admission.unanswered;
+            for _ in before..limit {
+                admission.answered(RequestOutcome::Refused);
+            }
+            limit
         };
-        assert_eq!(taken_on(&mut admission), 100_000);
+        assert_eq!(admitted_at_most(&mut admission), 100_000);
         // Ten answers in 50 ms, with a target latency of 60 ms.
         run(&mut admission, 0, 50, |_| 30);
-        (0..10).for_each(|_| assert!(admission.admit(Duration::ZERO)));
-        (0..10).for_each(|_| admission.answered(RequestOutcome::Ok));
+        for _ in 0..10 {
+            assert!(admission.admit(Duration::ZERO));
+        }
+        for _ in 0..10 {
+            admission.answered(RequestOutcome::Ok);
+        }
         run(&mut admission, 50, 51, |_| 30);
-        assert_eq!(taken_on(&mut admission), 13);
+        assert_eq!(admitted_at_most(&mut admission), 13);
         run(&mut admission, 51, 101, |_| 30);
-        assert_eq!(taken_on(&mut admission), 1, "nothing was answered");
+        assert_eq!(admitted_at_most(&mut admission), 1, "nothing was answered");
         run(&mut admission, 101, 201, |_| 10);
-        assert_eq!(taken_on(&mut admission), 3);
+        assert_eq!(admitted_at_most(&mut admission), 3);
         run(&mut admission, 201, 10_000, |_| 10);
-        assert_eq!(taken_on(&mut admission), 100_000);
+        assert_eq!(admitted_at_most(&mut admission), 100_000);
     }
 
     /// If this fails, the first request after an idle period is judged by outdated delays.

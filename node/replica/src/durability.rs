@@ -24,7 +24,7 @@ pub enum SyncPolicy {
     Off,
 }
 
-/// The durability settings of an engine.
+/// The durability settings of a storage engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durability {
     /// When a write may be acknowledged.
@@ -33,16 +33,16 @@ pub struct Durability {
     pub interval: Duration,
 }
 
-/// The action that pending writes need.
+/// What must be done with the pending writes at the end of a batch of inputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskAction {
-    /// Nothing.
+    /// There are no pending writes.
     Nothing,
-    /// Hand them to the engine. No output waits for that.
+    /// Hand the writes to the storage engine. No output waits for that.
     WriteBehind,
-    /// Hand them to the engine before sending any output that claims durability.
+    /// Hand the writes to the storage engine before sending any output that claims durability.
     Commit,
-    /// As `Commit`, and also sync them to disk.
+    /// As `Commit`, and also sync the writes to disk.
     Sync,
 }
 
@@ -67,7 +67,8 @@ pub fn default_interval() -> Span {
     Span(Duration::from_secs(1))
 }
 
-/// Whether the receiver of an output may conclude that something is durable. Requests to peers and notes claim nothing.
+/// True if the receiver of `output` may conclude that a write is durable, as from a reply or an acknowledgement. Requests to peers and
+/// events claim nothing.
 #[must_use]
 pub fn claims_durability(output: &Output) -> bool {
     match output {
@@ -77,7 +78,7 @@ pub fn claims_durability(output: &Output) -> bool {
     }
 }
 
-/// Whether an output is the reply to a client, or carries one.
+/// True if `output` is a reply to a client, either direct or through the node that forwarded the client's request.
 #[must_use]
 pub(crate) fn is_reply(output: &Output) -> bool {
     matches!(

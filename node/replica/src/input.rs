@@ -10,21 +10,21 @@ use tidemark_core::message::Message;
 /// An input to a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// A client's request. The ticket identifies its open call.
+    /// A client's request. The id identifies its open call.
     Request(CallId, Request),
     /// A message from another node.
     Message(NodeId, Message),
-    /// A request to list or change the members.
+    /// An operator's request to begin a membership change, or with `None` only to list the members.
     Enrol(CallId, Option<MembershipChange>),
-    /// Like [`Input::Enrol`], for any order of an operator.
+    /// An operator's order about membership. Unlike [`Input::Enrol`], it can also act on the change that is under way.
     Order(CallId, MembershipOrder),
     /// The alarm that [`Replica::next_timeout`](crate::replica::Replica::next_timeout) asked for is due.
     Timeout,
 }
 
 impl Input {
-    /// Whether the node may store something when it handles this. In a batch, such inputs come last: the outputs of the
-    /// others need not wait for the disk.
+    /// True if handling this input may write to storage. In a batch, such inputs come last, so that the outputs of the
+    /// other inputs need not wait for the disk.
     #[must_use]
     pub fn may_store(&self) -> bool {
         match self {
@@ -38,7 +38,7 @@ impl Input {
 /// An output of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
-    /// A reply to the client that holds the ticket.
+    /// A reply to the client whose open call has this id.
     Reply(CallId, Reply),
     /// The reply to [`Input::Enrol`] or [`Input::Order`].
     Enrolled(CallId, Result<Box<MembershipStatus>, Refusal>),

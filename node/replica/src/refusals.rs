@@ -2,34 +2,34 @@
 
 use tidemark_core::id::NodeId;
 
-/// A session token was full, so it dropped a key.
+/// The warning that a session token was full, and dropped a key.
 pub const SESSION_FORGOT_KEY: &str =
     "warning: the request succeeded, but its session forgot a key; raise replication.session_keys";
 
-/// A node found that its copy of a key is damaged.
+/// The reason that `node` records when its stored copy of `key` is damaged.
 #[must_use]
 pub fn damaged_copy(node: NodeId, key: &[u8]) -> String {
     let key = String::from_utf8_lossy(key);
-    format!("{node}'s copy of {key:?}{DAMAGED}")
+    format!("{node}'s copy of {key:?}{DAMAGED_SUFFIX}")
 }
 
-/// Whether a reason comes from [`damaged_copy`].
+/// True if `reason` was made by [`damaged_copy`].
 #[must_use]
 pub fn is_damaged_copy(reason: &str) -> bool {
-    reason.ends_with(DAMAGED)
+    reason.ends_with(DAMAGED_SUFFIX)
 }
 
-/// A request timed out while it waited for writes of `writer` that its session depends on.
+/// The reason for a request that timed out because writes of `writer`, which its session has seen, had not reached this site.
 #[must_use]
 pub fn site_behind_session(writer: NodeId) -> String {
-    format!("{SESSION_AHEAD} {writer} that have not reached every node of this site")
+    format!("{SESSION_AHEAD_PREFIX} {writer} that have not reached every node of this site")
 }
 
-/// Whether a reason comes from [`site_behind_session`].
+/// True if `reason` was made by [`site_behind_session`].
 #[must_use]
 pub fn is_site_behind_session(reason: &str) -> bool {
-    reason.starts_with(SESSION_AHEAD)
+    reason.starts_with(SESSION_AHEAD_PREFIX)
 }
 
-const DAMAGED: &str = " is damaged";
-const SESSION_AHEAD: &str = "the session has seen writes of";
+const DAMAGED_SUFFIX: &str = " is damaged";
+const SESSION_AHEAD_PREFIX: &str = "the session has seen writes of";

@@ -25,7 +25,7 @@ pub enum CatchUpPolicy {
     Fail,
 }
 
-/// What the marks of a token are about.
+/// What a token has one mark for. That depends on the replication strategy, and a token of one scope is invalid in another.
 #[derive(Clone, Copy)]
 pub(crate) enum TokenScope {
     Keys = 1,
@@ -35,46 +35,55 @@ pub(crate) enum TokenScope {
 
 /// Joins tokens of the cluster with this seed. The result means the same as their concatenation, but has each mark only once.
 pub fn joined(seed: u64, tokens: &[Bytes]) -> Bytes {
-    let whole = Bytes::from(tokens.concat());
-    let kinds = [TokenScope::Keys, TokenScope::Partitions, TokenScope::Nodes]
-        .map(|it| TokenCodec::new(seed, it));
-    let mut opened = kinds
-        .into_iter()
-        .filter_map(|it| Some((it, it.open(&whole).ok()?)));
-    let Some((tokens, mut marks)) = opened.next() else {
-        return whole;
-    };
-    marks.sort_by(|a, b| (&a.name, &a.clock, b.number).cmp(&(&b.name, &b.clock, a.number)));
-    marks.dedup_by(|a, b| (&a.name, &a.clock) == (&b.name, &b.clock));
-    tokens.seal(marks)
+    let concatenated = Bytes::from(tokens.concat());
+    // The caller does not know the cluster's scope, but only the right one passes the checksums.
+    for scope in [TokenScope::Keys, TokenScope::Partitions, TokenScope::Nodes] {
+        let codec = TokenCodec::new(seed, scope);
+        let Ok(mut marks) = codec.open(&concatenated) else {
+            continue;
+        };
+        // Of the marks with the same name and clock, the one with the highest number sorts first and is kept.
+        marks.sort_by(|left, right| {
+            let by_identity = (&left.name, &left.clock).cmp(&(&right.name, &right.clock));
+            by_identity.then(right.number.cmp(&left.number))
+        });
+        marks.dedup_by(|left, right| left.name == right.name && left.clock == right.clock);
+        return codec.seal(marks);
+    }
+    concatenated
 }
 
-/// Seals and opens the tokens of one cluster.
+/// Encodes and decodes the session tokens of one cluster. A checksum reveals tokens that are damaged or come from another cluster.
 #[derive(Clone, Copy)]
-pub(crate) struct TokenCodec(u64);
+pub(crate) struct TokenCodec {
+    checksum_seed: u64,
+}
 
 impl TokenCodec {
-    pub(crate) fn new(seed: u64, marks: TokenScope) -> Self {
-        Self(xxh3_64_with_seed(&[marks as u8], seed))
+    pub(crate) fn new(seed: u64, scope: TokenScope) -> Self {
+        Self {
+            checksum_seed: xxh3_64_with_seed(&[scope as u8], seed),
+        }
     }
 
+    /// Encodes marks as a token.
     pub(crate) fn seal(self, marks: Vec<SessionMark>) -> Bytes {
         let body = Bytes::from(SessionPart { marks }.encode_to_vec());
-        let checksum = xxh3_64_with_seed(&body, self.0);
+        let checksum = xxh3_64_with_seed(&body, self.checksum_seed);
         let parts = vec![Envelope { checksum, body }];
         SessionToken { parts }.encode_to_vec().into()
     }
 
-    /// The marks of all parts of a token.
+    /// Decodes a token, or several concatenated ones, into their marks. Fails if any part is damaged or comes from another cluster.
     pub(crate) fn open(self, token: &Bytes) -> Result<Vec<SessionMark>, Refusal> {
-        let parts = SessionToken::decode(token.clone()).map_err(|_| foreign())?;
+        let decoded = SessionToken::decode(token.clone()).map_err(|_| foreign())?;
         // Unknown fields would be skipped, and a damaged token would pass for a shorter one.
-        if parts.encoded_len() != token.len() {
+        if decoded.encoded_len() != token.len() {
             return Err(foreign());
         }
         let mut marks = Vec::new();
-        for Envelope { checksum, body } in parts.parts {
-            if checksum != xxh3_64_with_seed(&body, self.0) {
+        for Envelope { checksum, body } in decoded.parts {
+            if checksum != xxh3_64_with_seed(&body, self.checksum_seed) {
                 return Err(foreign());
             }
             marks.extend(SessionPart::decode(body).map_err(|_| foreign())?.marks);
@@ -112,11 +121,11 @@ mod tests {
             tokens.seal(vec![mark(2)])
         );
         assert_eq!(tokens.open(&Bytes::new()), Ok(Vec::new()));
-        for other in [
+        for other_codec in [
             TokenCodec::new(2, TokenScope::Keys),
             TokenCodec::new(1, TokenScope::Partitions),
         ] {
-            assert_eq!(other.open(&both.clone().into()), Err(foreign()));
+            assert_eq!(other_codec.open(&both.clone().into()), Err(foreign()));
         }
         for bit in 0..8 * both.len() {
             let mut damaged = both.clone();

@@ -18,44 +18,46 @@ pub struct ClusterView {
     known: Vec<NodeId>,
     /// The members before and after the change that is under way.
     nodes: Vec<NodeId>,
-    /// The members after it.
+    /// The members after the change that is under way.
     coming: Vec<NodeId>,
     gateways: Vec<NodeId>,
-    build: PartitionerFactory,
-    /// The partitioner for the members before the change in progress.
-    before: Arc<dyn Partitioner>,
-    /// Its answers for recent keys.
-    recalled: PreferenceCache,
-    /// The partitioner for the members after it.
-    after: Option<Arc<dyn Partitioner>>,
+    build_partitioner: PartitionerFactory,
+    /// The partitioner for the members before the change in progress, or simply for the members if there is no change.
+    old_partitioner: Arc<dyn Partitioner>,
+    /// The preference lists that `old_partitioner` gave for recent keys.
+    preference_cache: PreferenceCache,
+    /// The partitioner for the members after the change in progress; `None` if there is no change.
+    new_partitioner: Option<Arc<dyn Partitioner>>,
     /// The nodes that are suspected or believed to be down.
-    doubted: BTreeMap<NodeId, PeerStatus>,
-    /// Whether dead members are removed, and join again if they return.
+    doubted_peers: BTreeMap<NodeId, PeerStatus>,
+    /// True if dead members are removed automatically, and join again if they return.
     pub(crate) heals: bool,
-    /// Whether a key is dropped only once its holders have it. A node that takes itself for the whole cluster may have the only copy.
+    /// True if this node must keep a key that it no longer replicates until the key's replicas have it. A node that took itself for the
+    /// whole cluster may have the only copy.
     pub(crate) offers_strays: bool,
-    /// The nodes that have long not answered this one as their registrar. They count as down, although others may reach them.
+    /// On the registrar, which leads membership changes: the nodes that have not answered it for a long time. They count as down,
+    /// although other nodes may reach them.
     pub(crate) unreachable: BTreeSet<NodeId>,
     /// The members that have been believed down for long enough to be removed.
     pub(crate) dead: BTreeSet<NodeId>,
     pub(crate) sites: Sites,
-    /// Whether every site has its own number of replicas.
+    /// True if N is given for each site, so that every site has its own number of replicas.
     pub(crate) is_by_site: bool,
 }
 
-/// Builds a partitioner for the members of a roster.
+/// Builds a partitioner for a member list.
 pub type PartitionerFactory =
     Box<dyn Fn(&MemberList) -> Result<Arc<dyn Partitioner>, String> + Send>;
 
 /// One node's belief about another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerStatus {
-    /// It answers, as far as is known.
+    /// The node answers, as far as is known.
     #[default]
     Up,
-    /// It may be down. It has some time to refute the suspicion, and is treated as up meanwhile.
+    /// The node may be down. It has some time to refute the suspicion, and is treated as up meanwhile.
     Suspected,
-    /// It is considered down, and is not waited for.
+    /// The node is considered down, and is not waited for.
     Down,
 }
 
@@ -71,16 +73,16 @@ impl ClusterView {
         build: PartitionerFactory,
     ) -> Result<Self, String> {
         let mut view = Self {
-            before: build(&members_config.roster)?,
-            recalled: PreferenceCache::default(),
-            after: None,
+            old_partitioner: build(&members_config.roster)?,
+            preference_cache: PreferenceCache::default(),
+            new_partitioner: None,
             nodes: Vec::new(),
             coming: Vec::new(),
             members_config: MembershipConfig::of(members_config.roster.clone()),
             known,
             gateways,
-            build,
-            doubted: BTreeMap::new(),
+            build_partitioner: build,
+            doubted_peers: BTreeMap::new(),
             heals: false,
             offers_strays: false,
             unreachable: BTreeSet::new(),
@@ -92,7 +94,7 @@ impl ClusterView {
         Ok(view)
     }
 
-    /// The configuration as this node knows it.
+    /// The membership configuration as this node knows it.
     #[must_use]
     #[doc(hidden)]
     pub fn members_config(&self) -> &MembershipConfig {
@@ -123,32 +125,38 @@ impl ClusterView {
         &self.gateways
     }
 
-    /// The nodes that a read asks: the first `n` distinct nodes for a key, up or not, or all nodes if there are fewer.
+    /// The first `n` nodes of a key's preference list, up or not; fewer if the cluster is smaller. During a membership change, this is the
+    /// old or the new list, whichever currently serves reads.
     #[must_use]
     pub fn preference(&self, key: &[u8], n: usize) -> PreferenceList {
-        match (&self.members_config.under_way, &self.after) {
-            (Some(PendingChange { step, .. }), Some(after)) if step.reads_after() => {
-                after.preference(key, n)
+        match (&self.members_config.under_way, &self.new_partitioner) {
+            (Some(PendingChange { step, .. }), Some(new_partitioner)) if step.reads_after() => {
+                new_partitioner.preference(key, n)
             }
             _ => self
-                .recalled
-                .list(key, n, || self.before.preference(key, n)),
+                .preference_cache
+                .list(key, n, || self.old_partitioner.preference(key, n)),
         }
     }
 
-    /// The nodes that a write goes to: the first `n` for a key before the change in progress and, if they differ, after it.
+    /// A key's `n` replicas before the membership change in progress, and its replicas after that change. The second list is `None` if
+    /// there is no change, or if the change does not move the key.
     #[must_use]
     pub fn holders(&self, key: &[u8], n: usize) -> (PreferenceList, Option<PreferenceList>) {
-        let before = self.before.preference(key, n);
-        let after = self.after.as_ref().map(|after| after.preference(key, n));
+        let before = self.old_partitioner.preference(key, n);
+        let after = self
+            .new_partitioner
+            .as_ref()
+            .map(|partitioner| partitioner.preference(key, n));
+        // The key moves if it gains or loses a replica. A different order of the same replicas moves nothing.
         let after = after.filter(|after| {
             after.iter().any(|node| !before.contains(node)) || after.len() < before.len()
         });
         (before, after)
     }
 
-    /// During a change: the old or the new holders of a key, whichever reads do not use. A write needs a quorum of them too. `None`
-    /// if the key's holders do not change.
+    /// During a membership change: the old or the new replicas of a key, whichever set does not serve reads. A write needs a quorum of that
+    /// set too. `None` if the key does not move.
     #[must_use]
     pub fn other_side(&self, key: &[u8], n: usize) -> Option<PreferenceList> {
         let step = self.members_config.under_way?.step;
@@ -157,33 +165,33 @@ impl ClusterView {
         Some(if step.reads_after() { before } else { after })
     }
 
-    /// Builds a partitioner for the members of a roster.
+    /// Builds a partitioner for a member list.
     ///
     /// # Errors
-    /// The partitioner rejects the roster.
-    pub fn lists(&self, roster: &MemberList) -> Result<Arc<dyn Partitioner>, String> {
-        (self.build)(roster)
+    /// The partitioner rejects the member list.
+    pub fn lists(&self, members: &MemberList) -> Result<Arc<dyn Partitioner>, String> {
+        (self.build_partitioner)(members)
     }
 
-    /// The belief about a node. Unknown nodes count as up.
+    /// Whether this node believes `node` to be up, suspected or down. Unknown nodes count as up.
     #[must_use]
     pub fn belief(&self, node: NodeId) -> PeerStatus {
-        self.doubted.get(&node).copied().unwrap_or_default()
+        self.doubted_peers.get(&node).copied().unwrap_or_default()
     }
 
-    /// Whether a node is worth asking: up, or merely suspected.
+    /// True if `node` is worth asking: it is believed to be up, or is merely suspected.
     #[must_use]
     pub fn is_up(&self, node: NodeId) -> bool {
         self.belief(node) != PeerStatus::Down && !self.unreachable.contains(&node)
     }
 
-    /// Whether the change under way cannot count on a node: it is believed to be down, or an operator has said to go on without it.
+    /// True if `node` is believed to be down, or an operator has told the current membership change to go on without it.
     pub(crate) fn is_absent(&self, node: NodeId) -> bool {
         !self.is_up(node) || self.members_config.without().contains(&node)
     }
 
-    /// Whether the change under way may give keys to others in place of an absent node. Only an operator can allow that for the node
-    /// that joins, because the change would add an empty member.
+    /// True if `node` is absent, and the current membership change may give its keys to other nodes instead of waiting for it. For a joining
+    /// node, only an operator can allow that, because the change would add an empty member.
     pub(crate) fn is_dispensable(&self, node: NodeId) -> bool {
         let config = &self.members_config;
         let is_down = !self.is_up(node) && config.newcomer() != Some(node);
@@ -191,12 +199,12 @@ impl ClusterView {
         config.under_way.is_some() && (is_down || config.without().contains(&node))
     }
 
-    /// Whether a member is no member any more once the change under way is complete.
+    /// True if the current membership change removes `node`.
     pub(crate) fn is_leaving(&self, node: NodeId) -> bool {
         self.nodes.contains(&node) && !self.coming.contains(&node)
     }
 
-    /// Whether more than half of the members are believed to be up. At most one side of a partition can find so.
+    /// True if more than half of the members are believed to be up. That can hold on at most one side of a network partition.
     pub(crate) fn has_majority(&self) -> bool {
         let members = self.members_config.roster.nodes();
         2 * members.iter().filter(|node| self.is_up(**node)).count() > members.len()
@@ -205,73 +213,84 @@ impl ClusterView {
     /// Adds a node that the plan does not list. Returns `true` if it is new.
     pub(crate) fn introduce(&mut self, node: NodeId) -> bool {
         let is_new = !self.known.contains(&node) && !self.gateways.contains(&node);
-        self.known.extend(is_new.then_some(node));
-        self.offers_strays |= is_new;
+        if is_new {
+            self.known.push(node);
+            self.offers_strays = true;
+        }
         is_new
     }
 
-    /// The nodes that can take a hint for `replica` from a node that leaves, best first: the replica itself, the fallbacks that reads
+    /// The nodes to which a leaving node can pass its hint for `replica`, best first: that replica itself, then the fallbacks that reads
     /// ask, then the other replicas. All are believed to be up.
     pub(crate) fn hint_takers(&self, replica: NodeId, key: &[u8], n: usize) -> PreferenceList {
         let mut takers = self.preference(key, self.coming.len());
-        let replicas = n.min(takers.len());
-        takers.rotate_left(replicas);
+        // Move the replicas behind the fallbacks, and then `replica` to the front. The sort is stable.
+        let replica_count = n.min(takers.len());
+        takers.rotate_left(replica_count);
         takers.sort_by_key(|node| *node != replica);
         takers.retain(|node| !self.is_absent(*node));
         takers
     }
 
-    /// Sets a belief. Returns `true` if it changed.
+    /// Sets the belief about `node`. Returns `true` if the belief changed.
     pub(crate) fn believe(&mut self, node: NodeId, belief: PeerStatus) -> bool {
         if belief != PeerStatus::Down {
             self.dead.remove(&node);
         }
-        let before = match belief {
-            PeerStatus::Up => self.doubted.remove(&node),
-            PeerStatus::Suspected | PeerStatus::Down => self.doubted.insert(node, belief),
+        let previous = match belief {
+            PeerStatus::Up => self.doubted_peers.remove(&node),
+            PeerStatus::Suspected | PeerStatus::Down => self.doubted_peers.insert(node, belief),
         };
-        before.unwrap_or_default() != belief
+        previous.unwrap_or_default() != belief
     }
 
-    /// Adopts a configuration.
+    /// Adopts a membership configuration. If it is invalid or the partitioner rejects it, the view stays as it was.
     pub(crate) fn request_members(
         &mut self,
         members_config: MembershipConfig,
     ) -> Result<(), String> {
         let coming = members_config.coming();
         self.check(&members_config, &coming)?;
-        // Only the first and the last step of a change need a new partitioner.
-        let before = match members_config.roster == self.members_config.roster {
-            true => None,
-            false => Some(self.lists(&members_config.roster)?),
+
+        // Only the first and the last step of a change need a new partitioner. Building one can fail, so both are built before anything is
+        // set.
+        let rebuilt_old_partitioner = if members_config.roster == self.members_config.roster {
+            None
+        } else {
+            Some(self.lists(&members_config.roster)?)
         };
-        let is_laid_out = self.after.is_some() && coming == self.members_config.coming();
-        match members_config.under_way {
-            Some(_) if is_laid_out => {}
-            Some(_) => self.after = Some(self.lists(&coming)?),
-            None => self.after = None,
+        let has_new_partitioner =
+            self.new_partitioner.is_some() && coming == self.members_config.coming();
+        if members_config.under_way.is_none() {
+            self.new_partitioner = None;
+        } else if !has_new_partitioner {
+            self.new_partitioner = Some(self.lists(&coming)?);
         }
-        if let Some(before) = before {
-            (self.before, self.recalled) = (before, PreferenceCache::default());
+        if let Some(partitioner) = rebuilt_old_partitioner {
+            self.old_partitioner = partitioner;
+            self.preference_cache = PreferenceCache::default();
         }
+
         self.offers_strays |= members_config.roster.overrides.offers_strays;
         self.nodes = members_config.roster.nodes().to_vec();
         let members: BTreeSet<_> = members_config.roster.nodes().iter().collect();
         let newcomers = coming.nodes().iter().filter(|node| !members.contains(node));
         self.nodes.extend(newcomers);
-        (self.coming, self.members_config) = (coming.nodes().to_vec(), members_config);
+        self.coming = coming.nodes().to_vec();
+        self.members_config = members_config;
         Ok(())
     }
 
-    /// Refuses a configuration that no registrar of this cluster could have made.
+    /// Refuses a membership configuration that names unknown nodes, has no members, or has the last possible number. `coming` is its member
+    /// list after the change that is under way.
     fn check(&self, members_config: &MembershipConfig, coming: &MemberList) -> Result<(), String> {
         let mut members = members_config.roster.nodes().iter().chain(coming.nodes());
         let known: BTreeSet<_> = self.known.iter().collect();
-        if let Some(stranger) = members.find(|node| !known.contains(node)) {
+        if let Some(unknown_node) = members.find(|node| !known.contains(node)) {
             let known: Vec<_> = self.known.iter().map(NodeId::to_string).collect();
             let known = known.join(", ");
             return Err(format!(
-                "there is no node {stranger}; the nodes are {known}"
+                "there is no node {unknown_node}; the nodes are {known}"
             ));
         }
         if members_config.roster.nodes().is_empty() || coming.nodes().is_empty() {
@@ -297,37 +316,44 @@ mod tests {
     #[test]
     fn where_keys_belong_depends_on_the_roll_alone() {
         let first = MembershipConfig::of(MemberList::of((1..=3).map(NodeId::node)));
-        let (mut roll, mut rolls) = (first.clone(), Vec::new());
+        let mut config = first.clone();
+        let mut configs = Vec::new();
         for change in [
             MembershipChange::Join(NodeId::node(4)),
             MembershipChange::Leave(NodeId::node(1)),
         ] {
-            roll = roll.begin(change);
-            while roll.under_way.is_some() {
-                rolls.push(roll.clone());
-                roll = roll.next();
+            config = config.begin(change);
+            while config.under_way.is_some() {
+                configs.push(config.clone());
+                config = config.next();
             }
-            rolls.push(roll.clone());
+            configs.push(config.clone());
         }
-        // A node that was away misses some rolls.
-        for step in 1..rolls.len() {
+        // A node that was away misses some configurations.
+        for step in 1..configs.len() {
             let mut followed = view(&first);
-            for roll in rolls.iter().step_by(step) {
-                followed.request_members(roll.clone()).unwrap();
-                let started = view(roll);
+            for config in configs.iter().step_by(step) {
+                followed.request_members(config.clone()).unwrap();
+                let started = view(config);
                 for key in 0..50_u8 {
                     let places =
                         |view: &ClusterView| (view.preference(&[key], 2), view.holders(&[key], 2));
-                    assert_eq!(places(&followed), places(&started), "step {step}, {roll:?}");
+                    assert_eq!(
+                        places(&followed),
+                        places(&started),
+                        "step {step}, {config:?}"
+                    );
                 }
             }
         }
     }
 
     fn view(members_config: &MembershipConfig) -> ClusterView {
-        let build = |roster: &MemberList| {
-            let lists = (ENTRIES[0].build)(&Options::new(), 1, roster);
-            lists.map(Arc::from).map_err(|error| error.to_string())
+        let build = |members: &MemberList| {
+            let partitioner = (ENTRIES[0].build)(&Options::new(), 1, members);
+            partitioner
+                .map(Arc::from)
+                .map_err(|error| error.to_string())
         };
         let known = (1..=4).map(NodeId::node).collect();
         ClusterView::new(members_config.clone(), known, Vec::new(), Box::new(build)).unwrap()

@@ -13,7 +13,7 @@ use tidemark_core::registry::{Entry, OpenSeam, OptionError, Options};
 /// A way of ranking the replicas of a key.
 pub trait Selection: Send + Sync {
     /// Sorts the nodes that a read may ask, best first. The coordinator is not among them: if it is a replica, it always comes first.
-    /// The read waits for `timeout`.
+    /// `timeout` is how long the read can still wait for answers.
     fn rank(
         &mut self,
         context: &mut Context<'_>,
@@ -22,10 +22,10 @@ pub trait Selection: Send + Sync {
         timeout: Duration,
     );
 
-    /// Sees each message that this node sends.
+    /// Called for each message that this node sends.
     fn on_send(&mut self, _now: Duration, _to: NodeId, _message: &Message) {}
 
-    /// Sees each message before the node handles it. `queue_delay` is how long inputs currently wait at this node.
+    /// Called for each incoming message before the node handles it. `queue_delay` is how long inputs currently wait at this node.
     fn on_receive(
         &mut self,
         _context: &mut Context<'_>,
@@ -35,10 +35,10 @@ pub trait Selection: Send + Sync {
     ) {
     }
 
-    /// Called when the alarm is due.
+    /// Called at the time that [`Selection::next_timeout`] returned.
     fn timeout(&mut self, _context: &mut Context<'_>) {}
 
-    /// When the alarm is due next.
+    /// When the strategy next wants [`Selection::timeout`] to be called; `None` for never.
     fn next_timeout(&self) -> Option<Duration> {
         None
     }
@@ -47,11 +47,12 @@ pub trait Selection: Send + Sync {
 /// Builds a strategy from its options.
 pub type Build = fn(&Options, NodeIdentity) -> Result<Box<dyn Selection>, OptionError>;
 
-/// With those that the program has registered.
+/// All selection strategies: the built-in ones, and those that the program has registered.
 pub static SEAM: OpenSeam<Build> = OpenSeam::new(|| ENTRIES.to_vec());
 
 /// Every built-in selection strategy.
 pub const ENTRIES: &[Entry<Build>] = &[random::ENTRY];
 
-/// The number that its custom messages carry. The replication strategy has 0, and repairs have the numbers after this one.
+/// The strategy number in the custom messages of the replica selection. The replication strategy has 0, and repairs have the numbers after
+/// this one.
 pub(crate) const NUMBER: u32 = 1;

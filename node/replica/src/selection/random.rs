@@ -19,7 +19,9 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     schema: schema::<RandomOptions>,
     build: |options, identity| {
         let RandomOptions {} = parse(options)?;
-        Ok(Box::new(RandomSelection(identity.chance("selection"))))
+        Ok(Box::new(RandomSelection {
+            rng: identity.chance("selection"),
+        }))
     },
 };
 
@@ -28,10 +30,13 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 #[serde(deny_unknown_fields)]
 struct RandomOptions {}
 
-struct RandomSelection(Xoshiro256PlusPlus);
+/// Shuffles the replicas for each read.
+struct RandomSelection {
+    rng: Xoshiro256PlusPlus,
+}
 
 impl Selection for RandomSelection {
     fn rank(&mut self, _: &mut Context<'_>, _: &Bytes, nodes: &mut [NodeId], _: Duration) {
-        nodes.copy_from_slice(&draw(&mut self.0, nodes.to_vec(), nodes.len()));
+        nodes.copy_from_slice(&draw(&mut self.rng, nodes.to_vec(), nodes.len()));
     }
 }
