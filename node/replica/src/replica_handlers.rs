@@ -1,4 +1,6 @@
-//! The replica side of reads and writes, shared by all replication strategies: storing versions and returning them.
+//! The replica's side of reads and writes, shared by all replication strategies: storing versions and returning them.
+//!
+//! A coordinator sends `Store` and `Fetch`, read repair sends `Repair`, and a node that delivers a hint sends `Handoff`.
 
 use crate::context::Context;
 use crate::handover::{self, Handover};
@@ -10,121 +12,196 @@ use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
 
 /// Handles a peer's request to store or fetch versions.
-pub(crate) fn message(
+pub(crate) fn on_message(
     context: &mut Context<'_>,
     handover: &mut Handover,
     from: NodeId,
     message: Message,
 ) {
     let operation = message.operation();
-    let from = match &message {
-        Message::Store(store) => {
-            let Some(coordinator) = coordinator(context, from, store) else {
-                return context.refuse(operation, NO_COORDINATOR);
-            };
-            relay(context, coordinator, store);
-            coordinator
-        }
-        _ => from,
-    };
-    let Some(message) = up_to_date(context, from, message) else {
-        return;
-    };
     match message {
-        Message::Store(store) => {
-            let (key, versions) = (&store.key, &store.versions);
-            if !context.accepts(versions, operation) {
-                return;
-            }
-            let stand_in = |context: &mut Context<'_>, bits| match node(context, bits) {
-                Some(replica) => context.stand_in(replica, key, versions, operation),
-                None => {
-                    context.refuse(operation, STRANGER);
-                    Err(Refusal::new(StatusCode::InvalidArgument, STRANGER))
-                }
-            };
-            let held = match store.hint_for {
-                Some(bits) => stand_in(context, bits),
-                None => context.hold(key, versions, operation, Method::Store),
-            };
-            for bits in store.also_for.iter().filter(|_| held.is_ok()) {
-                // The write is stored already. A further hint over the limit is reported and dropped.
-                let _ = stand_in(context, *bits);
-            }
-            let durable = store.durable && context.is_durable();
-            let held = held.map(|()| durable);
-            acknowledge(context, from, store.request, operation, held);
-            if store.hint_for.is_none() {
-                handover.came(context, &store.key, store.roll);
-            }
+        Message::Store(store) => on_store(context, handover, from, operation, &store),
+        Message::Fetch(fetch) => on_fetch(context, from, operation, &fetch),
+        Message::Repair(repair) => on_repair(context, handover, from, operation, &repair),
+        Message::Handoff(hint) if hint.hint_for.is_some() => {
+            take_over_hint(context, from, operation, &hint)
         }
-        Message::Repair(repair) => {
-            if context.accepts(&repair.versions, operation) {
-                // `hold` records a refusal, and the sender is told if it expects a reply.
-                let held = context.hold(&repair.key, &repair.versions, operation, Method::Repair);
-                let held = held.map(|()| false);
-                acknowledge(context, from, repair.request, operation, held);
-                // A repair carries no configuration, so it may be as old as the first.
-                handover.came(context, &repair.key, 0);
-            }
-        }
-        Message::Handoff(hint) if hint.hint_for.is_some() => take_over(context, from, &hint),
-        // The sender uses an old configuration. With the new one, it can find the nodes that hold the key.
-        Message::Handoff(hint) if !context.is_holder(context.id, &hint.key) => {
-            context.refuse(operation, MOVED);
-            handover::send_progress(context, from);
-        }
-        // The sender keeps the hint, and readdresses it in the next step of the change.
-        Message::Handoff(hint) if handover.has_handed_over(context, &hint.key) => {
-            context.refuse(operation, HANDED_OVER)
-        }
-        Message::Handoff(hint) => {
-            if context.accepts(&hint.versions, operation) {
-                // If only hints had the key during a membership change, no holder has recorded where it belongs now.
-                let members_config = context.view.members_config();
-                let has_moved = members_config.number > 0 && members_config.under_way.is_none();
-                if has_moved && context.local_store.storage.load(&hint.key) == Ok(Versions::new()) {
-                    let replicas = context.view.preference(&hint.key, context.replicas);
-                    context.place(&hint.key, &replicas);
-                }
-                // On failure, `hold` records the reason and the sender keeps the hint.
-                if (context.hold(&hint.key, &hint.versions, operation, Method::Handoff)).is_ok() {
-                    confirm(context, from, &hint);
-                    // A refused hint comes again and again, and must not keep a hand-over from ending.
-                    handover.missed(context, &hint.key);
-                }
-            }
-        }
-        Message::Fetch(fetch) => {
-            let known = context.known(&fetch.key, operation);
-            answer(context, from, &fetch, known);
-        }
-        other => context.ignore(&other),
+        Message::Handoff(hint) => on_hint_delivered(context, handover, from, operation, &hint),
+        unexpected => context.ignore(&unexpected),
     }
 }
 
-/// Keeps a hint of a node that leaves. Without room it stays silent, whatever `overflow` says, so that the sender asks another member.
-fn take_over(context: &mut Context<'_>, from: NodeId, handoff: &wire::Handoff) {
-    let (key, versions) = (&handoff.key, &handoff.versions);
-    let operation = OperationId::from_bits(handoff.operation);
-    let Some(replica) = handoff.hint_for.and_then(|bits| node(context, bits)) else {
-        return context.refuse(operation, STRANGER);
+/// Stores a coordinator's write, as this node's own copy or as a hint for another replica, and acknowledges or refuses it.
+fn on_store(
+    context: &mut Context<'_>,
+    handover: &mut Handover,
+    from: NodeId,
+    operation: OperationId,
+    store: &wire::Store,
+) {
+    let Some(coordinator) = coordinator_of(context, from, store) else {
+        return context.refuse(operation, UNKNOWN_COORDINATOR);
+    };
+    relay(context, coordinator, store);
+    if let Err(refusal) = check_members_version(context, coordinator, operation, store.roll) {
+        return send_store_reply(context, coordinator, store.request, operation, Err(refusal));
+    }
+    if !context.accepts(&store.versions, operation) {
+        return;
+    }
+
+    let store_result = match store.hint_for {
+        Some(replica_bits) => store_for_replica(context, replica_bits, store, operation),
+        None => context.hold(&store.key, &store.versions, operation, Method::Store),
+    };
+    if store_result.is_ok() {
+        // With `share_fallbacks`, this node may stand in for further replicas.
+        for &replica_bits in &store.also_for {
+            // The write is stored already. A further hint over the limit is reported and dropped.
+            let _ = store_for_replica(context, replica_bits, store, operation);
+        }
+    }
+    let is_durable = store.durable && context.is_durable();
+    send_store_reply(
+        context,
+        coordinator,
+        store.request,
+        operation,
+        store_result.map(|()| is_durable),
+    );
+
+    // A late write may bring back a key that this node has given away in a membership change. The hand-over must then clean up again.
+    if store.hint_for.is_none() {
+        handover.came(context, &store.key, store.roll);
+    }
+}
+
+/// Stores a write on behalf of the replica whose id is `replica_bits`. Fails if there is no such node, or no room.
+fn store_for_replica(
+    context: &mut Context<'_>,
+    replica_bits: u32,
+    store: &wire::Store,
+    operation: OperationId,
+) -> Result<(), Refusal> {
+    let Some(replica) = known_node(context, replica_bits) else {
+        context.refuse(operation, UNKNOWN_REPLICA);
+        return Err(Refusal::new(StatusCode::InvalidArgument, UNKNOWN_REPLICA));
+    };
+    context.stand_in(replica, &store.key, &store.versions, operation)
+}
+
+/// Answers a coordinator's read with this node's versions of the key, or with only their digest if the coordinator asks for that.
+fn on_fetch(context: &mut Context<'_>, from: NodeId, operation: OperationId, fetch: &wire::Fetch) {
+    let loaded = check_members_version(context, from, operation, fetch.roll)
+        .and_then(|()| context.known(&fetch.key, operation));
+    let mut reply = wire::FetchReply {
+        request: fetch.request,
+        operation: fetch.operation,
+        ..wire::FetchReply::default()
+    };
+    match loaded {
+        Ok(versions) if fetch.digest => reply.digest = Some(digest(&versions)),
+        Ok(versions) => reply.versions = versions,
+        Err(refusal) => reply.refusal = Some(refusal.into()),
+    }
+    context.send(from, Message::FetchReply(reply));
+}
+
+/// Merges the versions that a repair sends into this node's copy. The sender gets a reply only if it asks for one.
+fn on_repair(
+    context: &mut Context<'_>,
+    handover: &mut Handover,
+    from: NodeId,
+    operation: OperationId,
+    repair: &wire::Repair,
+) {
+    if !context.accepts(&repair.versions, operation) {
+        return;
+    }
+    let store_result = context.hold(&repair.key, &repair.versions, operation, Method::Repair);
+    let is_durable = false;
+    send_store_reply(
+        context,
+        from,
+        repair.request,
+        operation,
+        store_result.map(|()| is_durable),
+    );
+
+    // A repair does not say which membership configuration its sender used, so it may be as old as the first.
+    let oldest_members_version = 0;
+    handover.came(context, &repair.key, oldest_members_version);
+}
+
+/// Stores a hint that another node has kept for this one, and tells the sender that it may forget the hint (Dynamo §4.6).
+fn on_hint_delivered(
+    context: &mut Context<'_>,
+    handover: &mut Handover,
+    from: NodeId,
+    operation: OperationId,
+    hint: &wire::Handoff,
+) {
+    // The sender uses an old membership configuration. With the current one, it can find the nodes that hold the key.
+    if !context.is_holder(context.id, &hint.key) {
+        context.refuse(operation, NOT_A_HOLDER);
+        return handover::send_progress(context, from);
+    }
+    // The sender keeps the hint, and readdresses it in the next step of the membership change.
+    if handover.has_handed_over(context, &hint.key) {
+        return context.refuse(operation, HANDED_OVER);
+    }
+    if !context.accepts(&hint.versions, operation) {
+        return;
+    }
+
+    // If only hints had the key during a membership change, no holder has recorded where it belongs now.
+    let members_config = context.view.members_config();
+    let is_after_change = members_config.number > 0 && members_config.under_way.is_none();
+    if is_after_change && context.local_store.storage.load(&hint.key) == Ok(Versions::new()) {
+        let replicas = context.view.preference(&hint.key, context.replicas);
+        context.place(&hint.key, &replicas);
+    }
+
+    // On failure, the reason is recorded and the sender keeps the hint.
+    if context
+        .hold(&hint.key, &hint.versions, operation, Method::Handoff)
+        .is_ok()
+    {
+        confirm_hint(context, from, hint);
+        // A hand-over in progress must offer the key to its new holders again. That is done only for a stored hint: a refused one comes
+        // again and again, and would keep the hand-over from ending.
+        handover.missed(context, &hint.key);
+    }
+}
+
+/// Keeps a hint for a third node, because the hint's keeper is leaving the cluster.
+///
+/// If this node has no room, it sends no reply, whatever the option `overflow` says. The sender then asks another member.
+fn take_over_hint(
+    context: &mut Context<'_>,
+    from: NodeId,
+    operation: OperationId,
+    handoff: &wire::Handoff,
+) {
+    let wire::Handoff { key, versions, .. } = handoff;
+    let Some(replica) = handoff.hint_for.and_then(|bits| known_node(context, bits)) else {
+        return context.refuse(operation, UNKNOWN_REPLICA);
     };
     if !context.accepts(versions, operation) {
         return;
     }
-    let store = &context.local_store;
-    let hint = store.hint(context.now.elapsed, replica, key, versions, operation);
-    if context.is_departing() || !store.hints.has_room(replica, key, &hint) {
-        return context.refuse(operation, NOT_TAKEN);
+    let local_store = &context.local_store;
+    let hint = local_store.merged_hint(context.now.elapsed, replica, key, versions, operation);
+    if context.is_departing() || !local_store.hints.has_room(replica, key, &hint) {
+        return context.refuse(operation, CANNOT_TAKE_OVER);
     }
     if context.stand_in(replica, key, versions, operation).is_ok() {
-        confirm(context, from, handoff);
+        confirm_hint(context, from, handoff);
     }
 }
 
-/// Tells the sender of a hint that it may forget it.
-fn confirm(context: &mut Context<'_>, to: NodeId, hint: &wire::Handoff) {
+/// Tells the sender of a hint that it may forget the hint.
+fn confirm_hint(context: &mut Context<'_>, to: NodeId, hint: &wire::Handoff) {
     let reply = wire::HandoffReply {
         key: hint.key.clone(),
         digest: digest(&hint.versions),
@@ -134,113 +211,95 @@ fn confirm(context: &mut Context<'_>, to: NodeId, hint: &wire::Handoff) {
     context.send(to, Message::HandoffReply(reply));
 }
 
-/// The node that waits for the reply to a write; `None` if the write names one that cannot be its coordinator.
-fn coordinator(context: &Context<'_>, from: NodeId, store: &wire::Store) -> Option<NodeId> {
-    let Some(bits) = store.reply_to else {
+/// The node that waits for the reply to a write: the sender, or the node that a relayed write names. `None` if that is not a peer.
+fn coordinator_of(context: &Context<'_>, from: NodeId, store: &wire::Store) -> Option<NodeId> {
+    let Some(coordinator_bits) = store.reply_to else {
         return Some(from);
     };
-    let view = &*context.view;
-    let mut all = view.known().iter().chain(view.gateways()).copied();
-    all.find(|node| u32::from(node.bits()) == bits && *node != context.id)
+    let mut participants = context
+        .view
+        .known()
+        .iter()
+        .chain(context.view.gateways())
+        .copied();
+    participants.find(|node| u32::from(node.bits()) == coordinator_bits && *node != context.id)
 }
 
-/// Passes a write on to the replicas that it names, whether or not this node can store it.
+/// Passes a write on to the replicas in its `relay_to`, whether or not this node can store it. They reply directly to the coordinator.
 ///
 /// Reference: Apache Cassandra, `MutationVerbHandler.forwardToLocalNodes`.
 fn relay(context: &mut Context<'_>, coordinator: NodeId, store: &wire::Store) {
     if store.relay_to.is_empty() {
         return;
     }
-    let named = store
+    let named_nodes = store
         .relay_to
         .iter()
-        .filter_map(|bits| node(context, *bits));
-    let others: BTreeSet<_> = named.filter(|node| *node != context.id).collect();
-    for other in others {
+        .filter_map(|bits| known_node(context, *bits));
+    let recipients: BTreeSet<_> = named_nodes.filter(|node| *node != context.id).collect();
+    for recipient in recipients {
         let relayed = wire::Store {
             relay_to: Vec::new(),
             reply_to: Some(coordinator.bits().into()),
             ..store.clone()
         };
-        context.send(other, Message::Store(relayed));
+        context.send(recipient, Message::Store(relayed));
     }
 }
 
-/// Decodes a node id; `None` if the cluster has no such node.
-fn node(context: &Context<'_>, bits: u32) -> Option<NodeId> {
+/// Decodes a node id from a message; `None` if the cluster has no such node.
+fn known_node(context: &Context<'_>, bits: u32) -> Option<NodeId> {
     let node = NodeId::from_bits(u16::try_from(bits).ok()?);
     context.view.known().contains(&node).then_some(node)
 }
 
-/// Replies to a write, unless `request` is 0. `held` is either whether the write is durable, or why it was refused.
-fn acknowledge(
+/// Acknowledges or refuses a write. `Ok(true)` says that the write is on disk. A `request_number` of 0 means that the sender wants no reply.
+fn send_store_reply(
     context: &mut Context<'_>,
     to: NodeId,
-    request: u64,
+    request_number: u64,
     operation: OperationId,
-    held: Result<bool, Refusal>,
+    result: Result<bool, Refusal>,
 ) {
-    if request != 0 {
-        let held = planted!("acknowledges-without-storing", held.or(Ok(false)), held);
-        let reply = wire::StoreReply {
-            request,
-            operation: operation.bits(),
-            durable: held.as_ref().is_ok_and(|durable| *durable),
-            refusal: held.err().map(Into::into),
-        };
-        context.send(to, Message::StoreReply(reply));
+    if request_number == 0 {
+        return;
     }
+    let result = planted!("acknowledges-without-storing", result.or(Ok(false)), result);
+    let reply = wire::StoreReply {
+        request: request_number,
+        operation: operation.bits(),
+        durable: result.as_ref().is_ok_and(|is_durable| *is_durable),
+        refusal: result.err().map(Into::into),
+    };
+    context.send(to, Message::StoreReply(reply));
 }
 
-/// Replies to a fetch with the versions, or with only their digest if the fetch asks for that.
-fn answer(
+/// Checks that a coordinator's membership configuration, which has the number `members_version`, is at most one step behind this node's.
+///
+/// The quorums of a coordinator that is further behind may not overlap the current ones. It is sent the current configuration, and its
+/// request must be refused.
+fn check_members_version(
     context: &mut Context<'_>,
-    to: NodeId,
-    fetch: &wire::Fetch,
-    known: Result<Versions, Refusal>,
-) {
-    let (versions, digest, refusal) = match known {
-        Ok(known) if fetch.digest => (Versions::new(), Some(digest(&known)), None),
-        Ok(known) => (known, None, None),
-        Err(refusal) => (Versions::new(), None, Some(refusal.into())),
-    };
-    let reply = wire::FetchReply {
-        request: fetch.request,
-        versions,
-        operation: fetch.operation,
-        digest,
-        refusal,
-    };
-    context.send(to, Message::FetchReply(reply));
-}
-
-/// Returns the message unless its coordinator's configuration is more than one step behind. Such a coordinator's quorum may not overlap the
-/// current ones, so it gets a refusal and the current configuration.
-fn up_to_date(context: &mut Context<'_>, from: NodeId, message: Message) -> Option<Message> {
-    let now = context.view.members_config().number;
-    let (roll, operation) = match &message {
-        Message::Store(store) => (store.roll, message.operation()),
-        Message::Fetch(fetch) => (fetch.roll, message.operation()),
-        _ => return Some(message),
-    };
-    if roll.saturating_add(1) >= now {
-        return Some(message);
+    coordinator: NodeId,
+    operation: OperationId,
+    members_version: u64,
+) -> Result<(), Refusal> {
+    let current = context.view.members_config().number;
+    if members_version.saturating_add(1) >= current {
+        return Ok(());
     }
-    let reason = format!("{from} uses membership view {roll}, but the current one is {now}");
+    let reason = format!(
+        "{coordinator} uses membership view {members_version}, but the current one is {current}"
+    );
     context.refuse(operation, reason.clone());
-    handover::send_progress(context, from);
-    let refusal = Err(Refusal::new(StatusCode::Unavailable, reason));
-    match message {
-        Message::Store(store) => acknowledge(context, from, store.request, operation, refusal),
-        Message::Fetch(fetch) => answer(context, from, &fetch, refusal.map(|_| Versions::new())),
-        _ => {}
-    }
-    None
+    handover::send_progress(context, coordinator);
+    Err(Refusal::new(StatusCode::Unavailable, reason))
 }
 
-const MOVED: &str = "received a hint for a key that this node does not hold";
+const NOT_A_HOLDER: &str = "received a hint for a key that this node does not hold";
 const HANDED_OVER: &str = "received a hint for a key that this node has handed over";
-const NOT_TAKEN: &str = "cannot take over a hint: this node has no room for it, or is leaving too";
-const NO_COORDINATOR: &str =
+const CANNOT_TAKE_OVER: &str =
+    "cannot take over a hint: this node has no room for it, or is leaving too";
+const UNKNOWN_COORDINATOR: &str =
     "received a relayed write whose coordinator is not a peer of this node";
-const STRANGER: &str = "received a hint for a node that is not in this cluster";
+const UNKNOWN_REPLICA: &str = "received a hint for a node that is not in this cluster";

@@ -1,4 +1,4 @@
-//! The tombstones that a node has collected in its current life, so that it does not take them back from other replicas.
+//! The tombstones that a node has garbage-collected since it started, so that it does not take them back from other replicas.
 
 use crate::versioning::Tombstone;
 use std::collections::{BTreeSet, VecDeque};
@@ -6,6 +6,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Hashes of the most recently collected tombstones.
 pub(crate) struct CollectedTombstones {
+    /// How many tombstones are remembered.
     limit: usize,
     hashes: BTreeSet<u64>,
     /// The same hashes, oldest first.
@@ -21,6 +22,7 @@ impl CollectedTombstones {
         }
     }
 
+    /// Remembers a collected tombstone, and forgets the oldest one if that exceeds the limit.
     pub(crate) fn insert(&mut self, tombstone: &Tombstone) {
         let hash = hash(tombstone);
         if self.hashes.insert(hash) {
@@ -49,16 +51,16 @@ mod tests {
     /// If this fails, the memory of tombstones grows without limit, or confuses two keys or two deletes of one key.
     #[test]
     fn the_oldest_tombstone_is_forgotten_first() {
-        let all = [("a", 1), ("a", 2), ("b", 1), ("b", 1)].map(|(key, digest)| Tombstone {
+        let tombstones = [("a", 1), ("a", 2), ("b", 1), ("b", 1)].map(|(key, digest)| Tombstone {
             key: key.into(),
             digest,
         });
         let mut collected = CollectedTombstones::new(2);
-        for tombstone in &all {
+        for tombstone in &tombstones {
             collected.insert(tombstone);
         }
         assert_eq!(
-            all.map(|it| collected.contains(&it)),
+            tombstones.map(|tombstone| collected.contains(&tombstone)),
             [false, true, true, true]
         );
     }

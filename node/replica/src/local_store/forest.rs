@@ -15,28 +15,29 @@ use tidemark_core::id::NodeId;
 /// The first N nodes of a key, sorted by id.
 pub type ReplicaSet = PreferenceList;
 
-/// The trees of one node.
+/// The Merkle trees of one node: one for each replica set that the node belongs to.
 pub struct MerkleForest {
     id: NodeId,
     /// N: how many nodes hold a key.
     replicas: usize,
     shape: TreeShape,
     leaf_hash: LeafHash,
-    /// The number of the configuration that the trees were built for. They are rebuilt when it changes.
+    /// The number of the membership configuration that the trees were built for. They are rebuilt when it changes.
     members_version: Option<u64>,
     trees: BTreeMap<ReplicaSet, MerkleTree>,
-    /// The tree of any set that has no stored keys.
-    empty: MerkleTree,
-    scanned: RebuildProgress,
+    /// The tree of any replica set that has no stored keys.
+    empty_tree: MerkleTree,
+    progress: RebuildProgress,
     /// Keys that are left out of the trees because their stored copy is damaged.
     damaged: BTreeSet<Bytes>,
 }
 
-/// The progress of the storage scan, which goes in order of place.
+/// How far the scan that builds the trees has come. It visits the stored keys in the order of their hashes.
 enum RebuildProgress {
-    Nothing,
+    NotStarted,
+    /// The trees include the keys up to and including this one.
     Through(Bytes),
-    Everything,
+    Complete,
 }
 
 impl MerkleForest {
@@ -50,90 +51,92 @@ impl MerkleForest {
             leaf_hash,
             members_version: None,
             trees: BTreeMap::new(),
-            empty: MerkleTree::new(shape, leaf_hash),
-            scanned: RebuildProgress::Nothing,
+            empty_tree: MerkleTree::new(shape, leaf_hash),
+            progress: RebuildProgress::NotStarted,
             damaged: BTreeSet::new(),
         }
     }
 
-    /// The shape of its trees.
+    /// The shape that all trees of the forest have.
     #[must_use]
     pub fn shape(&self) -> TreeShape {
         self.shape
     }
 
-    /// Whether the trees cover all stored keys.
+    /// True if the trees cover all stored keys.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        matches!(self.scanned, RebuildProgress::Everything)
+        matches!(self.progress, RebuildProgress::Complete)
     }
 
-    /// Starts rebuilding the trees if the configuration has changed.
-    fn look_around(&mut self, view: &ClusterView) {
+    /// Starts rebuilding the trees if the membership configuration has changed, because keys may then have other replica sets.
+    fn restart_if_members_changed(&mut self, view: &ClusterView) {
         let members_version = Some(view.members_config().number);
         if self.members_version != members_version {
             self.members_version = members_version;
             self.damaged.clear();
-            self.scanned = RebuildProgress::Nothing;
+            self.progress = RebuildProgress::NotStarted;
         }
     }
 
-    /// Marks a key as damaged. If the trees still include it, they are rebuilt.
-    pub(super) fn lose(&mut self, key: Bytes) {
+    /// Marks a key as damaged. If the trees still include it, they are rebuilt: without the key's versions, its hash cannot be subtracted.
+    pub(super) fn mark_damaged(&mut self, key: Bytes) {
         if self.damaged.insert(key) {
-            self.scanned = RebuildProgress::Nothing;
+            self.progress = RebuildProgress::NotStarted;
         }
     }
 
-    /// See [`super::LocalStore::scan`].
+    /// Adds up to `limit` more stored keys to the trees, and returns the damaged ones among them. Returns `None` if the trees were already
+    /// complete.
     pub(super) fn scan(
         &mut self,
         view: &ClusterView,
         storage: &dyn Storage,
         limit: usize,
     ) -> Option<Vec<Bytes>> {
-        self.look_around(view);
-        let after = match &self.scanned {
-            RebuildProgress::Nothing => {
+        self.restart_if_members_changed(view);
+        let after = match &self.progress {
+            RebuildProgress::NotStarted => {
                 self.trees.clear();
                 None
             }
             RebuildProgress::Through(key) => Some(key),
-            RebuildProgress::Everything => return None,
+            RebuildProgress::Complete => return None,
         };
         let keys = storage.keys(0..=u64::MAX, after, limit);
         let mut damaged = Vec::new();
         for key in &keys {
             match storage.load(key) {
-                Ok(held) => self.plant(view, key, &Versions::new(), &held),
+                Ok(versions) => self.update_tree(view, key, &Versions::new(), &versions),
                 Err(_) => damaged.push(key.clone()),
             }
         }
         self.damaged.extend(damaged.iter().cloned());
-        self.scanned = match keys.last() {
+        self.progress = match keys.last() {
             Some(last) if keys.len() == limit => RebuildProgress::Through(last.clone()),
-            Some(_) | None => RebuildProgress::Everything,
+            Some(_) | None => RebuildProgress::Complete,
         };
         Some(damaged)
     }
 
-    /// Applies a change to the trees. Keys that the scan has not reached are skipped, because it will see their new versions.
-    pub(super) fn follow(
+    /// Updates the trees after a key's versions changed from `before` to `after`. A key that the scan has not reached yet is skipped,
+    /// because the scan will see its new versions.
+    pub(super) fn on_write(
         &mut self,
         view: &ClusterView,
         key: &Bytes,
         before: &Versions,
         after: &Versions,
     ) {
-        self.look_around(view);
-        let is_scanned = match &self.scanned {
-            RebuildProgress::Nothing => false,
+        self.restart_if_members_changed(view);
+        let is_scanned = match &self.progress {
+            RebuildProgress::NotStarted => false,
             RebuildProgress::Through(last) => position_of(key) <= position_of(last),
-            RebuildProgress::Everything => true,
+            RebuildProgress::Complete => true,
         };
         self.damaged.remove(key);
         if is_scanned {
-            self.plant(view, key, before, after);
+            self.update_tree(view, key, before, after);
         }
     }
 
@@ -149,19 +152,25 @@ impl MerkleForest {
         self.trees.keys().filter(move |set| set.contains(&node))
     }
 
-    /// The hash of a node of a set's tree.
+    /// The hash of the tree node with index `node` on `level`, in the tree of the replica set `set`.
     #[must_use]
     pub fn hash(&self, set: &ReplicaSet, level: u32, node: u32) -> u64 {
-        let tree = self.trees.get(set).unwrap_or(&self.empty);
+        let tree = self.trees.get(set).unwrap_or(&self.empty_tree);
         tree.hash(level, node)
     }
 
-    fn plant(&mut self, view: &ClusterView, key: &Bytes, before: &Versions, after: &Versions) {
+    /// Replaces `before` with `after` in the tree of the key's replica set. Keys that this node does not replicate are in no tree.
+    fn update_tree(
+        &mut self,
+        view: &ClusterView,
+        key: &Bytes,
+        before: &Versions,
+        after: &Versions,
+    ) {
         let set = self.replicas(view, key);
         if set.contains(&self.id) {
-            let (shape, leaf_hash) = (self.shape, self.leaf_hash);
             let tree = self.trees.entry(set);
-            tree.or_insert_with(|| MerkleTree::new(shape, leaf_hash))
+            tree.or_insert_with(|| MerkleTree::new(self.shape, self.leaf_hash))
                 .change(key, before, after);
         }
     }

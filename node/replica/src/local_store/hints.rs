@@ -22,11 +22,13 @@ use xxhash_rust::xxh3::xxh3_64;
 #[derive(Debug, Default)]
 pub struct HintStore {
     limits: Option<HintLimits>,
+    /// The hints, by the node that they are for and then by key.
     kept: BTreeMap<NodeId, BTreeMap<Bytes, Hint>>,
     /// An index of `kept`, oldest first.
     ages: BTreeSet<(Duration, NodeId, Bytes)>,
+    /// The total size of the hints.
     bytes: u64,
-    /// The size of a hint that is being readdressed. Its room counts as free.
+    /// While a hint is being readdressed to other nodes: its size. The hint is about to be removed, so its room counts as free.
     pub(crate) leaving: Option<u64>,
 }
 
@@ -41,12 +43,12 @@ pub struct Hint {
     pub since: Duration,
 }
 
-/// How many hints a node keeps.
+/// The limits on the hints that a node keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HintLimits {
-    /// The number of hints. There is one per key and target node.
+    /// The largest number of hints. There is one per key and target node.
     pub hints: usize,
-    /// Bytes of keys, values and clocks.
+    /// The largest total size of the hints' keys, values and clocks, in bytes.
     pub bytes: u64,
     /// How a hint beyond these limits is handled.
     pub overflow: OverflowPolicy,
@@ -76,15 +78,15 @@ impl HintStore {
         }
         let mut after = None;
         loop {
-            let records = storage.records(PREFIX, after.as_deref(), RESTORED_AT_ONCE);
-            let is_end = records.len() < RESTORED_AT_ONCE;
+            let records = storage.records(PREFIX, after.as_deref(), RECORDS_PER_PAGE);
+            let is_last_page = records.len() < RECORDS_PER_PAGE;
             for (name, record) in records {
                 if let Some((replica, key, hint)) = decode(&name, record) {
                     hints.insert(replica, &key, hint);
                 }
                 after = Some(name);
             }
-            if is_end {
+            if is_last_page {
                 return hints;
             }
         }
@@ -102,13 +104,13 @@ impl HintStore {
         self.ages.len()
     }
 
-    /// Whether there are no hints.
+    /// True if there are no hints.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.ages.is_empty()
     }
 
-    /// Each node that has hints waiting, with their number.
+    /// Each node that has hints waiting, with the number of its hints.
     pub fn replicas(&self) -> impl Iterator<Item = (NodeId, usize)> {
         self.kept
             .iter()
@@ -138,14 +140,19 @@ impl HintStore {
         Some((*since, *replica, key))
     }
 
-    /// Whether `hint` fits within the limits if it replaces any existing hint for the same node and key.
+    /// True if `hint` fits within the limits once it has replaced any existing hint for the same node and key.
     #[must_use]
     pub fn has_room(&self, replica: NodeId, key: &Bytes, hint: &Hint) -> bool {
-        let old = self.get(replica, key);
-        let count = self.len() + usize::from(old.is_none()) - usize::from(self.leaving.is_some());
-        let old_bytes = old.map_or(0, |old| bytes_of(key, &old.versions));
-        let bytes =
-            self.bytes - old_bytes - self.leaving.unwrap_or(0) + bytes_of(key, &hint.versions);
+        let mut count = self.len() + 1;
+        let mut bytes = self.bytes + bytes_of(key, &hint.versions);
+        if let Some(replaced) = self.get(replica, key) {
+            count -= 1;
+            bytes -= bytes_of(key, &replaced.versions);
+        }
+        if let Some(leaving_bytes) = self.leaving {
+            count -= 1;
+            bytes -= leaving_bytes;
+        }
         self.limits
             .is_some_and(|limits| count <= limits.hints && bytes <= limits.bytes)
     }
@@ -161,7 +168,7 @@ impl HintStore {
         key: &Bytes,
         hint: Hint,
     ) -> Result<(), DiskFull> {
-        storage.write_record(&name(replica, key), Some(encode(key, &hint)))?;
+        storage.write_record(&record_name(replica, key), Some(encode(key, &hint)))?;
         self.remove(replica, key);
         self.insert(replica, key, hint);
         Ok(())
@@ -175,10 +182,11 @@ impl HintStore {
         key: &Bytes,
     ) -> Option<Hint> {
         // Removing a record needs no disk space.
-        let _ = storage.write_record(&name(replica, key), None);
+        let _ = storage.write_record(&record_name(replica, key), None);
         self.remove(replica, key)
     }
 
+    /// Adds a hint to the tables in memory. There must be none for this node and key yet.
     fn insert(&mut self, replica: NodeId, key: &Bytes, hint: Hint) {
         invariant!(
             self.get(replica, key).is_none(),
@@ -192,6 +200,7 @@ impl HintStore {
             .insert(key.clone(), hint);
     }
 
+    /// Removes a hint from the tables in memory, but not from storage.
     fn remove(&mut self, replica: NodeId, key: &Bytes) -> Option<Hint> {
         let keys = self.kept.get_mut(&replica)?;
         let hint = keys.remove(key)?;
@@ -210,7 +219,7 @@ impl HintStore {
 }
 
 /// The name of a hint's record: the prefix, the target node, then the key.
-fn name(replica: NodeId, key: &[u8]) -> Vec<u8> {
+fn record_name(replica: NodeId, key: &[u8]) -> Vec<u8> {
     let mut name = PREFIX.to_vec();
     name.put_u16(replica.bits());
     name.put_slice(key);
@@ -230,11 +239,12 @@ fn encode(key: &Bytes, hint: &Hint) -> Bytes {
     record.into()
 }
 
-/// Returns `None` if the record is malformed.
+/// Decodes a hint's record into the target node, the key and the hint. Returns `None` if the record is malformed.
 fn decode(name: &Bytes, mut record: Bytes) -> Option<(NodeId, Bytes, Hint)> {
     let mut name = name.slice(PREFIX.len()..);
     let replica = NodeId::from_bits(name.try_get_u16().ok()?);
     let since = Duration::from_nanos(record.try_get_u64().ok()?);
+    // `Message::open` demands a checksum, which the record does not include.
     let checksum = xxh3_64(&record);
     let envelope = wire::Envelope {
         checksum,
@@ -248,8 +258,11 @@ fn decode(name: &Bytes, mut record: Bytes) -> Option<(NodeId, Bytes, Hint)> {
         operation: OperationId::from_bits(handoff.operation),
         since,
     };
+    // What is left of the name after the prefix and the node is the key.
     Some((replica, name, hint))
 }
 
+/// The beginning of the name of every hint's record.
 const PREFIX: &[u8] = b"hint/";
-const RESTORED_AT_ONCE: usize = 1_000;
+/// How many hints are read from storage at a time when a node starts.
+const RECORDS_PER_PAGE: usize = 1_000;

@@ -13,8 +13,8 @@ use std::ops::Bound;
 pub(crate) struct KeyIndex {
     keys: BTreeSet<Bytes>,
     state: IndexState,
-    /// The largest number of keys.
-    most: usize,
+    /// The index is dropped if it would have more keys than this.
+    max_keys: usize,
 }
 
 #[derive(Default)]
@@ -28,10 +28,11 @@ enum IndexState {
 }
 
 impl KeyIndex {
-    /// Begins to build an index of at most `most` keys, unless there is one.
-    pub(crate) fn begin(&mut self, most: usize) {
+    /// Begins to build an index of at most `max_keys` keys, unless the index exists already.
+    pub(crate) fn begin(&mut self, max_keys: usize) {
         if matches!(self.state, IndexState::Unused) {
-            (self.state, self.most) = (IndexState::Building(None), most);
+            self.state = IndexState::Building(None);
+            self.max_keys = max_keys;
         }
     }
 
@@ -45,20 +46,23 @@ impl KeyIndex {
             return;
         };
         let keys = storage.keys(0..=u64::MAX, last.as_ref(), limit);
-        self.state = match keys.len() < limit {
-            true => IndexState::Complete,
-            false => IndexState::Building(keys.last().cloned()),
+        self.state = if keys.len() < limit {
+            IndexState::Complete
+        } else {
+            IndexState::Building(keys.last().cloned())
         };
         for key in &keys {
             self.insert(key);
         }
     }
 
+    /// Adds a key, if the index is in use. If the index is full, it is dropped altogether, because an incomplete one would hide keys from
+    /// scans.
     pub(super) fn insert(&mut self, key: &[u8]) {
         if matches!(self.state, IndexState::Unused) || self.keys.contains(key) {
             return;
         }
-        if self.keys.len() >= self.most {
+        if self.keys.len() >= self.max_keys {
             *self = Self::default();
             return;
         }

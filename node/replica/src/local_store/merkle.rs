@@ -16,9 +16,9 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 /// The dimensions of a tree, which are the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TreeShape {
-    /// How many bits of a key's place choose its leaf.
+    /// How many leading bits of a key's hash choose its leaf.
     leaf_bits: u32,
-    /// How many of them each level adds to the one above.
+    /// The base-2 logarithm of the fanout: how many more bits of the hash each level uses than the level above.
     level_bits: u32,
 }
 
@@ -40,40 +40,43 @@ impl TreeShape {
         self.leaf_bits.div_ceil(self.level_bits)
     }
 
-    /// Whether a level has a node of this number.
+    /// True if the tree has a node with the index `node` on `level`.
     #[must_use]
     pub fn has(self, level: u32, node: u32) -> bool {
         level <= self.leaf_level() && node >> self.bits(level) == 0
     }
 
-    /// The children of a node, one level down.
+    /// The indexes of a tree node's children, on the next level down.
     #[must_use]
     pub fn children(self, level: u32, node: u32) -> Range<u32> {
         let bits = self.bits(level + 1) - self.bits(level);
-        node << bits..((node + 1) << bits) - u32::from(planted!("sweep-skips-the-last-leaf"))
+        let first = node << bits;
+        let end = (node + 1) << bits;
+        first..planted!("sweep-skips-the-last-leaf", end - 1, end)
     }
 
-    /// The leaf of a key.
+    /// The index of the leaf that covers a key.
     #[must_use]
     pub fn leaf(self, key: &[u8]) -> u32 {
         // Shift twice, because a single shift by 64 would overflow.
         (place(key) >> 1 >> (63 - self.leaf_bits)) as u32
     }
 
-    /// The places of a leaf's keys.
+    /// The range of key hashes that a leaf covers.
     #[must_use]
     pub fn places(self, leaf: u32) -> RangeInclusive<u64> {
         let first = u64::from(leaf) << (63 - self.leaf_bits) << 1;
-        first..=first | u64::MAX >> self.leaf_bits
+        let last = first | (u64::MAX >> self.leaf_bits);
+        first..=last
     }
 
-    /// How many bits choose a node of this level.
+    /// How many leading bits of a key's hash choose its tree node on `level`.
     fn bits(self, level: u32) -> u32 {
         self.leaf_bits.min(level * self.level_bits)
     }
 }
 
-/// The leaves of one tree.
+/// A Merkle tree. Only the hashes of the leaves are stored; those above are computed on demand.
 #[derive(Clone, Debug)]
 pub struct MerkleTree {
     shape: TreeShape,
@@ -107,8 +110,8 @@ impl MerkleTree {
         let leaf = &mut self.leaves[self.shape.leaf(key) as usize];
         match self.leaf_hash {
             LeafHash::Sum => {
-                let less = leaf.wrapping_sub(hash_of_key(key, before));
-                *leaf = less.wrapping_add(hash_of_key(key, after));
+                let without_key = leaf.wrapping_sub(hash_of_key(key, before));
+                *leaf = without_key.wrapping_add(hash_of_key(key, after));
             }
             LeafHash::XorWithoutKey => *leaf ^= hash_of_values(before) ^ hash_of_values(after),
         }
@@ -127,12 +130,13 @@ impl MerkleTree {
         }
     }
 
+    /// Computes the hash of a tree node, directly from all leaves below it.
     fn hash_of_leaves(&self, level: u32, node: u32) -> u64 {
         let bits = self.shape.leaf_bits - self.shape.bits(level);
         let first = (node as usize) << bits;
         let mut hash = StreamingHasher::with_seed(0);
-        for leaves in self.leaves[first..first + (1 << bits)].chunks(AT_ONCE) {
-            let mut bytes = [[0; 8]; AT_ONCE];
+        for leaves in self.leaves[first..first + (1 << bits)].chunks(LEAVES_PER_CHUNK) {
+            let mut bytes = [[0; 8]; LEAVES_PER_CHUNK];
             for (bytes, leaf) in bytes.iter_mut().zip(leaves) {
                 *bytes = leaf.to_be_bytes();
             }
@@ -142,8 +146,8 @@ impl MerkleTree {
     }
 }
 
-/// How many leaves are hashed in one step.
-const AT_ONCE: usize = 32;
+/// How many leaves are copied into a buffer and passed to the hasher together.
+const LEAVES_PER_CHUNK: usize = 32;
 
 /// How a leaf stands for its keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -156,17 +160,18 @@ pub enum LeafHash {
     XorWithoutKey,
 }
 
-/// An absent key hashes to 0.
+/// What a key with these versions adds to the sum in its leaf. An absent key adds 0.
 fn hash_of_key(key: &[u8], versions: &Versions) -> u64 {
     if versions.is_empty() {
         return 0;
     }
-    if planted!("tombstones-not-hashed") && versions.iter().all(|one| one.value.is_none()) {
+    if planted!("tombstones-not-hashed") && versions.iter().all(|version| version.value.is_none()) {
         return 0;
     }
     xxh3_64_with_seed(key, digest(versions))
 }
 
+/// The XOR of the hashes of these versions' values, for [`LeafHash::XorWithoutKey`].
 fn hash_of_values(versions: &Versions) -> u64 {
     let values = versions.iter().map(|version| version.value.as_deref());
     values.fold(0, |hash, value| hash ^ xxh3_64(value.unwrap_or_default()))
@@ -196,8 +201,9 @@ mod tests {
             }
             assert_eq!(nodes, (0..leaves).collect::<Vec<_>>());
             assert!(!shape.has(levels, leaves) && !shape.has(levels + 1, 0));
-            let ends = (shape.places(0), shape.places(leaves - 1));
-            assert_eq!((*ends.0.start(), *ends.1.end()), (0, u64::MAX), "{shape:?}");
+            let first_place = *shape.places(0).start();
+            let last_place = *shape.places(leaves - 1).end();
+            assert_eq!((first_place, last_place), (0, u64::MAX), "{shape:?}");
             for number in 0..100 {
                 let key = key(number);
                 assert!(shape.places(shape.leaf(&key)).contains(&place(&key)));
@@ -213,26 +219,26 @@ mod tests {
     fn a_tree_is_that_of_what_is_held_however_that_came() {
         let shape = TreeShape::new(64, 4).unwrap();
         for leaf_hash in [LeafHash::Sum, LeafHash::XorWithoutKey] {
-            let mut one = MerkleTree::new(shape, leaf_hash);
-            let empty = one.clone();
+            let mut tree = MerkleTree::new(shape, leaf_hash);
+            let empty = tree.clone();
             for number in 0..50 {
-                one.change(&key(number), &vec![], &versions(number));
+                tree.change(&key(number), &vec![], &versions(number));
             }
-            let mut other = MerkleTree::new(shape, leaf_hash);
+            let mut peer_tree = MerkleTree::new(shape, leaf_hash);
             for number in (0..60).rev() {
-                other.change(&key(number), &vec![], &versions(0));
-                other.change(&key(number), &versions(0), &versions(number));
+                peer_tree.change(&key(number), &vec![], &versions(0));
+                peer_tree.change(&key(number), &versions(0), &versions(number));
             }
-            assert_ne!(one.hash(0, 0), other.hash(0, 0), "{leaf_hash:?}");
+            assert_ne!(tree.hash(0, 0), peer_tree.hash(0, 0), "{leaf_hash:?}");
             for number in 50..60 {
-                other.change(&key(number), &versions(number), &vec![]);
+                peer_tree.change(&key(number), &versions(number), &vec![]);
             }
-            assert_eq!(one.leaves, other.leaves, "{leaf_hash:?}");
-            assert_eq!(one.hash(0, 0), other.hash(0, 0), "{leaf_hash:?}");
+            assert_eq!(tree.leaves, peer_tree.leaves, "{leaf_hash:?}");
+            assert_eq!(tree.hash(0, 0), peer_tree.hash(0, 0), "{leaf_hash:?}");
             for number in 0..50 {
-                other.change(&key(number), &versions(number), &vec![]);
+                peer_tree.change(&key(number), &versions(number), &vec![]);
             }
-            assert_eq!(other.leaves, empty.leaves, "{leaf_hash:?}");
+            assert_eq!(peer_tree.leaves, empty.leaves, "{leaf_hash:?}");
         }
     }
 
@@ -250,26 +256,28 @@ mod tests {
         }
     }
 
-    /// If this fails, a sweep compares the wrong number of keys. With K keys in S leaves and d keys that differ, it should compare
+    /// If this fails, anti-entropy compares the wrong number of keys. With K keys in S leaves and d keys that differ, it should compare
     /// d + (K − d)(1 − (1 − 1/S)^d) keys on average.
     #[test]
     fn as_many_keys_are_compared_as_the_formula_gives() {
-        let (keys, differing, repeats) = (100_000, 100, 10);
+        let keys = 100_000;
+        let differing = 100;
+        let repeats = 10;
         let mut counts: BTreeMap<u32, Vec<f64>> = BTreeMap::new();
         for leaves in [1 << 10, 1 << 16] {
             let shape = TreeShape::new(leaves, 32).unwrap();
             let mut in_leaf = vec![0; leaves as usize];
-            let mut one = MerkleTree::new(shape, LeafHash::Sum);
+            let mut tree = MerkleTree::new(shape, LeafHash::Sum);
             for number in 0..keys {
                 in_leaf[shape.leaf(&key(number)) as usize] += 1;
-                one.change(&key(number), &vec![], &versions(number));
+                tree.change(&key(number), &vec![], &versions(number));
             }
             for repeat in 0..repeats {
-                let mut other = one.clone();
+                let mut peer_tree = tree.clone();
                 for number in (repeat * differing..).take(differing as usize) {
-                    other.change(&key(number), &versions(number), &versions(number + keys));
+                    peer_tree.change(&key(number), &versions(number), &versions(number + keys));
                 }
-                let (descended, compared) = differing_leaves(shape, &one, &other);
+                let (descended, compared) = differing_leaves(shape, &tree, &peer_tree);
                 assert!(descended <= 32 * differing * shape.leaf_level());
                 let compared = compared.iter().map(|leaf| in_leaf[*leaf as usize]);
                 let compared = f64::from(compared.sum::<u32>());
@@ -278,7 +286,9 @@ mod tests {
         }
         // The margins are four standard errors of a mean of ten.
         for (leaves, expected, margin) in [(1 << 10, 9_399.0, 300.0), (1 << 16, 252.0, 25.0)] {
-            let (k, d, s) = (100_000.0, 100.0, f64::from(leaves));
+            let k = 100_000.0;
+            let d = 100.0;
+            let s = f64::from(leaves);
             let formula: f64 = d + (k - d) * (1.0 - (1.0 - 1.0 / s).powf(d));
             assert!((formula - expected).abs() < 1.0, "{formula}");
             let mean = counts[&leaves].iter().sum::<f64>() / counts[&leaves].len() as f64;
@@ -289,13 +299,14 @@ mod tests {
     /// How many hashes are compared from the root down, and the leaves that are found to differ.
     fn differing_leaves(
         shape: TreeShape,
-        one: &MerkleTree,
-        other: &MerkleTree,
+        tree: &MerkleTree,
+        peer_tree: &MerkleTree,
     ) -> (u32, BTreeSet<u32>) {
-        let (mut compared, mut nodes) = (0, vec![0]);
+        let mut compared = 0;
+        let mut nodes = vec![0];
         for level in 0..=shape.leaf_level() {
             compared += nodes.len() as u32;
-            nodes.retain(|node| one.hash(level, *node) != other.hash(level, *node));
+            nodes.retain(|node| tree.hash(level, *node) != peer_tree.hash(level, *node));
             if level < shape.leaf_level() {
                 let children = nodes.iter().flat_map(|node| shape.children(level, *node));
                 nodes = children.collect();

@@ -27,7 +27,8 @@ use tidemark_core::time::Now;
 pub struct LocalStore {
     pub(crate) storage: Box<dyn Storage>,
     pub(crate) versioning: Box<dyn Versioning>,
-    /// Whether the program has added data types, and concurrent writes stay as siblings for them to merge.
+    /// True if the program has registered its own data types, and the versioning keeps concurrent writes as siblings for those types to
+    /// merge.
     pub(crate) merges_custom_types: bool,
     pub(crate) hints: HintStore,
     pub(crate) collected: CollectedTombstones,
@@ -40,47 +41,54 @@ pub struct LocalStore {
     pub(crate) changed: Option<VecDeque<Bytes>>,
 }
 
-/// What a node holds of a key after a write.
+/// The versions of a key right after a write, for the watches that are interested in the key.
 pub(crate) struct AppliedWrite {
     pub(crate) key: Bytes,
     pub(crate) versions: Versions,
     pub(crate) operation: OperationId,
+    /// The kind of message that caused the write.
     pub(crate) by: Method,
 }
 
 impl LocalStore {
-    /// Loads the versions of a key. A damaged key leaves the trees, so that the next comparison finds it missing.
+    /// Loads the versions of a key. If its copy is damaged, the key is left out of the hash trees, so that anti-entropy finds it missing.
     pub(crate) fn load(&mut self, key: &[u8]) -> Result<Versions, CorruptData> {
-        let held = self.storage.load(key);
-        if let (Err(CorruptData), Some(forest)) = (&held, &mut self.forest) {
-            forest.lose(Bytes::copy_from_slice(key));
+        let stored = self.storage.load(key);
+        if let (Err(CorruptData), Some(forest)) = (&stored, &mut self.forest) {
+            forest.mark_damaged(Bytes::copy_from_slice(key));
         }
-        held
+        stored
     }
 
-    /// Joins incoming versions with the stored ones. Returns `None` if they add nothing.
+    /// Joins incoming versions with the stored ones. This stores nothing. Returns `None` if the incoming versions add nothing.
     pub(crate) fn join(
         &mut self,
         now: Now,
         key: &[u8],
         versions: &Versions,
-        by: Method,
+        method: Method,
     ) -> Result<Option<Versions>, CorruptData> {
-        let held = self.load(key)?;
-        let joined = self.versioning.receive(now, &held, versions, by);
-        Ok((joined != held).then_some(joined))
+        let stored = self.load(key)?;
+        let joined = self.versioning.receive(now, &stored, versions, method);
+        Ok((joined != stored).then_some(joined))
     }
 
-    /// These versions as a tombstone, if this node has collected it and holds nothing that it could delete.
-    pub(crate) fn collected_before(&self, key: &Bytes, versions: &Versions) -> Option<Tombstone> {
-        let tombstone = Tombstone::of(key, versions).filter(|it| self.collected.contains(it))?;
+    /// Returns `versions` as a tombstone if they are one that this node has already garbage-collected, and the node has stored nothing for
+    /// the key since. Otherwise `None`.
+    pub(crate) fn as_collected_tombstone(
+        &self,
+        key: &Bytes,
+        versions: &Versions,
+    ) -> Option<Tombstone> {
+        let tombstone =
+            Tombstone::of(key, versions).filter(|tombstone| self.collected.contains(tombstone))?;
         self.storage
             .load(key)
-            .is_ok_and(|held| held.is_empty())
+            .is_ok_and(|stored| stored.is_empty())
             .then_some(tombstone)
     }
 
-    /// Overwrites the versions of a key.
+    /// Overwrites the versions of a key, and updates the hash trees and the key index. Empty versions remove the key.
     pub(crate) fn store(
         &mut self,
         view: &ClusterView,
@@ -91,28 +99,29 @@ impl LocalStore {
         if let Some(forest) = &mut self.forest {
             let before = self.storage.load(key).unwrap_or_default();
             self.storage.store(key, versions.clone())?;
-            forest.follow(view, key, &before, &versions);
+            forest.on_write(view, key, &before, &versions);
         } else {
             self.storage.store(key, versions)?;
         }
         if let Some(changed) = &mut self.changed {
             changed.push_back(key.clone());
         }
-        match is_removed {
-            true => self.index.remove(key),
-            false => self.index.insert(key),
+        if is_removed {
+            self.index.remove(key);
+        } else {
+            self.index.insert(key);
         }
         Ok(())
     }
 
-    /// Joins `held` with all hints for the same key.
-    pub(crate) fn with_hints(&self, key: &[u8], held: Versions) -> Versions {
-        let join = |known, hint: &Hint| self.versioning.sync(&known, &hint.versions);
-        self.hints.of_key(key).fold(held, join)
+    /// Joins `stored` with all hints for the same key.
+    pub(crate) fn with_hints(&self, key: &[u8], stored: Versions) -> Versions {
+        let join = |joined, hint: &Hint| self.versioning.sync(&joined, &hint.versions);
+        self.hints.of_key(key).fold(stored, join)
     }
 
-    /// Joins incoming versions with the hint that already waits for `replica`, if there is one.
-    pub(crate) fn hint(
+    /// The hint that `replica` would have for `key` after `versions` are added to any hint that already waits. This stores nothing.
+    pub(crate) fn merged_hint(
         &self,
         now: Duration,
         replica: NodeId,
@@ -131,6 +140,7 @@ impl LocalStore {
         }
     }
 
+    /// Stores a hint, replacing any existing one for the same replica and key.
     pub(crate) fn keep_hint(
         &mut self,
         replica: NodeId,
@@ -147,12 +157,12 @@ impl LocalStore {
         self.hints.forget(&mut *self.storage, replica, key)
     }
 
-    /// The hash trees. Only a repair that asked for them may call this.
+    /// The hash trees. Panics unless a repair strategy has asked for them.
     pub(crate) fn forest(&self) -> &MerkleForest {
         self.forest.as_ref().expect("a repair asked for trees")
     }
 
-    /// Whether the hash trees are still being built.
+    /// True if the hash trees are still being built.
     pub(crate) fn is_scanning(&self) -> bool {
         self.forest
             .as_ref()

@@ -6,9 +6,10 @@ use super::LocalStore;
 use crate::versioning::bytes_of;
 use bytes::Bytes;
 
-/// How far a pass over the keys has come.
+/// Reads the stored keys in an endless cycle, to find damaged ones.
 #[derive(Default)]
 pub(crate) struct Scrubber {
+    /// The last key of the previous page; `None` at the start of a pass.
     after: Option<Bytes>,
 }
 
@@ -19,14 +20,16 @@ impl Scrubber {
         let keys = local_store
             .storage
             .keys(0..=u64::MAX, after.as_ref(), PAGE_KEYS);
-        let (mut damaged, mut bytes) = (Vec::new(), 0);
+        let mut damaged = Vec::new();
+        let mut bytes = 0;
         for (count, key) in (1..).zip(keys) {
             match local_store.load(&key) {
-                Ok(held) if !local_store.versioning.is_lost(&held) => {
-                    bytes += bytes_of(&key, &held)
+                Ok(versions) if !local_store.versioning.is_lost(&versions) => {
+                    bytes += bytes_of(&key, &versions)
                 }
                 Ok(_) | Err(_) => damaged.push(key.clone()),
             }
+            // If the keys run out before the page is full, `after` stays `None`, and the next step begins a new pass.
             if count == PAGE_KEYS || bytes >= PAGE_BYTES {
                 self.after = Some(key);
                 break;
@@ -36,6 +39,7 @@ impl Scrubber {
     }
 }
 
-/// A page ends at either limit, so that requests do not wait long for it.
+/// The largest number of keys in one page. Pages are small, so that requests do not wait long for the scrubber.
 const PAGE_KEYS: usize = 256;
+/// A page also ends once it has this many bytes.
 const PAGE_BYTES: u64 = 1 << 20;

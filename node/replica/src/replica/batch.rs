@@ -9,28 +9,32 @@ use std::time::Duration;
 impl Replica {
     /// Removes the outputs that must wait for the disk from `out`, and keeps them until [`Replica::end_batch`].
     pub fn hold_back(&mut self, out: &mut Vec<Output>) {
-        if self.durability.sync != SyncPolicy::Off && self.local_store.storage.is_dirty() {
-            let replies_wait = self.replication.waits_for_disk();
-            let messages_wait = self.replication.messages_wait_for_disk();
-            let waits = |output: &mut Output| {
-                messages_wait && matches!(output, Output::Send(..))
-                    || claims_durability(output) && (replies_wait || !is_reply(output))
-            };
-            self.held.extend(out.extract_if(.., waits));
+        if self.durability.sync == SyncPolicy::Off || !self.local_store.storage.is_dirty() {
+            return;
         }
+        let replies_wait = self.replication.waits_for_disk();
+        let all_messages_wait = self.replication.messages_wait_for_disk();
+        let must_wait = |output: &mut Output| {
+            if all_messages_wait && matches!(output, Output::Send(..)) {
+                return true;
+            }
+            claims_durability(output) && (replies_wait || !is_reply(output))
+        };
+        self.held_outputs.extend(out.extract_if(.., must_wait));
     }
 
-    /// Returns the action that pending writes need.
+    /// Returns what the storage's sync policy demands for the pending writes, if the batch ends at `now`.
     #[must_use]
     pub fn due(&self, now: Duration) -> DiskAction {
+        // A periodic sync is due even without new writes, because earlier batches were only committed.
         let is_sync_due = |due: Duration| due <= self.clock.read(now);
+        if self.durability.sync == SyncPolicy::Interval && self.sync_due.is_some_and(is_sync_due) {
+            return DiskAction::Sync;
+        }
+        if !self.local_store.storage.is_dirty() {
+            return DiskAction::Nothing;
+        }
         match self.durability.sync {
-            SyncPolicy::Interval if self.sync_due.is_some_and(is_sync_due) => DiskAction::Sync,
-            SyncPolicy::Batch | SyncPolicy::Interval | SyncPolicy::Off
-                if !self.local_store.storage.is_dirty() =>
-            {
-                DiskAction::Nothing
-            }
             SyncPolicy::Batch => DiskAction::Sync,
             SyncPolicy::Interval => DiskAction::Commit,
             SyncPolicy::Off => DiskAction::WriteBehind,
@@ -47,27 +51,29 @@ impl Replica {
         now: Duration,
         out: &mut Vec<Output>,
     ) -> Result<DiskAction, StorageError> {
-        let due = self.due(now);
-        match due {
+        let action = self.due(now);
+        match action {
             DiskAction::Nothing => {}
             DiskAction::WriteBehind => self.local_store.storage.commit()?,
             DiskAction::Commit => {
+                // The interval counts from the oldest write that is not synced yet.
                 let sync_due = self.clock.read(now) + self.durability.interval;
                 self.sync_due.get_or_insert(sync_due);
                 self.local_store.storage.commit()?;
             }
             DiskAction::Sync => self.sync()?,
         }
-        if due != DiskAction::Nothing {
+        if action != DiskAction::Nothing {
             self.replication.synced();
+            // The strategy may have work that waited for the disk, and so an earlier timeout than before.
             self.alarm = self
                 .alarm
                 .into_iter()
                 .chain(self.replication.next_timeout())
                 .min();
         }
-        out.append(&mut self.held);
-        Ok(due)
+        out.append(&mut self.held_outputs);
+        Ok(action)
     }
 
     /// Makes all writes durable.

@@ -8,7 +8,7 @@ use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::time::Now;
 
 impl Replica {
-    /// The versions of a new key if this node coordinates its first write.
+    /// The versions that a new key would have if this node coordinated its first write, of `value`. Nothing is stored.
     pub fn first_versions(&mut self, now: Now, operation: OperationId, value: Bytes) -> Versions {
         let stamp = WriteActor::Replica(Actor::new(self.id, self.life, 1));
         let write = NewWrite {
@@ -28,13 +28,14 @@ impl Replica {
     /// Stores keys durably, and adds them to the hash trees.
     ///
     /// # Errors
-    /// They do not fit on the disk.
+    /// The keys do not fit on the disk.
     pub fn bulk_load(
         &mut self,
         keys: &mut dyn Iterator<Item = (&Bytes, Versions)>,
     ) -> Result<(), DiskFull> {
         // The trees of an empty storage are complete at once, and follow every write from then on.
         self.local_store.scan(&self.view, 1);
+        // Initial keys are not changes that a repair strategy should hear about, so the tracking of changes is suspended.
         let changed = self.local_store.changed.take();
         for (key, versions) in keys {
             self.local_store.store(&self.view, key, versions)?;

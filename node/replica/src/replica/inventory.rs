@@ -1,4 +1,4 @@
-//! What a node holds, as events and for its administrator.
+//! Reports what a node holds: as events for the history, and as a status for its operator.
 
 use super::Replica;
 use crate::request::MembershipStatus;
@@ -12,7 +12,7 @@ use tidemark_core::message::Method;
 use tidemark_core::wire::{RollReply, WaitingHints};
 
 impl Replica {
-    /// Adds this node's hints and partitions to its list of members.
+    /// The reply to an operator who asks for the members: their status, with this node's waiting hints and its partitions.
     #[must_use]
     pub fn roll(&self, members: MembershipStatus) -> RollReply {
         let hints = self.local_store.hints.replicas();
@@ -29,40 +29,55 @@ impl Replica {
 
     /// Joins two copies of a key, as this node's versioning does.
     #[must_use]
-    pub fn merged(&self, one: &Versions, other: &Versions) -> Versions {
-        self.local_store.versioning.sync(one, other)
+    pub fn merged(&self, first: &Versions, second: &Versions) -> Versions {
+        self.local_store.versioning.sync(first, second)
     }
 
     /// One event per stored key, and one that counts the hints. At startup, these tell the history what actually survived.
     pub fn inventory(&self, at: Duration) -> impl Iterator<Item = Event> + '_ {
+        let stored = self
+            .stored_keys()
+            .filter_map(move |key| self.stored_event(at, key));
+        stored.chain(self.restored_hints_event(at))
+    }
+
+    /// All stored keys, read from storage one page at a time.
+    fn stored_keys(&self) -> impl Iterator<Item = Bytes> + '_ {
         let mut page = Vec::new().into_iter();
-        let mut last: Option<Bytes> = None;
-        let keys = std::iter::from_fn(move || {
+        let mut last_key: Option<Bytes> = None;
+        std::iter::from_fn(move || {
             if page.len() == 0 {
-                let keys = self
-                    .local_store
-                    .storage
-                    .keys(0..=u64::MAX, last.as_ref(), PAGE);
-                page = keys.into_iter();
+                let storage = &self.local_store.storage;
+                page = storage
+                    .keys(0..=u64::MAX, last_key.as_ref(), KEYS_PER_PAGE)
+                    .into_iter();
             }
-            last = page.next();
-            last.clone()
-        });
-        let stored = keys.filter_map(move |key| {
-            let versions = self.local_store.storage.load(&key).ok()?;
-            let (node, operation, method) = (self.id, OperationId::NONE, Method::FetchReply);
-            Some(Event::Stored(Box::new(StoreEvent {
-                at,
-                node,
-                operation,
-                method,
-                digest: digest(&versions),
-                versions: operations(&versions),
-                key,
-            })))
-        });
+            last_key = page.next();
+            last_key.clone()
+        })
+    }
+
+    /// The event that says which versions of `key` this node holds; `None` if its copy is damaged.
+    fn stored_event(&self, at: Duration, key: Bytes) -> Option<Event> {
+        let versions = self.local_store.storage.load(&key).ok()?;
+        Some(Event::Stored(Box::new(StoreEvent {
+            at,
+            node: self.id,
+            operation: OperationId::NONE,
+            method: Method::FetchReply,
+            digest: digest(&versions),
+            versions: operations(&versions),
+            key,
+        })))
+    }
+
+    /// The event that says how many hints survived a restart; `None` in the node's first life, or if it keeps no hints.
+    fn restored_hints_event(&self, at: Duration) -> Option<Event> {
         let hints = &self.local_store.hints;
-        let restored = (hints.limits().is_some() && self.life > 1).then(|| MaintenanceEvent {
+        if hints.limits().is_none() || self.life <= 1 {
+            return None;
+        }
+        Some(Event::Upkeep(Box::new(MaintenanceEvent {
             at,
             node: self.id,
             kind: MaintenanceKind::HintsRestored,
@@ -71,10 +86,9 @@ impl Replica {
             key: Bytes::new(),
             count: hints.len() as u64,
             bytes: 0,
-        });
-        stored.chain(restored.map(|it| Event::Upkeep(Box::new(it))))
+        })))
     }
 }
 
 /// How many keys an inventory reads from storage at a time.
-const PAGE: usize = 1_024;
+const KEYS_PER_PAGE: usize = 1_024;

@@ -16,6 +16,7 @@ use crate::local_store::hints::HintStore;
 use crate::membership_config::{MembershipConfig, ROLL};
 use crate::partitioner::MemberList;
 use crate::promises::promises;
+use crate::repair::Repair;
 use crate::replication::Replication;
 use crate::replication::log::check_storage;
 use crate::sites::{ReplicasPerSite, Sites};
@@ -47,60 +48,41 @@ impl Replica {
             id,
             life,
         };
-        let repairs = config.repair.iter().map(|choice| {
-            build("repair", repair::SEAM.entries(), choice, |build| {
-                build(&choice.options, identity)
-            })
-        });
-        let mut repairs: Vec<_> = repairs.collect::<Result<_, _>>()?;
-        for (repair, number) in repairs.iter_mut().zip(selection::NUMBER + 1..) {
-            repair.set_number(number);
-        }
-        let partition_by = config.replication.log().map(|it| it.partition_by);
-        check_storage(&*storage, partition_by).map_err(|error| ConfigError::Options {
-            seam: "storage",
-            kind: config.storage.kind.clone(),
-            error,
-        })?;
-        let view = view(config, &*storage)?;
-        let chosen = build(
+        let repairs = build_repairs(config, identity)?;
+        check_stored_partitioning(config, &*storage)?;
+        let view = initial_view(config, &*storage)?;
+        let configured_versioning = build(
             "versioning",
             versioning::SEAM.entries(),
             &config.versioning,
-            |build| build(&config.versioning.options, identity),
+            |constructor| constructor(&config.versioning.options, identity),
         )?;
         let membership = build(
             "membership",
             membership::ENTRIES,
             &config.membership,
-            |build| build(&config.membership.options, identity),
+            |constructor| constructor(&config.membership.options, identity),
         )?;
-        let mut replication = build(
-            "replication",
-            negative::among(
-                replication::SEAM.entries(),
-                negative::REPLICATION,
-                &config.replication.kind,
-            ),
-            &config.replication,
-            |build| build(&config.replication.options, identity),
+        let mut replication = build_replication(config, identity)?;
+        let deletion = build(
+            "deletion",
+            deletion::ENTRIES,
+            &config.deletion,
+            |constructor| constructor(&config.deletion.options, identity),
         )?;
-        let deletion = build("deletion", deletion::ENTRIES, &config.deletion, |build| {
-            build(&config.deletion.options, identity)
-        })?;
         if let Some(choice) = &config.selection {
-            select_with(&mut *replication, choice, identity)?;
+            install_selection(&mut *replication, choice, identity)?;
         }
         replication.start(&config.nodes);
-        let versioning = replication.versioning().unwrap_or(chosen);
+
+        // A replication strategy that orders versions itself overrides the plan's versioning.
+        let versioning = replication.versioning().unwrap_or(configured_versioning);
         check_sessions(config, &*versioning)?;
         let replicas = replication.replicas();
-        let mover = match replication.has_moved(&view) {
-            _ if replication.has_fixed_members() => TransferOwner::Nobody,
-            Some(_) => TransferOwner::Strategy,
-            None => TransferOwner::Handover,
-        };
-        check_healing(config, mover)?;
+        let transfer_owner = transfer_owner(&*replication, &view);
+        check_remove_after(config, transfer_owner)?;
+
+        // The store keeps hints, hash trees and a list of changed keys only if some repair strategy uses them.
         let hint_limits = repairs.iter().find_map(|repair| repair.hint_limits());
         let trees = repairs.iter().find_map(|repair| repair.trees());
         let local_store = LocalStore {
@@ -116,7 +98,7 @@ impl Replica {
             written: None,
             changed: repairs
                 .iter()
-                .any(|it| it.follows_changes())
+                .any(|repair| repair.follows_changes())
                 .then(VecDeque::new),
         };
         let mut replica = Self {
@@ -131,7 +113,7 @@ impl Replica {
                 quorum_features(config),
                 view.members_config(),
                 life,
-                mover,
+                transfer_owner,
                 config.membership.remove_after(),
             ),
             feed: Feed::new(identity),
@@ -148,7 +130,7 @@ impl Replica {
             durability: local_store.storage.durability(),
             local_store,
             sync_due: None,
-            held: Vec::new(),
+            held_outputs: Vec::new(),
             news: VecDeque::new(),
             alarm: None,
             has_selection: config.selection.is_some(),
@@ -159,11 +141,71 @@ impl Replica {
     }
 }
 
-/// Refuses `remove_after` where no hand-over moves the keys.
-fn check_healing(config: &Config, mover: TransferOwner) -> Result<(), ConfigError> {
+/// Builds the repair strategies, and gives each the number that its custom messages carry.
+fn build_repairs(
+    config: &Config,
+    identity: NodeIdentity,
+) -> Result<Vec<Box<dyn Repair>>, ConfigError> {
+    let mut repairs = Vec::new();
+    for choice in &config.repair {
+        repairs.push(build(
+            "repair",
+            repair::SEAM.entries(),
+            choice,
+            |constructor| constructor(&choice.options, identity),
+        )?);
+    }
+    for (repair, number) in repairs.iter_mut().zip(selection::NUMBER + 1..) {
+        repair.set_number(number);
+    }
+    Ok(repairs)
+}
+
+/// Builds the replication strategy. The configuration may also name a negative control: a strategy that is wrong on purpose.
+fn build_replication(
+    config: &Config,
+    identity: NodeIdentity,
+) -> Result<Box<dyn Replication>, ConfigError> {
+    let choice = &config.replication;
+    let entries = negative::among(
+        replication::SEAM.entries(),
+        negative::REPLICATION,
+        &choice.kind,
+    );
+    build("replication", entries, choice, |constructor| {
+        constructor(&choice.options, identity)
+    })
+}
+
+/// Refuses a storage whose keys were partitioned in another way than the configuration says.
+fn check_stored_partitioning(config: &Config, storage: &dyn Storage) -> Result<(), ConfigError> {
+    let partition_by = config.replication.log().map(|options| options.partition_by);
+    check_storage(storage, partition_by).map_err(|error| ConfigError::Options {
+        seam: "storage",
+        kind: config.storage.kind.clone(),
+        error,
+    })
+}
+
+/// The component that moves keys when the members change.
+fn transfer_owner(replication: &dyn Replication, view: &ClusterView) -> TransferOwner {
+    let moves_keys_itself = replication.has_moved(view).is_some();
+    if replication.has_fixed_members() {
+        TransferOwner::Nobody
+    } else if moves_keys_itself {
+        TransferOwner::Strategy
+    } else {
+        TransferOwner::Handover
+    }
+}
+
+/// Refuses the option `remove_after`, which removes dead members, unless the hand-over is what moves keys.
+fn check_remove_after(config: &Config, transfer_owner: TransferOwner) -> Result<(), ConfigError> {
+    if config.membership.remove_after().is_none() {
+        return Ok(());
+    }
     let kind = &config.replication.kind;
-    let reason = match mover {
-        _ if config.membership.remove_after().is_none() => return Ok(()),
+    let reason = match transfer_owner {
         TransferOwner::Handover => return Ok(()),
         TransferOwner::Strategy => format!(
             "remove_after is set, but {kind} replaces dead hosts itself; set replication.reassign_after instead"
@@ -179,60 +221,72 @@ fn check_healing(config: &Config, mover: TransferOwner) -> Result<(), ConfigErro
     })
 }
 
+/// The options of a quorum strategy that the hand-over must take into account. Other strategies have no timeout and no fallbacks here.
 fn quorum_features(config: &Config) -> QuorumFeatures {
     let options = config.replication.quorums();
     QuorumFeatures {
         has_sessions: config.replication.has_sessions(),
-        request_timeout: (options.as_ref())
+        request_timeout: options
+            .as_ref()
             .map_or(Duration::ZERO, |options| options.quorums.timeout.0),
         shares_fallbacks: options.is_some_and(|options| options.quorums.share_fallbacks),
     }
 }
 
-/// Hands a replication strategy its replica selection.
-fn select_with(
+/// Builds the replica selection and gives it to the replication strategy. Fails if that strategy has no use for one.
+fn install_selection(
     replication: &mut dyn Replication,
     choice: &StrategyChoice,
     identity: NodeIdentity,
 ) -> Result<(), ConfigError> {
-    build("selection", selection::SEAM.entries(), choice, |build| {
-        let reason = "selection is set, but this replication has no quorums; leave it out";
-        let slot = replication.selection().ok_or(OptionError::new(reason))?;
-        *slot = Some(build(&choice.options, identity)?);
-        Ok(())
-    })
+    build(
+        "selection",
+        selection::SEAM.entries(),
+        choice,
+        |constructor| {
+            let reason = "selection is set, but this replication has no quorums; leave it out";
+            let slot = replication.selection().ok_or(OptionError::new(reason))?;
+            *slot = Some(constructor(&choice.options, identity)?);
+            Ok(())
+        },
+    )
 }
 
 /// A node's view at startup. It uses the stored configuration if there is one, and otherwise the plan's initial members.
-fn view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, ConfigError> {
-    let layout = PlacementConfig::of(config);
-    let lists = move |roster: &MemberList| layout.shared(roster).map_err(|error| error.to_string());
-    let first = MembershipConfig::of(MemberList::of(config.nodes.iter().copied()));
-    let known = storage
+fn initial_view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, ConfigError> {
+    let placement = PlacementConfig::of(config);
+    let build_partitioner =
+        move |members: &MemberList| placement.shared(members).map_err(|error| error.to_string());
+    let initial_members = MembershipConfig::of(MemberList::of(config.nodes.iter().copied()));
+    let stored_members = storage
         .record(ROLL)
         .and_then(|bytes| MembershipConfig::from_bytes(&bytes));
-    let all = config.nodes.iter().chain(&config.spares).copied().collect();
-    let view = ClusterView::new(
-        known.unwrap_or(first),
-        all,
+    let known_nodes = config.nodes.iter().chain(&config.spares).copied().collect();
+    let mut view = ClusterView::new(
+        stored_members.unwrap_or(initial_members),
+        known_nodes,
         config.gateways.clone(),
-        Box::new(lists),
-    );
+        Box::new(build_partitioner),
+    )
+    .map_err(|reason| partitioner_error(config, reason))?;
+
     let options = config.replication.placement_options();
-    let sited = |mut view: ClusterView| {
-        view.heals = config.membership.remove_after().is_some();
-        view.offers_strays |= view.heals;
-        view.sites = Sites::of(options);
-        view.is_by_site = ReplicasPerSite::of(options).is_some();
-        view
-    };
-    view.map(sited).map_err(|reason| match partitioner(config) {
-        // This error says which option is wrong.
+    view.heals = config.membership.remove_after().is_some();
+    view.offers_strays |= view.heals;
+    view.sites = Sites::of(options);
+    view.is_by_site = ReplicasPerSite::of(options).is_some();
+    Ok(view)
+}
+
+/// The error for a view that could not be created for `reason`.
+fn partitioner_error(config: &Config, reason: String) -> ConfigError {
+    match partitioner(config) {
+        // If the partitioner rejects the plan itself, its error is better: it says which option is wrong.
         Err(error) => error,
         Ok(_) => ConfigError::Options {
             seam: "partitioner",
             kind: config.partitioner.kind.clone(),
             error: OptionError::new(reason),
         },
-    })
+    }
 }

@@ -1,0 +1,267 @@
+//! How strategies load and store the node's versions and hints. Unlike the local store itself, these methods record what happens in the
+//! history, and turn failures into refusals.
+
+use super::Context;
+use crate::input::Output;
+use crate::local_store::AppliedWrite;
+use crate::local_store::hints::OverflowPolicy;
+use crate::notification::Notification;
+use crate::refusals::damaged_copy;
+use crate::request::{Refusal, StatusCode};
+use crate::storage::{CorruptData, DiskFull};
+use crate::versioning::{Tombstone, Versions, bytes_of, digest, operations};
+use bytes::Bytes;
+use tidemark_core::event::{DetailLevel, Event, StoreEvent};
+use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_core::message::{Message, Method};
+use tidemark_core::wire;
+use tidemark_core::wire::collect::Step;
+
+impl Context<'_> {
+    /// Loads this node's versions of a key.
+    ///
+    /// # Errors
+    /// The stored copy is damaged. The error is also recorded.
+    pub fn load(&mut self, key: &[u8], operation: OperationId) -> Result<Versions, Refusal> {
+        let stored = self.local_store.load(key);
+        stored.map_err(|CorruptData| self.damaged(key, operation))
+    }
+
+    /// Records that the stored copy of a key is damaged, and returns the refusal that says so.
+    pub(crate) fn damaged(&mut self, key: &[u8], operation: OperationId) -> Refusal {
+        let message = damaged_copy(self.id, key);
+        self.refuse(operation, message.clone());
+        Refusal::new(StatusCode::DataLoss, message)
+    }
+
+    /// Returns `true` if a peer's versions are well-formed for this node's versioning strategy. Otherwise, records that they were refused.
+    pub(crate) fn accepts(&mut self, versions: &Versions, operation: OperationId) -> bool {
+        let accepts = self.local_store.versioning.accepts_versions(versions);
+        if !accepts {
+            let reason = "a peer's versions come from another versioning strategy";
+            self.refuse(operation, reason);
+        }
+        accepts
+    }
+
+    /// The versions that this node returns when a key is read. A replica returns its stored copy. A fallback also adds its hints for the
+    /// key.
+    ///
+    /// # Errors
+    /// As [`Context::load`].
+    pub fn known(&mut self, key: &[u8], operation: OperationId) -> Result<Versions, Refusal> {
+        let stored = self.load(key, operation)?;
+        let is_replica = || self.view.preference(key, self.replicas).contains(&self.id);
+        if self.local_store.hints.is_empty() || is_replica() {
+            return Ok(stored);
+        }
+        Ok(self.local_store.with_hints(key, stored))
+    }
+
+    /// Stores versions as a fallback for `replica`, normally as a hint. They are merged into this node's own copy instead if this node is
+    /// `replica`, or if no repair strategy delivers hints.
+    ///
+    /// # Errors
+    /// As [`Context::keep_hint`] and [`Context::hold`].
+    pub fn stand_in(
+        &mut self,
+        replica: NodeId,
+        key: &Bytes,
+        versions: &Versions,
+        operation: OperationId,
+    ) -> Result<(), Refusal> {
+        if replica == self.id || self.local_store.hints.limits().is_none() {
+            return self.hold(key, versions, operation, Method::Store);
+        }
+        self.keep_hint(replica, key, versions, operation)
+    }
+
+    /// Keeps versions of a key as a hint until `replica` is reachable. If there is no room and the overflow policy is `drop`, the hint is
+    /// dropped and the call still succeeds.
+    ///
+    /// # Errors
+    /// There is no room for the hint, or no repair strategy delivers hints. The reason is recorded.
+    pub fn keep_hint(
+        &mut self,
+        replica: NodeId,
+        key: &Bytes,
+        versions: &Versions,
+        operation: OperationId,
+    ) -> Result<(), Refusal> {
+        let Some(limits) = self.local_store.hints.limits() else {
+            let message = format!(
+                "{} keeps no hints: no repair is configured to deliver them",
+                self.id
+            );
+            return self.fail(operation, StatusCode::FailedPrecondition, message);
+        };
+        let now = self.now.elapsed;
+        let hint = self
+            .local_store
+            .merged_hint(now, replica, key, versions, operation);
+
+        let bytes = bytes_of(key, &hint.versions);
+        let has_room = self.local_store.hints.has_room(replica, key, &hint);
+        if !has_room && limits.overflow == OverflowPolicy::Refuse {
+            let hints = self.local_store.hints.len();
+            let max_bytes = limits.bytes;
+            let message = format!(
+                "{} has no room for another hint: it keeps {hints}, and the limits are {} hints and {max_bytes} bytes",
+                self.id, limits.hints
+            );
+            return self.fail(operation, StatusCode::ResourceExhausted, message);
+        }
+        let kind = if has_room {
+            if let Err(DiskFull) = self.local_store.keep_hint(replica, key, hint) {
+                return self.fail(
+                    operation,
+                    StatusCode::ResourceExhausted,
+                    self.disk_full_message(),
+                );
+            }
+            self.news.push_back(Notification::HintKept(replica));
+            MaintenanceKind::HintKept
+        } else {
+            MaintenanceKind::HintDropped
+        };
+        let count = self.local_store.hints.len() as u64;
+        self.note_maintenance(kind, replica, |event| {
+            event.operation = operation;
+            event.key = key.clone();
+            event.count = count;
+            event.bytes = bytes;
+        });
+        Ok(())
+    }
+
+    /// Merges incoming versions with the stored ones, and stores the result. `method` is the kind of message that brought them.
+    ///
+    /// # Errors
+    /// The versions cannot be stored. The reason is recorded.
+    pub fn hold(
+        &mut self,
+        key: &Bytes,
+        versions: &Versions,
+        operation: OperationId,
+        method: Method,
+    ) -> Result<(), Refusal> {
+        if let Some(tombstone) = self.local_store.as_collected_tombstone(key, versions) {
+            // This node has already garbage-collected this tombstone, and does not take it back. The replicas that still hold it would offer
+            // it again and again, so they are told to remove it.
+            let replicas = self.view.preference(key, self.replicas);
+            self.send_collect(&tombstone, &replicas, Step::Remove);
+            return Ok(());
+        }
+        let joined = match self.local_store.join(self.now, key, versions, method) {
+            Ok(Some(joined)) => joined,
+            // The incoming versions add nothing.
+            Ok(None) => return Ok(()),
+            Err(CorruptData) => {
+                let refusal = self.damaged(key, operation);
+                // Only a repair or a hand-over may overwrite a damaged copy. Other writers have not recovered the lost versions from peers.
+                if !matches!(method, Method::Repair | Method::Move) {
+                    return Err(refusal);
+                }
+                versions.clone()
+            }
+        };
+        self.replace(key, joined, operation, method)
+    }
+
+    /// Overwrites the stored versions of a key without merging. `method` is the kind of message that caused the write.
+    ///
+    /// # Errors
+    /// As [`Context::hold`].
+    pub fn replace(
+        &mut self,
+        key: &Bytes,
+        versions: Versions,
+        operation: OperationId,
+        method: Method,
+    ) -> Result<(), Refusal> {
+        // The storage takes ownership of the versions, so everything that describes them is prepared first.
+        let stored_event = (self.detail >= DetailLevel::Arrivals).then(|| {
+            Event::Stored(Box::new(StoreEvent {
+                at: self.at,
+                node: self.id,
+                operation,
+                method,
+                key: key.clone(),
+                digest: digest(&versions),
+                versions: operations(&versions),
+            }))
+        });
+        let is_hard_delete = !self.keeps_tombstones && Tombstone::of(key, &versions).is_some();
+        let write_for_watches = self.local_store.written.is_some().then(|| AppliedWrite {
+            key: key.clone(),
+            versions: versions.clone(),
+            operation,
+            by: method,
+        });
+
+        if let Err(DiskFull) = self.local_store.store(self.view, key, versions) {
+            return self.fail(
+                operation,
+                StatusCode::ResourceExhausted,
+                self.disk_full_message(),
+            );
+        }
+        if let Some(event) = stored_event {
+            self.outputs.push(Output::Note(event));
+        }
+        if let Some(watched_writes) = &mut self.local_store.written
+            && let Some(write) = write_for_watches
+        {
+            watched_writes.push(write);
+        }
+        // A store that keeps no tombstones removes the key as soon as the delete is recorded.
+        if is_hard_delete {
+            return self.collect(key, operation);
+        }
+        Ok(())
+    }
+
+    /// Removes a deleted key for good. `operation` is the delete that wrote its tombstone.
+    ///
+    /// # Errors
+    /// As [`Context::hold`].
+    pub fn collect(&mut self, key: &Bytes, operation: OperationId) -> Result<(), Refusal> {
+        self.replace(key, Versions::new(), operation, Method::Collect)?;
+        self.note_maintenance(MaintenanceKind::Collected, self.id, |event| {
+            event.peer = None;
+            event.key = key.clone();
+            event.operation = operation;
+            event.count = 1;
+        });
+        Ok(())
+    }
+
+    /// Sends one `step` of a tombstone's garbage collection to each of `nodes`, except to this node itself.
+    pub(crate) fn send_collect(&mut self, tombstone: &Tombstone, nodes: &[NodeId], step: Step) {
+        let own_id = self.id;
+        for node in nodes.iter().filter(|node| **node != own_id) {
+            let collect = wire::Collect {
+                key: tombstone.key.clone(),
+                digest: tombstone.digest,
+                step: step.into(),
+            };
+            self.send(*node, Message::Collect(collect));
+        }
+    }
+
+    fn disk_full_message(&self) -> String {
+        format!("the disk of {} is full", self.id)
+    }
+
+    /// Records a refusal and returns it as an error.
+    fn fail(
+        &mut self,
+        operation: OperationId,
+        code: StatusCode,
+        message: String,
+    ) -> Result<(), Refusal> {
+        self.refuse(operation, message.clone());
+        Err(Refusal::new(code, message))
+    }
+}
