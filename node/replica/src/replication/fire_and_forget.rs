@@ -13,7 +13,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     about: "acknowledges a write as soon as it is sent to the N replicas (w = 0); reads wait for R",
     promises: &[],
     resolve: |options: &Options| {
-        checked(options)?;
+        parse_and_check(options)?;
         QuorumOptions::resolve(options)
     },
     schema: QuorumOptions::schema,
@@ -21,25 +21,28 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 };
 
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Replication>, OptionError> {
-    Ok(Box::new(Coordinator::with(
+    Ok(Box::new(Coordinator::with_options(
         identity,
-        checked(options)?,
+        parse_and_check(options)?,
         Route::to_replicas,
     )))
 }
 
-fn checked(options: &Options) -> Result<QuorumOptions, OptionError> {
+/// Parses the options, and refuses any that would need a response to a write.
+fn parse_and_check(options: &Options) -> Result<QuorumOptions, OptionError> {
     let options = QuorumOptions::parse(options)?;
-    options.check(0, false)?;
+    let min_w = 0;
+    let has_fallbacks = false;
+    options.check(min_w, has_fallbacks)?;
     let quorums = &options.quorums;
-    let waits_for = [
+    let write_quorums = [
         ("w", quorums.w),
         ("primary_write", quorums.primary_write),
         ("durable_write", quorums.durable_write),
         ("node_confirms", quorums.node_confirms),
         ("preferred_writes", quorums.preferred_writes.unwrap_or(0)),
     ];
-    for (name, quorum) in waits_for {
+    for (name, quorum) in write_quorums {
         if quorum > 0 {
             let reason = format!(
                 "{name} is {quorum}, but this strategy waits for no replica; write {name} = 0, or \
@@ -69,7 +72,7 @@ mod tests {
     #[test]
     fn whoever_wants_to_wait_is_told_that_nobody_does() {
         let table = json!({ "n": 3, "r": 1, "w": 2 });
-        let error = checked(table.as_object().expect("it is a table")).err();
+        let error = parse_and_check(table.as_object().expect("it is a table")).err();
         assert_eq!(
             error.map(|error| error.to_string()).as_deref(),
             Some("w is 2, but this strategy waits for no replica; write w = 0, or choose strict")

@@ -6,7 +6,9 @@
 
 use super::{Build, Replication};
 use crate::identity::NodeIdentity;
-use crate::replication::quorum::{Coordinator, MigrationSide, QuorumOptions, Route, Target};
+use crate::replication::quorum::{
+    Coordinator, MigrationSide, QuorumOptions, Route, Target, Targets,
+};
 use crate::view::ClusterView;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options};
@@ -22,32 +24,49 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Replication>, OptionError> {
     let options = QuorumOptions::parse(options)?;
-    options.check(1, true)?;
-    Ok(Box::new(Coordinator::with(identity, options, route)))
+    let min_w = 1;
+    let has_fallbacks = true;
+    options.check(min_w, has_fallbacks)?;
+    Ok(Box::new(Coordinator::with_options(
+        identity, options, route,
+    )))
 }
 
+/// Routes to the key's replicas that are up, and to one fallback for each replica that is down, as long as there are fallbacks left.
 fn route(view: &ClusterView, key: &[u8], n: usize) -> Route {
     let replicas = view.preference(key, n);
-    let is_up = |node: &&_| view.is_up(**node);
-    if replicas.iter().all(|node| view.is_up(*node)) {
+    let is_up = |node: &NodeId| view.is_up(*node);
+    if replicas.iter().all(is_up) {
         return Route::to_all(replicas);
     }
-    let all = view.preference(key, view.nodes().len());
-    let up = replicas.iter().filter(is_up);
-    let down = replicas.iter().filter(|node| !view.is_up(**node));
-    let mut fallbacks: Vec<_> = all[replicas.len()..].iter().filter(is_up).collect();
-    let stand_in = down.map_while(|replica| {
-        let is_near = |node: &&NodeId| view.is_by_site && view.sites.are_together(**node, *replica);
-        let first = (!fallbacks.is_empty()).then_some(0);
-        let index = fallbacks.iter().position(is_near).or(first)?;
-        Some(Target {
-            node: *fallbacks.remove(index),
-            stands_for: Some(*replica),
+
+    // The fallbacks are the nodes after the first N in the preference list.
+    let preference_list = view.preference(key, view.nodes().len());
+    let mut fallbacks: Vec<_> = preference_list[replicas.len()..]
+        .iter()
+        .copied()
+        .filter(is_up)
+        .collect();
+
+    let mut targets: Targets = replicas
+        .iter()
+        .copied()
+        .filter(is_up)
+        .map(Target::replica)
+        .collect();
+    for &down_replica in replicas.iter().filter(|replica| !is_up(replica)) {
+        if fallbacks.is_empty() {
+            break;
+        }
+        // Take the most preferred fallback in the replica's own site, or else the most preferred of all.
+        let is_in_same_site =
+            |node: &NodeId| view.is_by_site && view.sites.are_together(*node, down_replica);
+        let index = fallbacks.iter().position(is_in_same_site).unwrap_or(0);
+        targets.push(Target {
+            node: fallbacks.remove(index),
+            stands_for: Some(down_replica),
             side: MigrationSide::Both,
-        })
-    });
-    Route {
-        targets: up.copied().map(Target::replica).chain(stand_in).collect(),
-        replicas,
+        });
     }
+    Route { replicas, targets }
 }

@@ -19,12 +19,14 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Replication>, OptionError> {
     let options = QuorumOptions::parse(options)?;
-    options.check(1, false)?;
+    let min_w = 1;
+    let has_fallbacks = false;
+    options.check(min_w, has_fallbacks)?;
     if options.quorums.retarget {
         let reason = "retarget is true, but strict has no fallbacks; choose sloppy, or write retarget = false";
         return Err(OptionError::of("retarget", reason));
     }
-    Ok(Box::new(Coordinator::with(
+    Ok(Box::new(Coordinator::with_options(
         identity,
         options,
         Route::to_replicas,

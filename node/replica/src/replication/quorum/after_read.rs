@@ -6,34 +6,37 @@ use crate::request::{ReturnSiblings, Update};
 use crate::versioning::Versions;
 use bytes::Bytes;
 
-/// The purpose of the read.
+/// What the coordinator does with the result of a read.
 pub(super) enum AfterRead {
-    /// Return the result to the client.
+    /// It returns the result to the client.
     Reply,
-    /// Write, on the basis of the result.
+    /// It starts a write that is based on the result.
     Write(WriteQuorum, Box<WriteKind>),
 }
 
-/// A write that needs a read first.
+/// The kinds of write that need a read first.
 #[derive(Default)]
 pub(super) enum WriteKind {
-    /// A delete without a context: it supersedes what was read.
+    /// A delete without a context. Its tombstone supersedes the versions that the read finds.
     #[default]
     Delete,
+    /// A read-modify-write.
     Update(Update),
-    /// A put or delete of a session: it takes along what was read.
-    Follow {
+    /// A put or delete in a session that has used the key before. It sends the versions that the read finds along with the new one.
+    InSession {
+        /// The value to write; `None` for a tombstone.
         value: Option<Bytes>,
-        /// The context that it supersedes.
-        seen: Bytes,
+        /// The context that the write supersedes.
+        supersedes: Bytes,
         siblings: ReturnSiblings,
     },
 }
 
-/// A write that follows a read.
+/// A write that can start, because the read before it has its result.
 pub(super) struct DependentWrite {
-    pub(super) header: RequestState,
-    pub(super) writing: WriteQuorum,
-    pub(super) write_kind: Box<WriteKind>,
-    pub(super) read: Versions,
+    pub(super) request: RequestState,
+    pub(super) quorum: WriteQuorum,
+    pub(super) kind: Box<WriteKind>,
+    /// The result of the read.
+    pub(super) read_versions: Versions,
 }

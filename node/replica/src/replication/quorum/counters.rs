@@ -1,64 +1,75 @@
-//! A coordinator's counters for keys that it does not replicate, and the epochs of its current life.
+//! The actors and counters with which a coordinator stamps writes.
+//!
+//! An *actor* is an entry in vector clocks: one node, during one of its lives and one *epoch* of that life. A *dot* is an actor with a
+//! counter, and no two writes of a key may share one. A replica finds its last counter in the stored clock. For keys that it does not
+//! replicate, a coordinator keeps the counters here.
 //!
 //! Each key has its own counter, so its dots form one contiguous run in a clock that has seen them all. When the table is full, all
 //! counters are dropped and a new epoch begins. A new epoch is a new actor, so its dots cannot collide with old ones.
 
 use crate::context::Context;
+use crate::versioning::WriteActor;
 use bytes::Bytes;
 use foldhash::fast::FixedState;
 use std::collections::HashMap;
 use tidemark_core::id::Actor;
 
+/// Hands out the actors and counters for a coordinator's writes. Its epochs count from 0, and those in an [`Actor`] from 1.
 #[derive(Default)]
 pub(super) struct VersionCounters {
-    epochs_over: u32,
-    /// The epoch of the counters in `last`, counted from 0.
-    epoch: u32,
+    /// The highest epoch that was begun in this life.
+    latest_epoch: u32,
+    /// The epoch for keys that this node does not replicate.
+    outside_epoch: u32,
     /// The epoch for keys that this node replicates.
     replica_epoch: u32,
-    /// The configuration number under which both epochs began.
+    /// The number of the membership configuration under which both epochs began.
     members_version: u64,
-    /// Never iterated.
-    last: HashMap<Bytes, u32, FixedState>,
+    /// The last counter used in `outside_epoch`, for each key. The map is never iterated, so its order cannot affect a run.
+    last_counters: HashMap<Bytes, u32, FixedState>,
 }
 
 impl VersionCounters {
-    /// The actor and the next counter for a key that this node does not replicate.
-    pub(super) fn next(&mut self, context: &Context<'_>, key: &Bytes) -> (Actor, u32) {
-        self.follow(context);
-        if self.last.len() >= context.limits.counters as usize && !self.last.contains_key(key) {
-            self.epochs_over += 1;
-            self.epoch = self.epochs_over;
-            self.last.clear();
+    /// Allocates the actor and counter for the next write to a key that this node does not replicate.
+    pub(super) fn next_outside_write(&mut self, context: &Context<'_>, key: &Bytes) -> WriteActor {
+        self.restart_if_members_changed(context);
+        let is_table_full = self.last_counters.len() >= context.limits.counters as usize;
+        if is_table_full && !self.last_counters.contains_key(key) {
+            self.latest_epoch += 1;
+            self.outside_epoch = self.latest_epoch;
+            self.last_counters.clear();
         }
-        let last = self.last.entry(key.clone()).or_default();
-        *last = planted!("reused-clock-entry", 1, *last + 1);
+        let counter = self.last_counters.entry(key.clone()).or_default();
+        *counter = planted!("reused-clock-entry", 1, *counter + 1);
         let life = planted!("epoch-not-durable", 1, context.life);
-        (Actor::new(context.id, life, 1 + self.epoch), *last)
+        WriteActor::Outside(
+            Actor::new(context.id, life, 1 + self.outside_epoch),
+            *counter,
+        )
     }
 
-    /// The actor for keys that this node replicates.
-    pub(super) fn replica(&mut self, context: &Context<'_>) -> Actor {
-        self.follow(context);
+    /// The actor for writes to keys that this node replicates.
+    pub(super) fn replica_actor(&mut self, context: &Context<'_>) -> Actor {
+        self.restart_if_members_changed(context);
         Actor::new(context.id, context.life, 1 + self.replica_epoch)
     }
 
-    /// Allocates an unused actor.
+    /// Allocates an actor that no write has used yet.
     pub(super) fn new_actor(&mut self, context: &Context<'_>) -> Actor {
-        self.epochs_over += 1;
-        Actor::new(context.id, context.life, 1 + self.epochs_over)
+        self.latest_epoch += 1;
+        Actor::new(context.id, context.life, 1 + self.latest_epoch)
     }
 
-    /// Starts a new epoch if the configuration has changed. A membership change can make this node gain, lose or regain a key, so keeping an earlier
-    /// actor could reuse a dot.
-    fn follow(&mut self, context: &Context<'_>) {
+    /// Starts a new epoch if the membership configuration has changed. A change can make this node gain, lose or regain a key, so keeping an
+    /// earlier actor could reuse a dot.
+    fn restart_if_members_changed(&mut self, context: &Context<'_>) {
         let members_version = context.view.members_config().number;
         if self.members_version != members_version {
             self.members_version = members_version;
-            self.epochs_over += 1;
-            self.epoch = self.epochs_over;
-            self.replica_epoch = self.epochs_over;
-            self.last.clear();
+            self.latest_epoch += 1;
+            self.outside_epoch = self.latest_epoch;
+            self.replica_epoch = self.latest_epoch;
+            self.last_counters.clear();
         }
     }
 }

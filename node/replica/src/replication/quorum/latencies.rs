@@ -5,12 +5,14 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// A sliding window of response times, and their quantile at `share`.
+/// A sliding window of response times, and one quantile of them.
 pub(super) struct LatencyWindow {
+    /// Which quantile to compute, such as 0.99.
     share: f64,
+    /// The latest response times, oldest first.
     recent: VecDeque<Duration>,
     /// Samples added since the quantile was last computed.
-    since: usize,
+    samples_since_update: usize,
     quantile: Option<Duration>,
 }
 
@@ -19,23 +21,25 @@ impl LatencyWindow {
         Self {
             share,
             recent: VecDeque::new(),
-            since: 0,
+            samples_since_update: 0,
             quantile: None,
         }
     }
 
+    /// Adds a response time to the window, and recomputes the quantile if that is due.
     pub(super) fn add(&mut self, latency: Duration) {
-        if self.recent.len() == WINDOW {
+        if self.recent.len() == WINDOW_SIZE {
             self.recent.pop_front();
         }
         self.recent.push_back(latency);
-        self.since += 1;
-        if self.since == TAKEN_EVERY || self.recent.len() <= TAKEN_EVERY {
-            self.since = 0;
-            let mut sorted: Vec<_> = self.recent.iter().copied().collect();
+        self.samples_since_update += 1;
+        if self.samples_since_update == UPDATE_INTERVAL || self.recent.len() <= UPDATE_INTERVAL {
+            self.samples_since_update = 0;
+            let mut samples: Vec<_> = self.recent.iter().copied().collect();
             // `share` is less than 1, so the index is in bounds.
-            let index = (self.share * sorted.len() as f64) as usize;
-            self.quantile = Some(*sorted.select_nth_unstable(index).1);
+            let index = (self.share * samples.len() as f64) as usize;
+            let (_, quantile, _) = samples.select_nth_unstable(index);
+            self.quantile = Some(*quantile);
         }
     }
 
@@ -45,10 +49,10 @@ impl LatencyWindow {
     }
 }
 
-/// Samples kept. Too few: high quantiles are unreliable; too many: the quantile is slow to follow changes.
-const WINDOW: usize = 1_000;
-/// The quantile is computed with each of the first samples, and then each time this many have been added.
-const TAKEN_EVERY: usize = 100;
+/// How many response times the window keeps. Too few: high quantiles are unreliable; too many: the quantile is slow to follow changes.
+const WINDOW_SIZE: usize = 1_000;
+/// The quantile is recomputed once per this many samples. Until the window has that many, it is recomputed after every sample.
+const UPDATE_INTERVAL: usize = 100;
 
 #[cfg(test)]
 mod tests {
@@ -62,7 +66,9 @@ mod tests {
         assert_eq!(latencies.quantile(), None);
         latencies.add(ms(1));
         assert_eq!(latencies.quantile(), Some(ms(1)));
-        (2..=100).for_each(|number| latencies.add(ms(number)));
+        for number in 2..=100 {
+            latencies.add(ms(number));
+        }
         assert_eq!(latencies.quantile(), Some(ms(91)));
         for _ in 0..1_000 {
             latencies.add(ms(5));

@@ -1,4 +1,4 @@
-//! What a request needs, given its level and its key's replicas, and which of the replicas it asks.
+//! Works out the quorum of one request from its consistency level, such as `quorum` or `local-one`, and from the sites of its replicas.
 //!
 //! Reference: Apache Cassandra, `ConsistencyLevel.java` and `ReplicaPlans.java`.
 
@@ -12,197 +12,245 @@ use crate::request::{ReadQuorumOptions, Refusal, StatusCode, WriteQuorumOptions}
 use tidemark_core::id::NodeId;
 
 impl QuorumOptions {
-    /// The quorums of a read. Leaves the targets that it does not ask out of the header.
-    pub(super) fn reading(
+    /// Works out the quorum of a read, and removes the targets that the read must not ask from `request`.
+    ///
+    /// # Errors
+    /// The client's `needs` or `requested_level` are invalid, or too few targets are left for the quorum.
+    pub(super) fn read_quorum_for(
         &self,
         context: &Context<'_>,
-        header: &mut RequestState,
+        request: &mut RequestState,
         mut needs: ReadQuorumOptions,
-        asked: Option<Level>,
+        requested_level: Option<Level>,
     ) -> Result<ReadQuorum, Refusal> {
-        let level = chosen(asked, needs.quorum, self.r)?;
+        let level = effective_level(requested_level, needs.quorum, self.r)?;
         if let Some(level) = level {
-            needs.quorum = Some(count(context, header, level)?);
+            needs.quorum = Some(responses_needed(context, request, level)?);
         }
-        let mut reading = self.quorums.reading(&needs, header.replicas.len())?;
-        reading.in_every_site = level == Some(Level::EachQuorum);
-        let view = &*context.view;
-        let is_far = |node| !view.sites.are_together(node, context.id);
-        if view.is_by_site {
-            header.targets.sort_by_key(|target| is_far(target.node));
+        let mut quorum = self.quorums.read_quorum(&needs, request.replicas.len())?;
+        quorum.in_every_site = level == Some(Level::EachQuorum);
+
+        // A read that does not ask all its targets takes them from the front, so this makes it prefer its own site.
+        let is_remote = |node| !context.view.sites.are_together(node, context.id);
+        if context.view.is_by_site {
+            request.targets.sort_by_key(|target| is_remote(target.node));
         }
+        // A local level counts only this site's replicas. A nearby fallback for a remote replica does not count either.
         if level.is_some_and(Level::is_local) && !planted!("local-read-goes-anywhere") {
-            let is_for_others = |it: &Target| is_far(it.node) || it.stands_for.is_some_and(is_far);
-            header.leave_out(is_for_others);
-            header.shared.retain(|it| !is_for_others(it));
-            header.is_local = true;
+            let serves_other_site = |target: &Target| {
+                is_remote(target.node) || target.stands_for.is_some_and(is_remote)
+            };
+            request.leave_out(serves_other_site);
+            request
+                .extra_stand_ins
+                .retain(|target| !serves_other_site(target));
+            request.is_site_local = true;
         }
-        self.skip_down(context, header);
-        if let Some(lack) = reading.lack(context, header, |_| true) {
+        self.leave_out_down_targets(context, request);
+
+        if let Some(shortfall) = quorum.site_shortfall(context, request, |_| true) {
             return Err(Refusal::new(
                 StatusCode::FailedPrecondition,
-                lack.describe("are up"),
+                shortfall.describe("are up"),
             ));
         }
-        header.check_reach(reading.need, &[])?;
-        Ok(reading)
+        request.check_enough_targets(quorum.required, &[])?;
+        Ok(quorum)
     }
 
-    /// The quorums of a write.
-    pub(super) fn writing(
+    /// Works out the quorum of a write.
+    ///
+    /// # Errors
+    /// The client's `needs` or `requested_level` are invalid, or there are too few targets for the quorum.
+    pub(super) fn write_quorum_for(
         &self,
         context: &Context<'_>,
-        header: &RequestState,
+        request: &RequestState,
         mut needs: WriteQuorumOptions,
-        asked: Option<Level>,
+        requested_level: Option<Level>,
     ) -> Result<WriteQuorum, Refusal> {
-        let level = chosen(asked, needs.quorum, self.w)?;
+        let level = effective_level(requested_level, needs.quorum, self.w)?;
         if let Some(level) = level {
-            needs.quorum = Some(count(context, header, level)?);
+            needs.quorum = Some(responses_needed(context, request, level)?);
         }
-        let mut writing = self.quorums.writing(&needs, header.replicas.len())?;
-        writing.by_site = level.filter(|level| level.is_by_site());
-        self.check_reach(context, header, &writing)?;
-        Ok(writing)
+        let mut quorum = self.quorums.write_quorum(&needs, request.replicas.len())?;
+        quorum.site_level = level.filter(|level| level.is_by_site());
+        self.check_write_is_possible(context, request, &quorum)?;
+        Ok(quorum)
     }
 
-    /// Checks that there are enough targets for a write.
-    pub(super) fn check_reach(
+    /// Checks that a write has enough targets for its quorum. With `skip_down`, targets that are believed to be down do not count.
+    pub(super) fn check_write_is_possible(
         &self,
         context: &Context<'_>,
-        header: &RequestState,
-        writing: &WriteQuorum,
+        request: &RequestState,
+        quorum: &WriteQuorum,
     ) -> Result<(), Refusal> {
-        let nodes = header.targets.iter().map(|target| target.node);
+        let nodes = request.targets.iter().map(|target| target.node);
         let is_skipped = |node: &NodeId| self.quorums.skip_down && !context.view.is_up(*node);
         let skipped: Vec<_> = nodes.filter(is_skipped).collect();
-        if let Some(lack) = writing.lack(context, header, |node| !skipped.contains(&node)) {
-            let message = lack.describe("are up");
-            return Err(Refusal::new(StatusCode::FailedPrecondition, message));
+        if let Some(shortfall) =
+            quorum.site_shortfall(context, request, |node| !skipped.contains(&node))
+        {
+            return Err(Refusal::new(
+                StatusCode::FailedPrecondition,
+                shortfall.describe("are up"),
+            ));
         }
-        header.check_reach(writing.need, &skipped)
+        request.check_enough_targets(quorum.required, &skipped)
     }
 
-    /// Leaves out the targets that are believed to be down, if the options say so.
-    pub(super) fn skip_down(&self, context: &Context<'_>, header: &mut RequestState) {
+    /// Leaves out the targets that are believed to be down, if the option `skip_down` is on.
+    pub(super) fn leave_out_down_targets(&self, context: &Context<'_>, request: &mut RequestState) {
         if self.quorums.skip_down {
-            header.leave_out(|it| !context.view.is_up(it.node));
+            request.leave_out(|target| !context.view.is_up(target.node));
         }
     }
 }
 
-/// A site that has too few votes for a request.
+/// A site from which a request has fewer responses than its level needs.
 pub(super) struct SiteShortfall<'a> {
+    /// The name of the site; empty if the cluster has no sites.
     pub(super) site: &'a str,
-    votes: usize,
+    responses: usize,
     needed: usize,
 }
 
 impl SiteShortfall<'_> {
+    /// A message for the client, such as "1 replicas in eu-west-1 are up, 2 needed" for the `verb` "are up".
     pub(super) fn describe(&self, verb: &str) -> String {
         let Self {
             site,
-            votes,
+            responses,
             needed,
         } = self;
-        let place = if site.is_empty() { "" } else { " in " };
-        format!("{votes} replicas{place}{site} {verb}, {needed} needed")
+        let preposition = if site.is_empty() { "" } else { " in " };
+        format!("{responses} replicas{preposition}{site} {verb}, {needed} needed")
     }
 }
 
 impl ReadQuorum {
-    /// The first site that would have too few votes if exactly these targets voted.
-    pub(super) fn lack<'a>(
+    /// The first site that has too few answers if exactly the targets that pass `responds` answer. `None` if every site has enough, or if
+    /// the level is not `each-quorum`.
+    pub(super) fn site_shortfall<'a>(
         &self,
         context: &'a Context<'_>,
-        header: &RequestState,
-        votes: impl Fn(NodeId) -> bool,
+        request: &RequestState,
+        responds: impl Fn(NodeId) -> bool,
     ) -> Option<SiteShortfall<'a>> {
-        // A local read asks only its own site, so all its votes count.
-        let level = self.in_every_site.then_some(Level::EachQuorum)?;
-        lack(context, header, level, votes)
+        // The local levels need no check here: such a read asks only its own site, so all its answers count.
+        if !self.in_every_site {
+            return None;
+        }
+        first_site_shortfall(context, request, Level::EachQuorum, responds)
     }
 }
 
 impl WriteQuorum {
-    /// The first site that would have too few votes if exactly these targets voted.
-    pub(super) fn lack<'a>(
+    /// The first site that has too few acknowledgements if exactly the targets that pass `responds` acknowledge. `None` if every site has
+    /// enough, or if the level ignores sites.
+    pub(super) fn site_shortfall<'a>(
         &self,
         context: &'a Context<'_>,
-        header: &RequestState,
-        votes: impl Fn(NodeId) -> bool,
+        request: &RequestState,
+        responds: impl Fn(NodeId) -> bool,
     ) -> Option<SiteShortfall<'a>> {
-        let level = self.by_site.filter(|_| !planted!("any-site-counts"))?;
-        lack(context, header, level, votes)
+        let level = planted!("any-site-counts", None, self.site_level)?;
+        first_site_shortfall(context, request, level, responds)
     }
 }
 
-fn lack<'a>(
+/// The first site in which too few targets pass `responds` for `level`. `each-quorum` checks every site that has a replica, and the local
+/// levels check only this node's site.
+fn first_site_shortfall<'a>(
     context: &'a Context<'_>,
-    header: &RequestState,
+    request: &RequestState,
     level: Level,
-    votes: impl Fn(NodeId) -> bool,
+    responds: impl Fn(NodeId) -> bool,
 ) -> Option<SiteShortfall<'a>> {
     let sites = &context.view.sites;
-    let lack = |site: &'a str, holders: &[NodeId], other: MigrationSide| {
-        let is_there = |node: &&NodeId| sites.name(**node) == site;
-        let holders = holders.iter().filter(is_there).count();
-        let counts =
-            |it: &&Target| it.side != other && it.counts_for(sites, site) && votes(it.node);
-        let votes = header
+    let check_site = |site: &'a str, replicas: &[NodeId], excluded_side: MigrationSide| {
+        let replicas_in_site = replicas
+            .iter()
+            .filter(|replica| sites.name(**replica) == site)
+            .count();
+        let counts = |target: &&Target| {
+            target.side != excluded_side && target.counts_for(sites, site) && responds(target.node)
+        };
+        let responses = request
             .targets
             .iter()
-            .chain(&header.shared)
+            .chain(&request.extra_stand_ins)
             .filter(counts)
             .count();
-        let needed = level.of(holders);
-        (holders > 0 && votes < needed).then_some(SiteShortfall {
+        let needed = level.of(replicas_in_site);
+        (replicas_in_site > 0 && responses < needed).then_some(SiteShortfall {
             site,
-            votes,
+            responses,
             needed,
         })
     };
-    let sides = [
-        (&header.replicas, MigrationSide::There),
-        (&header.there, MigrationSide::Here),
-    ];
-    sides.into_iter().find_map(|(holders, other)| match level {
-        Level::EachQuorum => (holders.iter()).find_map(|it| lack(sites.name(*it), holders, other)),
-        _ => lack(sites.name(context.id), holders, other),
-    })
+    let check_replica_set = |replicas: &[NodeId], excluded_side: MigrationSide| {
+        if level == Level::EachQuorum {
+            replicas
+                .iter()
+                .find_map(|replica| check_site(sites.name(*replica), replicas, excluded_side))
+        } else {
+            check_site(sites.name(context.id), replicas, excluded_side)
+        }
+    };
+
+    // During a membership change, the old and the new replicas must each meet the level, without the targets of the other set.
+    check_replica_set(&request.replicas, MigrationSide::There)
+        .or_else(|| check_replica_set(&request.other_side_replicas, MigrationSide::Here))
 }
 
-/// The level of a request; `None` if it goes by a number.
-fn chosen(
-    asked: Option<Level>,
-    number: Option<u32>,
-    usual: Option<Level>,
+/// The level that applies to a request: its own, or else the cluster's. `None` if its quorum is a plain number.
+///
+/// # Errors
+/// The request has both a level and a number.
+fn effective_level(
+    requested_level: Option<Level>,
+    requested_number: Option<u32>,
+    default_level: Option<Level>,
 ) -> Result<Option<Level>, Refusal> {
-    match (asked, number) {
+    match (requested_level, requested_number) {
         (Some(level), Some(number)) => {
             let message = format!(
                 "the request has the level {level} and a quorum of {number}; leave one of them out"
             );
             Err(Refusal::new(StatusCode::InvalidArgument, message))
         }
+        (Some(level), None) => Ok(Some(level)),
         (None, Some(_)) => Ok(None),
-        (_, None) => Ok(asked.or(usual)),
+        (None, None) => Ok(default_level),
     }
 }
 
-/// The least number of answers that a level needs for a key.
-fn count(context: &Context<'_>, header: &RequestState, level: Level) -> Result<u32, Refusal> {
+/// Converts a level into R or W for the request's key.
+///
+/// # Errors
+/// The level is local, but the key has no replica in this node's site.
+fn responses_needed(
+    context: &Context<'_>,
+    request: &RequestState,
+    level: Level,
+) -> Result<u32, Refusal> {
     let sites = &context.view.sites;
-    let is_near = |node: &&NodeId| sites.are_together(**node, context.id);
-    let count = match header.replicas.iter().filter(is_near).count() {
-        0 if level.is_local() => {
+    let needed = if level.is_local() {
+        let is_in_own_site = |replica: &&NodeId| sites.are_together(**replica, context.id);
+        let local_replicas = request.replicas.iter().filter(is_in_own_site).count();
+        if local_replicas == 0 {
             let site = sites.name(context.id);
             let message = format!("the level is {level}, but the key has no replica in {site}");
             return Err(Refusal::new(StatusCode::FailedPrecondition, message));
         }
-        near if level.is_local() => level.of(near),
-        _ if level.is_by_site() => 1,
-        _ => level.of(header.replicas.len()),
+        level.of(local_replicas)
+    } else if level.is_by_site() {
+        // `each-quorum` is not one number. `first_site_shortfall` checks the majority of each site.
+        1
+    } else {
+        level.of(request.replicas.len())
     };
-    Ok(count as u32)
+    Ok(needed as u32)
 }

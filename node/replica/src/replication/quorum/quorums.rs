@@ -4,7 +4,7 @@
 //! `notfound_ok`, `basic_quorum` and `node_confirms`; Voldemort's preferred and required reads and writes; Cassandra's digest reads and
 //! speculative retry.
 
-use super::votes::ResponseCounts;
+use super::response_counts::ResponseCounts;
 use crate::level::Level;
 use crate::request::{ReadQuorumOptions, Refusal, StatusCode, WriteQuorumOptions};
 use crate::session::CatchUpPolicy;
@@ -177,36 +177,37 @@ pub enum FailedWrite {
     RollBack,
 }
 
-/// The quorums of one read.
+/// The answers that one read waits for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReadQuorum {
-    /// The votes required for the read to succeed.
-    pub(super) need: ResponseCounts,
-    /// The votes to wait for until `preferred_within` has passed.
-    pub(super) want: ResponseCounts,
+    /// The answers without which the read fails.
+    pub(super) required: ResponseCounts,
+    /// The answers to wait for until `preferred_within` has passed. At least as many as `required`.
+    pub(super) preferred: ResponseCounts,
+    /// True if a "not found" answer counts before all targets have responded.
     pub(super) not_found_ok: bool,
+    /// True if a majority of "not found" answers ends the read, even without `not_found_ok`.
     pub(super) basic_quorum: bool,
-    /// Whether it needs a majority in every site.
+    /// True if the read needs a majority of the replicas in every site (the level `each-quorum`).
     pub(super) in_every_site: bool,
 }
 
-/// The quorums of one write.
+/// The acknowledgements that one write waits for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WriteQuorum {
-    /// The votes required for the write to succeed.
-    pub(super) need: ResponseCounts,
-    /// The votes to wait for until `preferred_within` has passed.
-    pub(super) want: ResponseCounts,
-    /// A level that requires the votes to come from certain sites.
-    pub(super) by_site: Option<Level>,
+    /// The acknowledgements without which the write fails.
+    pub(super) required: ResponseCounts,
+    /// The acknowledgements to wait for until `preferred_within` has passed. At least as many as `required`.
+    pub(super) preferred: ResponseCounts,
+    /// The write's level, if it requires the acknowledgements to come from certain sites.
+    pub(super) site_level: Option<Level>,
 }
 
 impl WriteQuorum {
-    /// Requires the same number of votes on the other side of a membership change.
-    pub(super) fn join(&mut self) {
-        for votes in [&mut self.need, &mut self.want] {
-            votes.there = votes.all;
-        }
+    /// Makes a write during a membership change need its quorum twice: among the key's old replicas, and among its new ones.
+    pub(super) fn require_both_sides(&mut self) {
+        self.required.other_side = self.required.total;
+        self.preferred.other_side = self.preferred.total;
     }
 }
 
@@ -218,40 +219,46 @@ impl Quorums {
         format!("N = {n}, R = {r}, W = {w}")
     }
 
-    /// Checks that the quorums can be met. `least` is the smallest W allowed.
+    /// Checks that the quorums can be met. `min_w` is the smallest W allowed.
     ///
     /// # Errors
     /// An option is out of range or conflicts with another; the error names it.
-    pub fn check(&self, least: usize) -> Result<(), OptionError> {
-        let (n, r, w) = (self.n, self.r, self.w);
+    pub fn check(&self, min_w: usize) -> Result<(), OptionError> {
+        let Self { n, r, w, .. } = *self;
         if n == 0 {
             return Err(OptionError::of("n", "n is 0; a key has at least 1 replica"));
         }
-        let of_n = |name, quorum: usize, least: usize| {
-            if (least..=n).contains(&quorum) {
+        let check_range = |name, quorum: usize, min: usize| {
+            if (min..=n).contains(&quorum) {
                 return Ok(());
             }
-            let reason = format!("{name} is {quorum}, but n is {n}; choose {least} to {n}");
+            let reason = format!("{name} is {quorum}, but n is {n}; choose {min} to {n}");
             Err(OptionError::of(name, reason))
         };
-        of_n("r", r, 1)?;
-        of_n("w", w, least)?;
-        of_n("primary_read", self.primary_read, 0)?;
-        of_n("primary_write", self.primary_write, 0)?;
-        of_n("node_confirms", self.node_confirms, 0)?;
-        of_n("durable_write", self.durable_write, 0)?;
-        for (name, preferred, required) in [
-            ("preferred_reads", self.preferred_reads, ("r", r)),
-            ("preferred_writes", self.preferred_writes, ("w", w)),
-        ] {
-            let (other, least) = required;
-            if let Some(preferred) = preferred.filter(|number| !(least..=n).contains(number)) {
+        check_range("r", r, 1)?;
+        check_range("w", w, min_w)?;
+        check_range("primary_read", self.primary_read, 0)?;
+        check_range("primary_write", self.primary_write, 0)?;
+        check_range("node_confirms", self.node_confirms, 0)?;
+        check_range("durable_write", self.durable_write, 0)?;
+
+        let check_preferred = |name,
+                               preferred: Option<usize>,
+                               required_name: &str,
+                               required: usize| {
+            if let Some(preferred) = preferred
+                && !(required..=n).contains(&preferred)
+            {
                 let reason = format!(
-                    "{name} is {preferred}, but {other} is {least} and n is {n}; choose {least} to {n}"
+                    "{name} is {preferred}, but {required_name} is {required} and n is {n}; choose {required} to {n}"
                 );
                 return Err(OptionError::of(name, reason));
             }
-        }
+            Ok(())
+        };
+        check_preferred("preferred_reads", self.preferred_reads, "r", r)?;
+        check_preferred("preferred_writes", self.preferred_writes, "w", w)?;
+
         if self.basic_quorum && self.not_found_ok {
             let reason = "basic_quorum is true, which has no effect while not_found_ok is true; set not_found_ok = false";
             return Err(OptionError::of("basic_quorum", reason));
@@ -271,50 +278,68 @@ impl Quorums {
         Ok(())
     }
 
-    /// The quorums for reading a key with `n` replicas.
-    pub(super) fn reading(
+    /// The quorum for reading a key with `n` replicas. What the client has `requested` overrides the cluster's settings.
+    pub(super) fn read_quorum(
         &self,
-        asked: &ReadQuorumOptions,
+        requested: &ReadQuorumOptions,
         n: usize,
     ) -> Result<ReadQuorum, Refusal> {
-        let all = quorum("read_quorum", asked.quorum, self.r, 1..=n)?;
-        let nodes = quorum("node_confirms", asked.nodes, self.node_confirms, 0..=n)?;
-        let need = ResponseCounts {
-            there: 0,
-            all: all.max(nodes) - usize::from(planted!("quorum-off-by-one")),
-            primary: quorum("primary_read", asked.primaries, self.primary_read, 0..=n)?,
+        let r = requested_or_default("read_quorum", requested.quorum, self.r, 1..=n)?;
+        let distinct_nodes =
+            requested_or_default("node_confirms", requested.nodes, self.node_confirms, 0..=n)?;
+        let required = ResponseCounts {
+            total: r.max(distinct_nodes) - usize::from(planted!("quorum-off-by-one")),
+            primary: requested_or_default(
+                "primary_read",
+                requested.primaries,
+                self.primary_read,
+                0..=n,
+            )?,
             durable: 0,
-            nodes: planted!("quorum-off-by-one", 0, nodes),
+            distinct_nodes: planted!("quorum-off-by-one", 0, distinct_nodes),
+            other_side: 0,
         };
         Ok(ReadQuorum {
-            need,
-            want: need.at_least(self.preferred_reads),
-            not_found_ok: asked.not_found_ok.unwrap_or(self.not_found_ok),
-            basic_quorum: asked.basic_quorum.unwrap_or(self.basic_quorum),
+            required,
+            preferred: required.with_min_total(self.preferred_reads),
+            not_found_ok: requested.not_found_ok.unwrap_or(self.not_found_ok),
+            basic_quorum: requested.basic_quorum.unwrap_or(self.basic_quorum),
             in_every_site: false,
         })
     }
 
-    /// The quorums for writing a key with `n` replicas.
-    pub(super) fn writing(
+    /// The quorum for writing a key with `n` replicas. What the client has `requested` overrides the cluster's settings.
+    pub(super) fn write_quorum(
         &self,
-        asked: &WriteQuorumOptions,
+        requested: &WriteQuorumOptions,
         n: usize,
     ) -> Result<WriteQuorum, Refusal> {
-        let least = self.w.min(1);
-        let all = quorum("write_quorum", asked.quorum, self.w, least..=n)?;
-        let nodes = quorum("node_confirms", asked.nodes, self.node_confirms, 0..=n)?;
-        let need = ResponseCounts {
-            there: 0,
-            all: all.max(nodes),
-            nodes,
-            primary: quorum("primary_write", asked.primaries, self.primary_write, 0..=n)?,
-            durable: quorum("durable_write", asked.durable, self.durable_write, 0..=n)?,
+        // A client may ask for W = 0 only if that is the cluster's own setting.
+        let min_w = self.w.min(1);
+        let w = requested_or_default("write_quorum", requested.quorum, self.w, min_w..=n)?;
+        let distinct_nodes =
+            requested_or_default("node_confirms", requested.nodes, self.node_confirms, 0..=n)?;
+        let required = ResponseCounts {
+            total: w.max(distinct_nodes),
+            primary: requested_or_default(
+                "primary_write",
+                requested.primaries,
+                self.primary_write,
+                0..=n,
+            )?,
+            durable: requested_or_default(
+                "durable_write",
+                requested.durable,
+                self.durable_write,
+                0..=n,
+            )?,
+            distinct_nodes,
+            other_side: 0,
         };
         Ok(WriteQuorum {
-            need,
-            want: need.at_least(self.preferred_writes),
-            by_site: None,
+            required,
+            preferred: required.with_min_total(self.preferred_writes),
+            site_level: None,
         })
     }
 }
@@ -325,22 +350,25 @@ impl Default for SpeculateAfter {
     }
 }
 
-fn quorum(
+/// The number that a client requested in the request's `field`, or else the cluster's `default`. Fails unless the number is in `allowed`,
+/// which ends at the key's number of replicas.
+fn requested_or_default(
     field: &str,
-    asked: Option<u32>,
+    requested: Option<u32>,
     default: usize,
-    choices: RangeInclusive<usize>,
+    allowed: RangeInclusive<usize>,
 ) -> Result<usize, Refusal> {
-    let quorum = asked.map_or(default, |asked| asked as usize);
-    if choices.contains(&quorum) {
+    let quorum = requested.map_or(default, |requested| requested as usize);
+    if allowed.contains(&quorum) {
         return Ok(quorum);
     }
-    let (least, n) = choices.into_inner();
-    if asked.is_none() {
+    let (min, n) = allowed.into_inner();
+    // The default was checked against N. If it is too large, the cluster has fewer than N members, which is not the client's mistake.
+    if requested.is_none() {
         let message = format!("{field} is {quorum}, but the key has only {n} replicas so far");
         return Err(Refusal::new(StatusCode::Unavailable, message));
     }
-    let message = format!("{field} is {quorum}; the key has {n} replicas, choose {least} to {n}");
+    let message = format!("{field} is {quorum}; the key has {n} replicas, choose {min} to {n}");
     Err(Refusal::new(StatusCode::InvalidArgument, message))
 }
 
@@ -348,6 +376,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
+/// The default of options that are on unless a plan turns them off.
 fn yes() -> bool {
     true
 }
@@ -369,15 +398,15 @@ mod tests {
     /// If this fails, a plan whose quorums cannot be met runs, and measures nothing but refusals.
     #[test]
     fn quorums_that_cannot_be_are_refused_by_name() {
-        let check = |more: Value, expected: Option<&str>| {
+        let check = |overrides: Value, expected: Option<&str>| {
             let mut table = json!({ "n": 3, "r": 1, "w": 3 });
-            for (name, value) in more.as_object().into_iter().flatten() {
+            for (name, value) in overrides.as_object().into_iter().flatten() {
                 table[name] = value.clone();
             }
             let table = table.as_object().cloned().unwrap_or_default();
             let checked = parse(&table).and_then(|quorums: Quorums| quorums.check(1));
             let error = checked.err().map(|error| error.to_string());
-            assert_eq!(error.as_deref(), expected, "{more}");
+            assert_eq!(error.as_deref(), expected, "{overrides}");
         };
         check(json!({}), None);
         check(json!({ "w": 4 }), Some("w is 4, but n is 3; choose 1 to 3"));

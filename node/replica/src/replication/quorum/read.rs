@@ -1,487 +1,432 @@
-//! One read in flight: asks its read set, replies when enough replicas have answered, and collects late answers for read repair.
+//! The read path: what happens to a get, from the client's request to read repair.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §5. Digests, speculation and blocking read repair come from Cassandra; the option
-//! not to count not-found answers comes from Riak.
+//! 1. **Choose the coordinator** (`start.rs`; §4.5). The coordinator looks up the read's *targets*. With a strict quorum, these are the
+//!    first N nodes of the key's preference list. With a sloppy quorum, fallbacks stand in for those that are down (`sloppy.rs`; §4.6).
+//! 2. **Check the request** (`start_get`). The coordinator works out R, and refuses the get if there are too few targets.
+//! 3. **Ask the targets** (`start_read`, `ask_targets`; §4.5). The coordinator sends each a `Fetch` message, and reads its own copy
+//!    directly. By default it asks all of them; `read/read_set.rs` has the alternatives.
+//! 4. **The targets answer** (`on_fetch` in `replica_handlers.rs`). Each returns all its versions of the key in a `FetchReply`.
+//! 5. **Collect the answers** (`on_fetch_reply`, `record_response`). If a target reports an error, the read asks another one, or fails
+//!    early (`read/failure.rs`).
+//! 6. **Wait for R answers** (`advance`, `has_enough_answers`; §4.5).
+//! 7. **Merge the answers and reply** (`result_if_ready`, `deliver_result`; §4.4). Versions that another version supersedes are dropped.
+//!    The client gets the rest as siblings, with a context that covers them all.
+//! 8. **Finish** once all asked targets have responded, or at the deadline (`finish`; §5). All answers, including the late ones, go to read
+//!    repair (`repair/read.rs`), which updates the replicas that were stale.
+//!
+//! The functions below stand in this order. Three options can delay step 7: digests that differ (`read/digests.rs`), answers that are
+//! behind the client's session (`read/catch_up.rs`), and blocking read repair (`read/blocking.rs`).
+//!
+//! Reference: DeCandia et al., Dynamo, SOSP 2007. The section numbers above are the paper's. Digests, speculation and blocking read repair
+//! come from Cassandra; the option not to count not-found answers comes from Riak.
 
 mod blocking;
 mod catch_up;
+mod digests;
+mod failure;
+mod pending;
 mod phase;
-pub(super) mod response;
+mod read_set;
+mod response;
 mod sites;
 
-use super::after_read::{AfterRead, DependentWrite, WriteKind};
-use super::options::QuorumOptions;
-use super::quorums::{ReadQuorum, ReadSet};
+pub(super) use pending::PendingRead;
+
+use super::after_read::{AfterRead, DependentWrite};
+use super::quorums::{ReadQuorum, SpeculateAfter};
 use super::request_state::RequestState;
-use super::route::{Route, Target};
-use super::votes::ResponseCounts;
+use super::{Coordinator, PendingRequest};
 use crate::context::Context;
+use crate::level::Level;
 use crate::notification::FinishedRead;
 use crate::replication::answer::answer;
-use crate::request::{Refusal, Reply, StatusCode};
-use crate::versioning::{Versions, digest};
-use bytes::Bytes;
-use phase::ReadPhase;
-use response::ReadResponse;
+use crate::request::{ReadQuorumOptions, Refusal, Reply};
+use crate::versioning::Versions;
+use response::{ReadResponse, TargetAnswer};
 use std::time::Duration;
-use tidemark_core::id::NodeId;
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
 use tidemark_core::wire;
 
-pub(super) struct PendingRead {
-    header: RequestState,
-    reading: ReadQuorum,
-    then: AfterRead,
-    began: Duration,
-    /// How many targets have been asked. They are asked in order.
-    asked: usize,
-    /// How many targets were asked at the start.
-    asked_at_once: usize,
-    /// Whether all targets except the first are asked only for a digest.
-    by_digest: bool,
-    /// When the read stops waiting for more answers than are required.
-    patient_until: Duration,
-    /// When to ask one more replica.
-    speculates_at: Option<Duration>,
-    answers: Vec<ReplicaResponse>,
-    /// Replicas that answered with an error.
-    damaged: Vec<NodeId>,
-    phase: ReadPhase,
-}
-
-/// The coordinator's next step after an answer.
+/// What the coordinator must do for a read that has just handled a response or an alarm.
 #[derive(Default)]
 pub(super) struct ReadProgress {
-    /// Every replica that was asked has answered.
-    pub(super) over: bool,
-    /// The write to start now that the read has its quorum.
-    pub(super) write: Option<DependentWrite>,
+    /// True if the read is over, and must be removed from the requests in flight.
+    is_finished: bool,
+    /// A write to start, because it has been waiting for the result of this read.
+    write: Option<DependentWrite>,
     /// A new time at which the read must be woken.
-    pub(super) alarm: Option<Duration>,
+    alarm: Option<Duration>,
 }
 
-struct ReplicaResponse {
-    target: Target,
-    response: ReadResponse,
+impl Coordinator {
+    /// Step 2: works out the quorum of a get, and starts the read. `needs` and `level` are the client's own choice of R.
+    pub(super) fn start_get(
+        &mut self,
+        context: &mut Context<'_>,
+        mut request: RequestState,
+        needs: ReadQuorumOptions,
+        level: Option<Level>,
+    ) -> Result<(), Refusal> {
+        let quorum = self
+            .options
+            .read_quorum_for(context, &mut request, needs, level)?;
+        self.start_read(context, request, quorum, AfterRead::Reply);
+        Ok(())
+    }
+
+    /// Step 3: adds a read to the requests in flight, and asks its targets.
+    pub(super) fn start_read(
+        &mut self,
+        context: &mut Context<'_>,
+        mut request: RequestState,
+        quorum: ReadQuorum,
+        after_read: AfterRead,
+    ) {
+        if let Some(selection) = &mut self.selection {
+            request.rank_targets(context, &mut **selection);
+        }
+        let operation = request.operation;
+        let deadline = request.deadline;
+        let speculation_delay = self.speculation_delay(context, &request);
+        let read = PendingRead::new(
+            context,
+            request,
+            quorum,
+            after_read,
+            &self.options,
+            speculation_delay,
+        );
+        let alarms = read.initial_alarms();
+
+        // The messages carry the request number, so the read must enter the table before it asks.
+        let request_number = self
+            .pending
+            .insert(deadline, operation, PendingRequest::Read(read));
+        let Some(PendingRequest::Read(read)) = self.pending.find(request_number, operation) else {
+            return;
+        };
+        let progress = read.ask_targets(context, request_number);
+        self.apply_read_progress(context, request_number, progress);
+        self.pending.wake(request_number, alarms);
+    }
+
+    /// How long a speculative read waits for answers before it asks one more target.
+    fn speculation_delay(&self, context: &Context<'_>, request: &RequestState) -> Duration {
+        match self.options.quorums.speculate_after {
+            SpeculateAfter::Share(_) => {
+                // Without any measured response times, only the cap of half the timeout applies.
+                let usual_latency = self.read_latencies.quantile().unwrap_or(Duration::MAX);
+                request.cap_wait(context, usual_latency)
+            }
+            SpeculateAfter::Time(delay) => delay.0,
+        }
+    }
 }
 
 impl PendingRead {
-    pub(super) fn new(
-        context: &Context<'_>,
-        mut header: RequestState,
-        reading: ReadQuorum,
-        then: AfterRead,
-        options: &QuorumOptions,
-        speculate_after: Duration,
-    ) -> Self {
-        let quorums = &options.quorums;
-        let has_mark = (header.session.as_ref()).is_some_and(|session| session.knows(&header.key));
-        let read_set = match (&then, quorums.read_set) {
-            // One replica that is not behind is enough, and often it is this node.
-            (AfterRead::Write(_, write_kind), _)
-                if matches!(**write_kind, WriteKind::Follow { .. }) =>
-            {
-                ReadSet::Speculative
-            }
-            // A digest does not show whether its replica is behind.
-            (_, ReadSet::Digest) if has_mark => ReadSet::Quorum,
-            (_, read_set) => read_set,
-        };
-        let patience = header.patience(context, quorums.preferred_within.0);
-        let (now, targets) = (context.now.elapsed, &mut header.targets);
-        let asked = match read_set {
-            ReadSet::All => targets.len(),
-            ReadSet::Quorum | ReadSet::Digest | ReadSet::Speculative => {
-                // Prefer the local replica: reading it costs no message.
-                if let Some(here) = targets.iter().position(|target| target.node == context.id) {
-                    targets[..=here].rotate_right(1);
-                }
-                let majorities = sites::majorities_first(context, &mut header, &reading);
-                let mut votes = ResponseCounts::default();
-                let enough = header.targets.iter().position(|target| {
-                    header.count(&mut votes, target, false);
-                    votes.reach(&reading.want)
-                });
-                enough.map_or(header.targets.len(), |last| majorities.max(last + 1))
-            }
-        };
-        // Cassandra does not speculate at EACH_QUORUM (`AbstractReadExecutor.getReadExecutor`).
-        let speculates = (read_set == ReadSet::Speculative
-            || options.speculates() && !reading.in_every_site)
-            && asked < header.targets.len();
-        let patience = if reading.want == reading.need {
-            Duration::ZERO
-        } else {
-            patience
-        };
-        Self {
-            answers: Vec::with_capacity(asked),
-            damaged: Vec::new(),
-            header,
-            reading,
-            then,
-            began: now,
-            asked,
-            asked_at_once: asked,
-            by_digest: read_set == ReadSet::Digest,
-            patient_until: now + patience,
-            speculates_at: Some(speculate_after)
-                .filter(|_| speculates)
-                .map(|after| now + after),
-            phase: ReadPhase::Quorum,
-        }
-    }
-
-    /// The times at which the read must be woken.
-    pub(super) fn alarms(&self) -> impl Iterator<Item = Duration> + use<> {
-        let patience = Some(self.patient_until).filter(|until| *until > self.began);
-        patience.into_iter().chain(self.speculates_at)
-    }
-
-    /// Asks the read set. If this node is in it, it answers immediately.
-    pub(super) fn ask(&mut self, context: &mut Context<'_>, number: u64) -> ReadProgress {
-        let mut here = false;
-        for index in 0..self.asked {
-            if self.header.targets[index].node == context.id {
-                here = true;
+    /// Step 3, continued: asks the targets that the read starts with. If this node is one of them, it answers immediately.
+    fn ask_targets(&mut self, context: &mut Context<'_>, request_number: u64) -> ReadProgress {
+        let mut asks_itself = false;
+        for index in 0..self.asked_count {
+            if self.request.targets[index].node == context.id {
+                asks_itself = true;
             } else {
-                self.fetch(context, number, index);
+                self.send_fetch(context, request_number, index);
             }
         }
-        if here {
-            let known = context.known(&self.header.key, self.header.operation);
-            return self.on_response(
-                context,
-                number,
-                context.id,
-                known.map(ReadResponse::Versions),
-            );
+        if !asks_itself {
+            return ReadProgress::default();
         }
-        ReadProgress::default()
+        let own_versions = context.known(&self.request.key, self.request.operation);
+        self.record_response(
+            context,
+            request_number,
+            context.id,
+            own_versions.map(ReadResponse::Versions),
+        )
     }
 
-    /// The response time of `from`, if it was asked at the start and this is its first answer.
-    pub(super) fn latency(&self, from: NodeId, now: Duration) -> Option<Duration> {
-        let at_once = &self.header.targets[..self.asked_at_once];
-        let is_one = at_once.iter().any(|target| target.node == from);
-        (is_one && !self.has_response(from)).then(|| now - self.began)
+    /// Sends the `Fetch` message to the target at `index`. Step 4 happens on that node.
+    fn send_fetch(&self, context: &mut Context<'_>, request_number: u64, index: usize) {
+        let fetch = wire::Fetch {
+            request: request_number,
+            key: self.request.key.clone(),
+            operation: self.request.operation.bits(),
+            digest: self.wants_only_digest_from(index),
+            roll: self.request.members_version,
+        };
+        context.send(self.request.targets[index].node, Message::Fetch(fetch));
     }
+}
 
-    /// Handles a replica's answer. Ignores duplicates, and digests that arrive after the read has switched to full data.
-    pub(super) fn on_response(
+impl Coordinator {
+    /// Step 5: passes a target's answer or error to the request that waits for it.
+    pub(super) fn on_fetch_reply(
         &mut self,
         context: &mut Context<'_>,
-        number: u64,
+        from: NodeId,
+        operation: OperationId,
+        reply: wire::FetchReply,
+    ) {
+        if !context.accepts(&reply.versions, operation) {
+            return;
+        }
+        let request_number = reply.request;
+        match self.pending.find(request_number, operation) {
+            Some(PendingRequest::Read(read)) => {
+                if self.options.speculates()
+                    && let Some(latency) = read.latency_of(from, context.now.elapsed)
+                {
+                    self.read_latencies.add(latency);
+                }
+                let progress = read.record_response(
+                    context,
+                    request_number,
+                    from,
+                    ReadResponse::from_reply(reply),
+                );
+                self.apply_read_progress(context, request_number, progress);
+            }
+            // The search for an update's coordinator sends `Fetch` too, only to see who responds.
+            Some(PendingRequest::Search(_)) => self.end_search(context, request_number, from),
+            Some(_) | None => {}
+        }
+    }
+}
+
+impl PendingRead {
+    /// Step 5, continued: records a target's answer or error, and takes the read as far as it can go.
+    fn record_response(
+        &mut self,
+        context: &mut Context<'_>,
+        request_number: u64,
         from: NodeId,
         response: Result<ReadResponse, Refusal>,
     ) -> ReadProgress {
-        let is_of_use = self.by_digest || !response.as_ref().is_ok_and(ReadResponse::is_digest);
-        let index = self.header.index_of(from);
-        let Some(index) = index.filter(|index| *index < self.asked && is_of_use) else {
+        let Some(index) = self.index_among_asked(from) else {
             return ReadProgress::default();
         };
-        if self.has_response(from) {
-            let (ReadPhase::Session { .. }, Ok(ReadResponse::Versions(later))) =
-                (&self.phase, &response)
-            else {
-                return ReadProgress::default();
-            };
-            self.on_later_response(context, from, later);
-            return self.advance(context, number);
+        // Once digests have differed, the read has asked for full data. A late digest must not take the place of that answer.
+        if !self.uses_digests && response.as_ref().is_ok_and(ReadResponse::is_digest) {
+            return ReadProgress::default();
         }
-        let target = self.header.targets[index];
+        // A second response from one target is a duplicate, unless the read asks repeatedly to catch up with its session.
+        if self.has_response_from(from) {
+            if self.phase.is_catching_up()
+                && let Ok(ReadResponse::Versions(later_versions)) = &response
+            {
+                self.merge_later_answer(context, from, later_versions);
+                return self.advance(context, request_number);
+            }
+            return ReadProgress::default();
+        }
+
+        let target = self.request.targets[index];
         match response {
-            Ok(response) => self.answers.push(ReplicaResponse { target, response }),
-            Err(refusal) => self.on_replica_error(context, number, from, refusal),
+            Ok(response) => self.answers.push(TargetAnswer { target, response }),
+            Err(refusal) => self.on_target_error(context, request_number, from, refusal),
         }
         invariant!(
-            self.answers.len() + self.damaged.len() <= self.asked,
+            self.answers.len() + self.refused_by.len() <= self.asked_count,
             "each replica that was asked counts once"
         );
-        self.advance(context, number)
+        self.advance(context, request_number)
     }
 
-    /// Handles a replica's error: asks another replica, or refuses the request if too few are left for a quorum.
-    fn on_replica_error(
-        &mut self,
-        context: &mut Context<'_>,
-        number: u64,
-        from: NodeId,
-        refusal: Refusal,
-    ) {
-        self.damaged.push(from);
-        let need = self.reading.need;
-        let is_able = |node| !self.damaged.contains(&node);
-        if let Some(lack) = self.reading.lack(context, &self.header, is_able) {
-            let message = format!("{}; {}", refusal.message, lack.describe("are left"));
-            self.header
-                .refuse(context, Refusal::new(refusal.code, message));
-        } else if !self.header.reach_without(&self.damaged).reach(&need) {
-            let heard = self.votes(|_| true);
-            self.header
-                .refuse_unable(context, refusal, heard, need, "answered");
-        }
-        self.ask_one_more(context, number);
-    }
-
-    /// Handles an alarm.
-    pub(super) fn wake(&mut self, context: &mut Context<'_>, number: u64) -> ReadProgress {
-        if self
-            .speculates_at
-            .is_some_and(|at| at <= context.now.elapsed)
+    /// Steps 6 to 8: replies if the answers so far allow it, and finishes the read if no more are expected.
+    fn advance(&mut self, context: &mut Context<'_>, request_number: u64) -> ReadProgress {
+        let previous_poll = self.phase.next_poll();
+        let mut write = None;
+        if !self.request.has_replied()
+            && self.has_enough_answers(context)
+            && let Some(merged) = self.result_if_ready(context, request_number)
         {
-            self.speculates_at = None;
-            self.ask_one_more(context, number);
+            write = self.deliver_result(context, &merged);
         }
-        let before = self.phase.poll_at();
-        self.poll(context, number);
-        let step = self.advance(context, number);
-        ReadProgress {
-            alarm: self.alarm_since(before),
-            ..step
-        }
-    }
 
-    /// When to ask again, if that has changed.
-    fn alarm_since(&self, before: Option<Duration>) -> Option<Duration> {
-        self.phase.poll_at().filter(|due| Some(*due) != before)
-    }
-
-    /// Whether the client has its reply or refusal, or the write that follows the read has taken over.
-    fn has_replied(&self) -> bool {
-        self.header.requester.is_none()
-    }
-
-    pub(super) fn key(&self) -> &Bytes {
-        &self.header.key
-    }
-
-    /// Whether the read is still waiting for `node`.
-    pub(super) fn misses(&self, node: NodeId) -> bool {
-        let asked = &self.header.targets[..self.asked];
-        !self.has_replied()
-            && asked.iter().any(|target| target.node == node)
-            && !self.has_response(node)
-    }
-
-    /// `down` failed: asks its replacement, if there is one.
-    pub(super) fn replace(
-        &mut self,
-        context: &mut Context<'_>,
-        number: u64,
-        down: NodeId,
-        route: &Route,
-    ) {
-        let mut route = route.clone();
-        if self.header.is_local {
-            let sites = &context.view.sites;
-            route
-                .targets
-                .retain(|it| sites.are_together(it.node, context.id));
-        }
-        if let Some(index) = self.header.replace(down, &route) {
-            self.fetch(context, number, index);
-        }
-    }
-
-    /// Ends the read at its deadline.
-    pub(super) fn overdue(mut self, context: &mut Context<'_>) {
-        if let ReadPhase::Session { .. } = self.phase {
-            let refusal = self.still_behind();
-            self.header.refuse(context, refusal);
-        }
-        let merged = self.phase.written_back();
-        let counts = |replica: &ReplicaResponse| merged.is_none_or(|it| replica.holds(it));
-        let verb = match merged {
-            Some(_) => "had the value that was read",
-            None => "answered",
-        };
-        let heard = self.votes(counts);
-        if let Some(lack) = self.lack(context, counts) {
-            let message = lack.describe(&format!("{verb} in time"));
-            self.header
-                .refuse(context, Refusal::new(StatusCode::DeadlineExceeded, message));
-        }
-        self.header
-            .refuse_overdue(context, heard, self.reading.need, verb);
-        self.finish(context);
-    }
-
-    /// Replies if there are enough answers, and returns the next step.
-    fn advance(&mut self, context: &mut Context<'_>, number: u64) -> ReadProgress {
-        let (mut write, before) = (None, self.phase.poll_at());
-        if !self.has_replied() && self.is_enough(context) {
-            if self.differs_by_digest() {
-                self.ask_again(context, number);
-            } else if self.has_caught_up(context, number)
-                && let Some(merged) = self.settle(context, number)
-            {
-                write = self.reply(context, &merged);
-            }
-        }
-        let over =
-            self.has_replied() && (planted!("late-answers-ignored") || self.have_all_answered());
-        if over {
+        // The read stays open after its reply, because a late answer may reveal a stale replica to read repair.
+        let is_finished = self.request.has_replied()
+            && (planted!("late-answers-ignored") || self.have_all_responded());
+        if is_finished {
             self.finish(context);
         }
         ReadProgress {
-            over,
+            is_finished,
             write,
-            alarm: self.alarm_since(before),
+            alarm: self.phase.next_poll_if_changed(previous_poll),
         }
     }
 
-    fn is_enough(&self, context: &Context<'_>) -> bool {
+    /// Step 6: true if the read has its quorum, and has no reason to wait for further answers.
+    fn has_enough_answers(&self, context: &Context<'_>) -> bool {
+        // Digests alone give the client no value.
+        if !self.has_full_answer() {
+            return false;
+        }
         let ReadQuorum {
-            need,
-            want,
+            required,
+            preferred,
             not_found_ok,
             basic_quorum,
             ..
-        } = self.reading;
-        if !self
-            .answers
-            .iter()
-            .any(|replica| !replica.response.is_digest())
-        {
-            return false;
+        } = self.quorum;
+        if self.have_all_responded() {
+            return self.answers_meet(context, &required, |_| true);
         }
-        if self.have_all_answered() {
-            return self.reaches(context, &need, |_| true);
+
+        // With `preferred_reads`, the read waits a while for more than R answers.
+        let goal = if context.now.elapsed < self.preferred_until {
+            preferred
+        } else {
+            required
+        };
+        // Without `not_found_ok`, "not found" does not count yet: a replica that is still to answer may have the value.
+        let counts_now = |answer: &TargetAnswer| not_found_ok || answer.response.is_found();
+        if self.answers_meet(context, &goal, counts_now) {
+            return true;
         }
-        let is_patient = context.now.elapsed < self.patient_until;
-        let goal = if is_patient { want } else { need };
-        let counts = |replica: &ReplicaResponse| not_found_ok || replica.response.is_found();
-        let most_lack_it = basic_quorum
-            && self.votes(|replica| !counts(replica)).all > self.header.replicas.len() / 2;
+
+        // With `basic_quorum`, a majority of "not found" ends that wait.
         // Departs from Riak, whose basic quorum may be smaller than R.
-        self.reaches(context, &goal, counts)
-            || most_lack_it && self.reaches(context, &need, |_| true)
+        basic_quorum
+            && self.count_answers(|answer| !counts_now(answer)).total
+                > self.request.replicas.len() / 2
+            && self.answers_meet(context, &required, |_| true)
     }
 
-    /// Adds up the answers that count.
-    fn votes(&self, counts: impl Fn(&ReplicaResponse) -> bool) -> ResponseCounts {
-        let mut votes = ResponseCounts::default();
-        for replica in self.answers.iter().filter(|replica| counts(replica)) {
-            self.header.count(&mut votes, &replica.target, false);
+    /// Step 7: the merged versions of a read that has its quorum. `None` if the read has had to ask or repair replicas first, or has failed.
+    fn result_if_ready(
+        &mut self,
+        context: &mut Context<'_>,
+        request_number: u64,
+    ) -> Option<Versions> {
+        if self.has_digest_mismatch() {
+            self.ask_for_full_data(context, request_number);
+            return None;
         }
-        votes
-    }
-
-    fn has_response(&self, node: NodeId) -> bool {
-        let mut response = self.answers.iter().map(|replica| replica.target.node);
-        response.any(|other| other == node) || self.damaged.contains(&node)
-    }
-
-    fn have_all_answered(&self) -> bool {
-        self.answers.len() + self.damaged.len() == self.asked
-    }
-
-    fn ask_one_more(&mut self, context: &mut Context<'_>, number: u64) {
-        if !self.has_replied() && self.asked < self.header.targets.len() {
-            self.choose_next(context);
-            self.asked += 1;
-            self.fetch(context, number, self.asked - 1);
+        if !self.catch_up_with_session(context, request_number) {
+            return None;
         }
+        if context.blocks_reads {
+            return self.result_after_blocking_repair(context, request_number);
+        }
+        Some(self.merge_answers(context))
     }
 
-    /// Whether any digest disagrees with a full answer.
-    fn differs_by_digest(&self) -> bool {
-        let hashes = self
+    /// Merges the versions that the targets returned. The versioning strategy decides which of them survive.
+    fn merge_answers(&self, context: &mut Context<'_>) -> Versions {
+        let mut versions = self
             .answers
             .iter()
-            .filter_map(|replica| match replica.response {
-                ReadResponse::Digest(hash) => Some(hash),
-                ReadResponse::Versions(_) => None,
-            });
-        let full = self
-            .answers
-            .iter()
-            .filter_map(|replica| replica.response.versions());
-        hashes.clone().next().is_some()
-            && full
-                .map(digest)
-                .any(|held| hashes.clone().any(|hash| hash != held))
+            .filter_map(|answer| answer.response.versions());
+        context.local_store.versioning.merge(&mut versions)
     }
 
-    /// Requests full data from the replicas that were asked for a digest.
-    fn ask_again(&mut self, context: &mut Context<'_>, number: u64) {
-        self.by_digest = false;
-        self.answers.retain(|replica| !replica.response.is_digest());
-        for index in 1..self.asked {
-            if !self.has_response(self.header.targets[index].node) {
-                self.fetch(context, number, index);
-            }
-        }
-    }
-
-    fn merged(&self, context: &mut Context<'_>) -> Versions {
-        let mut answers = self
-            .answers
-            .iter()
-            .filter_map(|replica| replica.response.versions());
-        context.local_store.versioning.merge(&mut answers)
-    }
-
-    fn reply(&mut self, context: &mut Context<'_>, merged: &Versions) -> Option<DependentWrite> {
+    /// Step 7, continued: sends the result to the client. If the read is the first half of a write, returns that write instead.
+    fn deliver_result(
+        &mut self,
+        context: &mut Context<'_>,
+        merged: &Versions,
+    ) -> Option<DependentWrite> {
         invariant!(
-            self.reaches(context, &self.reading.need, |_| true),
+            self.answers_meet(context, &self.quorum.required, |_| true),
             "a read replies only with a quorum"
         );
-        match &mut self.then {
+        match &mut self.after_read {
             AfterRead::Reply => {
-                let covered = context.local_store.versioning.resolve(merged);
-                let answered = self
+                let covering_context = context.local_store.versioning.resolve(merged);
+                let answered_by = self
                     .answers
                     .iter()
-                    .map(|replica| replica.target.node)
+                    .map(|answer| answer.target.node)
                     .collect();
-                let answer = answer(context, &self.header.key, merged, covered, answered);
-                self.header.reply(context, Reply::Got(answer), merged);
+                let answer = answer(
+                    context,
+                    &self.request.key,
+                    merged,
+                    covering_context,
+                    answered_by,
+                );
+                self.request.reply(context, Reply::Got(answer), merged);
                 None
             }
-            AfterRead::Write(writing, write_kind) => {
-                let header = self.header.clone();
-                self.header.requester = None;
+            AfterRead::Write(quorum, kind) => {
+                // The write takes over the duty to reply. The read only stays open for read repair.
+                let request = self.request.clone();
+                self.request.requester = None;
                 Some(DependentWrite {
-                    header,
-                    writing: *writing,
-                    write_kind: std::mem::take(write_kind),
-                    read: merged.clone(),
+                    request,
+                    quorum: *quorum,
+                    kind: std::mem::take(kind),
+                    read_versions: merged.clone(),
                 })
             }
         }
     }
 
-    fn fetch(&self, context: &mut Context<'_>, number: u64, index: usize) {
-        // A replica that is asked late sends its data if the first has not.
-        let has_data = || {
-            self.answers
-                .iter()
-                .any(|replica| !replica.response.is_digest())
-        };
-        let fetch = wire::Fetch {
-            request: number,
-            key: self.header.key.clone(),
-            operation: self.header.operation.bits(),
-            digest: self.by_digest && index > 0 && (index < self.asked_at_once || has_data()),
-            roll: self.header.members_version,
-        };
-        context.send(self.header.targets[index].node, Message::Fetch(fetch));
+    /// Step 8: passes each target's versions to read repair and to the deletion strategy. Digests are of no use to them.
+    fn finish(&mut self, context: &mut Context<'_>) {
+        let full_answers = self
+            .answers
+            .drain(..)
+            .filter_map(|answer| match answer.response {
+                ReadResponse::Versions(versions) => Some((answer.target.node, versions)),
+                ReadResponse::Digest(_) => None,
+            });
+        context.finish_read(FinishedRead {
+            operation: self.request.operation,
+            key: self.request.key.clone(),
+            answers: full_answers.collect(),
+            damaged: std::mem::take(&mut self.refused_by),
+        });
     }
 
-    fn finish(&mut self, context: &mut Context<'_>) {
-        let answers = self.answers.drain(..);
-        let answers = answers.filter_map(|ReplicaResponse { target, response }| match response {
-            ReadResponse::Versions(versions) => Some((target.node, versions)),
-            ReadResponse::Digest(_) => None,
-        });
-        let answers = answers.collect();
-        context.finish_read(FinishedRead {
-            operation: self.header.operation,
-            key: self.header.key.clone(),
-            answers,
-            damaged: std::mem::take(&mut self.damaged),
-        });
+    /// Handles any alarm of the read: it is time to ask one more target, to ask again for the session, or to settle for R answers.
+    pub(super) fn on_alarm(
+        &mut self,
+        context: &mut Context<'_>,
+        request_number: u64,
+    ) -> ReadProgress {
+        if self
+            .speculate_at
+            .is_some_and(|time| time <= context.now.elapsed)
+        {
+            self.speculate_at = None;
+            self.ask_one_more(context, request_number);
+        }
+        let previous_poll = self.phase.next_poll();
+        self.poll_if_due(context, request_number);
+        let progress = self.advance(context, request_number);
+        ReadProgress {
+            alarm: self.phase.next_poll_if_changed(previous_poll),
+            ..progress
+        }
+    }
+}
+
+impl Coordinator {
+    /// Does for a read what it cannot do itself: removes it from the table, sets its alarm, or starts the write that follows it.
+    pub(super) fn apply_read_progress(
+        &mut self,
+        context: &mut Context<'_>,
+        request_number: u64,
+        progress: ReadProgress,
+    ) {
+        if progress.is_finished {
+            self.pending.remove(request_number);
+        }
+        self.pending.wake(request_number, progress.alarm);
+
+        let Some(write) = progress.write else {
+            return;
+        };
+        let operation = write.request.operation;
+        let requester = write.request.requester;
+        if let Err(refusal) = self.start_dependent_write(context, write)
+            && let Some(requester) = requester
+        {
+            requester.answer(context, operation, Reply::Refused(refusal));
+        }
     }
 }

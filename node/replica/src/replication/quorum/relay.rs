@@ -4,7 +4,6 @@
 //! coordinator does not try a second one.
 
 use super::request_state::RequestState;
-use super::route::Target;
 use crate::context::Context;
 use crate::identity::NodeIdentity;
 use crate::random;
@@ -13,40 +12,49 @@ use std::collections::BTreeMap;
 use tidemark_core::id::NodeId;
 
 /// Chooses the relays of a coordinator's writes.
-pub(super) struct RelaySelector(Xoshiro256PlusPlus);
+pub(super) struct RelaySelector {
+    rng: Xoshiro256PlusPlus,
+}
 
-/// For each target that gets a write through a relay, that relay.
+/// Maps each target that gets a write indirectly to the relay that passes the write on to it.
 pub(super) type RelayAssignments = BTreeMap<NodeId, NodeId>;
 
 impl RelaySelector {
     pub(super) fn new(identity: NodeIdentity) -> Self {
-        Self(identity.chance("relays"))
+        Self {
+            rng: identity.chance("relays"),
+        }
     }
 
-    /// Draws a relay for each other site, among its targets that are believed to be up.
+    /// Draws one relay for each remote site, among the site's targets that are believed to be up.
     pub(super) fn choose(
         &mut self,
         context: &Context<'_>,
-        header: &RequestState,
+        request: &RequestState,
     ) -> RelayAssignments {
         let sites = &context.view.sites;
-        // A node that stands in for a replica needs a message of its own, which names that replica.
-        let is_plain =
-            |it: &&Target| it.stands_for.is_none() && header.shared_by(it.node).next().is_none();
-        let mut far: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
-        for Target { node, .. } in header.targets.iter().filter(is_plain) {
-            if !sites.are_together(*node, context.id) {
-                far.entry(sites.name(*node)).or_default().push(*node);
+        let mut targets_by_site: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
+        for target in &request.targets {
+            // A node that stands in for a replica needs a message of its own, which names that replica.
+            let is_stand_in = target.stands_for.is_some()
+                || request.extra_replicas_of(target.node).next().is_some();
+            if !is_stand_in && !sites.are_together(target.node, context.id) {
+                targets_by_site
+                    .entry(sites.name(target.node))
+                    .or_default()
+                    .push(target.node);
             }
         }
-        let mut relayed = RelayAssignments::new();
-        for nodes in far.values() {
-            let up = nodes.iter().filter(|node| context.view.is_up(**node));
-            if let [relay] = random::draw(&mut self.0, up.collect(), 1)[..] {
-                let others = nodes.iter().filter(|node| *node != relay);
-                relayed.extend(others.map(|node| (*node, *relay)));
+
+        let mut assignments = RelayAssignments::new();
+        for nodes in targets_by_site.values() {
+            // If no target of the site is up, there is no relay, and each target gets its own message.
+            let candidates = nodes.iter().filter(|node| context.view.is_up(**node));
+            if let [relay] = random::draw(&mut self.rng, candidates.collect(), 1)[..] {
+                let recipients = nodes.iter().filter(|node| *node != relay);
+                assignments.extend(recipients.map(|node| (*node, *relay)));
             }
         }
-        relayed
+        assignments
     }
 }

@@ -1,8 +1,8 @@
 //! The state common to in-flight reads and writes: targets, deadline and requester.
 
+use super::response_counts::ResponseCounts;
 use super::route::{MigrationSide, Route, Target, Targets};
 use super::session::Session;
-use super::votes::ResponseCounts;
 use crate::context::Context;
 use crate::partitioner::PreferenceList;
 use crate::replication::requester::Requester;
@@ -18,242 +18,322 @@ use tidemark_core::time::Timestamp;
 #[derive(Clone, Default)]
 pub(super) struct RequestState {
     pub(super) operation: OperationId,
-    /// Whether the client may retry the request.
+    /// True if the client may retry the request.
     pub(super) may_repeat: bool,
     pub(super) key: Bytes,
-    /// The key's own replicas.
+    /// The key's own replicas: the first N nodes of its preference list, up or not.
     pub(super) replicas: PreferenceList,
-    /// The nodes to ask.
+    /// The nodes that the request is sent to: replicas, and fallbacks that stand in for replicas.
     pub(super) targets: Targets,
-    /// The nodes that are not asked, because they are down or in another site.
+    /// The nodes of the route that are not asked, because they are down or in another site.
     pub(super) left_out: Vec<Target>,
-    /// The further replicas that targets stand in for.
-    pub(super) shared: Vec<Target>,
-    /// The key's replicas on the other side of a membership change.
-    pub(super) there: PreferenceList,
-    /// Whether only the coordinator's site is asked.
-    pub(super) is_local: bool,
+    /// With `share_fallbacks`, a target also stands in for replicas that got no fallback of their own. This has an entry for each such
+    /// replica.
+    pub(super) extra_stand_ins: Vec<Target>,
+    /// During a membership change: the key's old or new replicas, whichever set does not serve reads. Only writes fill this in.
+    pub(super) other_side_replicas: PreferenceList,
+    /// True if the request is a read that asks only the coordinator's site.
+    pub(super) is_site_local: bool,
+    /// `None` if session guarantees are off.
     pub(super) session: Option<Box<Session>>,
-    /// The time of a write by its client's clock.
-    pub(super) timestamp: Option<Timestamp>,
-    /// The configuration number under which the request started.
+    /// The time of a write by its client's clock, if the client sent one.
+    pub(super) client_timestamp: Option<Timestamp>,
+    /// The number of the membership configuration under which the targets were chosen.
     pub(super) members_version: u64,
     pub(super) deadline: Duration,
     /// Where to send the reply; `None` once it has been sent.
     pub(super) requester: Option<Requester>,
 }
 
+// Choosing the targets.
 impl RequestState {
-    /// The index of `node` among the targets.
-    pub(super) fn index_of(&self, node: NodeId) -> Option<usize> {
-        self.targets.iter().position(|target| target.node == node)
-    }
-
-    /// Takes a route. With `shares`, the replicas that have no fallback are shared out among the targets.
-    pub(super) fn follow(&mut self, route: Route, shares: bool) {
-        (self.replicas, self.targets) = (route.replicas, route.targets);
+    /// Replaces the replicas and targets with those of `route`. With `share_fallbacks`, the replicas that are down and have no fallback are
+    /// distributed among the targets.
+    pub(super) fn set_route(&mut self, route: Route, share_fallbacks: bool) {
+        self.replicas = route.replicas;
+        self.targets = route.targets;
         invariant!(
-            (self.targets.iter().enumerate())
-                .all(|(index, it)| self.index_of(it.node) == Some(index)),
+            self.targets
+                .iter()
+                .enumerate()
+                .all(|(index, target)| self.index_of(target.node) == Some(index)),
             "a route has each node once, so that a quorum has distinct nodes"
         );
         self.left_out.clear();
-        self.shared.clear();
-        self.is_local = false;
-        if shares {
-            let hosts = self.unserved().zip(self.targets.iter().rev().cycle());
-            let place = |(replica, host): (NodeId, &Target)| Target {
-                stands_for: Some(replica),
-                ..*host
-            };
-            self.shared = hosts.map(place).collect();
+        self.extra_stand_ins.clear();
+        self.is_site_local = false;
+        if share_fallbacks {
+            // The targets take turns, starting from the end of the list, where the fallbacks are.
+            let targets_in_turn = self.targets.iter().rev().cycle();
+            self.extra_stand_ins = self
+                .replicas_without_target()
+                .zip(targets_in_turn)
+                .map(|(replica, target)| Target {
+                    stands_for: Some(replica),
+                    ..*target
+                })
+                .collect();
         }
     }
 
-    /// Puts the targets in the order that a selection strategy prefers, after this node.
+    /// Sorts the targets into the order that a selection strategy prefers. If this node is a target, it comes first.
     pub(super) fn rank_targets(
         &mut self,
         context: &mut Context<'_>,
         selection: &mut dyn Selection,
     ) {
-        let nodes = self.targets.iter().map(|it| it.node);
-        let mut others: PreferenceList = nodes.filter(|node| *node != context.id).collect();
-        let timeout = self.deadline.saturating_sub(context.now.elapsed);
-        selection.rank(context, &self.key, &mut others, timeout);
-        (self.targets).sort_by_key(|target| others.iter().position(|node| *node == target.node));
+        let nodes = self.targets.iter().map(|target| target.node);
+        let mut peers: PreferenceList = nodes.filter(|node| *node != context.id).collect();
+        let time_left = self.deadline.saturating_sub(context.now.elapsed);
+        selection.rank(context, &self.key, &mut peers, time_left);
+        // This node has no position among its peers, and `None` sorts first.
+        self.targets
+            .sort_by_key(|target| peers.iter().position(|peer| *peer == target.node));
     }
 
-    /// The replicas that are no targets, and for which no target stands in.
-    pub(super) fn unserved(&self) -> impl Iterator<Item = NodeId> {
-        self.replicas.iter().copied().filter(|replica| {
-            let mut all = self
-                .targets
-                .iter()
-                .chain(&self.left_out)
-                .chain(&self.shared);
-            !all.any(|it| it.stands_for.unwrap_or(it.node) == *replica)
-        })
-    }
-
-    /// The further replicas that a target stands in for.
-    pub(super) fn shared_by(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
-        let places = self.shared.iter().filter(move |it| it.node == node);
-        places.filter_map(|it| it.stands_for)
-    }
-
+    /// Moves the targets that match `is_left_out` to `left_out`, so that the request is not sent to them.
     pub(super) fn leave_out(&mut self, is_left_out: impl Fn(&Target) -> bool) {
-        (self.left_out).extend(self.targets.iter().filter(|it| is_left_out(it)));
-        self.targets.retain(|it| !is_left_out(it));
+        self.left_out
+            .extend(self.targets.iter().filter(|target| is_left_out(target)));
+        self.targets.retain(|target| !is_left_out(target));
     }
 
-    /// Counts a target's answer, once for each replica that it stands for.
-    pub(super) fn count(&self, votes: &mut ResponseCounts, from: &Target, durable: bool) {
-        votes.add(from, durable);
-        let further = self.shared_by(from.node).count();
-        votes.all += further;
-        votes.durable += if durable { further } else { 0 };
+    /// Makes the nodes that were left out targets again, after the current ones.
+    pub(super) fn restore_left_out_targets(&mut self) {
+        self.targets.extend(self.left_out.drain(..));
     }
 
-    /// Replies, if that has not happened yet. The session has then seen these versions.
-    pub(super) fn reply(&mut self, context: &mut Context<'_>, reply: Reply, seen: &Versions) {
-        if let Some(requester) = self.requester.take() {
-            let about = (self.operation, &self.key);
-            let token = (self.session.take()).map(|session| session.after(context, about, seen));
-            requester.answer(
-                context,
-                self.operation,
-                reply.with_session(token.unwrap_or_default()),
-            );
+    /// Adds the key's replicas on the other side of a membership change to the targets, and notes for which side each target counts.
+    pub(super) fn add_other_side(&mut self, other_side: &[NodeId]) {
+        self.other_side_replicas = other_side.into();
+        for target in &mut self.targets {
+            if !other_side.contains(&target.node) {
+                target.side = MigrationSide::Here;
+            }
+        }
+        let new_nodes = other_side
+            .iter()
+            .filter(|node| self.index_of(**node).is_none());
+        let new_targets: Targets = new_nodes
+            .map(|node| Target {
+                side: MigrationSide::There,
+                ..Target::replica(*node)
+            })
+            .collect();
+        self.targets.extend(new_targets);
+    }
+
+    /// Replaces the target `down` with the first node of `route` that is new to this request. Returns the index of the replacement among
+    /// the targets, or `None` if there is no replacement.
+    pub(super) fn replace_target(&mut self, down: NodeId, route: &Route) -> Option<usize> {
+        let index = self.index_of(down)?;
+        let is_new = |candidate: &&Target| {
+            let mut previous = self.targets.iter().chain(&self.left_out);
+            !previous.any(|target| target.node == candidate.node)
+        };
+        let mut replacement = *route.targets.iter().find(is_new)?;
+
+        // A route covers only the side of a membership change that serves reads. So it has no replacement for a node of the other side,
+        // and a replacement must not count for that side.
+        if self.targets[index].side == MigrationSide::There {
+            return None;
+        }
+        let key_is_moving = self
+            .targets
+            .iter()
+            .any(|target| target.side != MigrationSide::Both);
+        if key_is_moving {
+            replacement.side = MigrationSide::Here;
+        }
+        self.targets[index] = replacement;
+        Some(index)
+    }
+
+    /// The index of `node` among the targets.
+    pub(super) fn index_of(&self, node: NodeId) -> Option<usize> {
+        self.targets.iter().position(|target| target.node == node)
+    }
+
+    /// Every place that the route has for a copy of the key: the targets, the nodes that were left out, and the extra stand-ins.
+    pub(super) fn all_placements(&self) -> impl Iterator<Item = &Target> {
+        self.targets
+            .iter()
+            .chain(&self.left_out)
+            .chain(&self.extra_stand_ins)
+    }
+
+    /// The key's replicas that are not in the route, and for which no node stands in.
+    pub(super) fn replicas_without_target(&self) -> impl Iterator<Item = NodeId> {
+        let has_target = |replica| {
+            self.all_placements()
+                .any(|target| target.intended_replica() == replica)
+        };
+        self.replicas
+            .iter()
+            .copied()
+            .filter(move |replica| !has_target(*replica))
+    }
+
+    /// The replicas that `node` stands in for because of `share_fallbacks`, in addition to its own role as a target.
+    pub(super) fn extra_replicas_of(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
+        let stand_ins = self
+            .extra_stand_ins
+            .iter()
+            .filter(move |stand_in| stand_in.node == node);
+        stand_ins.filter_map(|stand_in| stand_in.stands_for)
+    }
+}
+
+// Counting responses.
+impl RequestState {
+    /// Adds a response from `target` to `counts`, once for each replica that the target represents.
+    pub(super) fn count_response(
+        &self,
+        counts: &mut ResponseCounts,
+        target: &Target,
+        is_durable: bool,
+    ) {
+        counts.add(target, is_durable);
+        let extra_replicas = self.extra_replicas_of(target.node).count();
+        counts.total += extra_replicas;
+        if is_durable {
+            counts.durable += extra_replicas;
         }
     }
 
-    /// Checks that the targets can reach the quorum without those in `unable`.
-    pub(super) fn check_reach(
+    /// The counts that the request reaches at best: if every target succeeds, except those in `failed`.
+    pub(super) fn best_case_without(&self, failed: &[NodeId]) -> ResponseCounts {
+        let mut counts = ResponseCounts::default();
+        for target in &self.targets {
+            if !failed.contains(&target.node) {
+                self.count_response(&mut counts, target, true);
+            }
+        }
+        counts
+    }
+
+    /// Checks, before anything is sent, that the targets other than those in `down` are enough for the quorum `required`.
+    pub(super) fn check_enough_targets(
         &self,
-        need: ResponseCounts,
-        unable: &[NodeId],
+        required: ResponseCounts,
+        down: &[NodeId],
     ) -> Result<(), Refusal> {
-        let (can, n) = (self.reach_without(unable), self.replicas.len());
-        let message = if can.nodes < need.nodes && can.all >= need.all {
-            let (can, need) = (can.nodes, need.nodes);
-            format!("only {can} distinct nodes are up, and {need} are needed")
-        } else if can.all < need.all {
+        let available = self.best_case_without(down);
+        let message = if available.total < required.total {
             format!(
                 "only {} eligible nodes are up, and {} are needed",
-                can.all, need.all
+                available.total, required.total
             )
-        } else if can.primary < need.primary {
-            let (can, need) = (can.primary, need.primary);
-            format!("{can} of the key's own {n} replicas are up, {need} needed")
+        } else if available.distinct_nodes < required.distinct_nodes {
+            format!(
+                "only {} distinct nodes are up, and {} are needed",
+                available.distinct_nodes, required.distinct_nodes
+            )
+        } else if available.primary < required.primary {
+            let n = self.replicas.len();
+            format!(
+                "{} of the key's own {n} replicas are up, {} needed",
+                available.primary, required.primary
+            )
         } else {
             return Ok(());
         };
         Err(Refusal::new(StatusCode::FailedPrecondition, message))
     }
 
-    /// How long to wait for more answers than are required: `time`, capped at half the time left until the deadline.
-    pub(super) fn patience(&self, context: &Context<'_>, time: Duration) -> Duration {
-        time.min(self.deadline.saturating_sub(context.now.elapsed) / 2)
+    /// Limits an optional wait, such as that for a preferred quorum, to half of the time that is left until the deadline.
+    pub(super) fn cap_wait(&self, context: &Context<'_>, wait: Duration) -> Duration {
+        wait.min(self.deadline.saturating_sub(context.now.elapsed) / 2)
+    }
+}
+
+// Replying. A request gets exactly one reply: after the first, these functions send nothing.
+impl RequestState {
+    /// True if the requester has its reply or refusal. For a read before a write, true once the write has taken over.
+    pub(super) fn has_replied(&self) -> bool {
+        self.requester.is_none()
     }
 
-    /// Adds the key's replicas on the other side of a membership change to the targets.
-    pub(super) fn join(&mut self, there: &[NodeId]) {
-        self.there = there.into();
-        for target in &mut self.targets {
-            if !there.contains(&target.node) {
-                target.side = MigrationSide::Here;
-            }
-        }
-        let more = there.iter().filter(|node| self.index_of(**node).is_none());
-        let more: Targets = more
-            .map(|node| Target {
-                side: MigrationSide::There,
-                ..Target::replica(*node)
-            })
-            .collect();
-        self.targets.extend(more);
+    /// True if the request belongs to a session that has read or written this key before.
+    pub(super) fn session_has_used_key(&self) -> bool {
+        self.session
+            .as_ref()
+            .is_some_and(|session| session.has_used(&self.key))
     }
 
-    /// The votes if every target answers except those in `unable`.
-    pub(super) fn reach_without(&self, unable: &[NodeId]) -> ResponseCounts {
-        let can = |target: &&Target| !unable.contains(&target.node);
-        let mut votes = ResponseCounts::default();
-        for target in self.targets.iter().filter(can) {
-            self.count(&mut votes, target, true);
-        }
-        votes
-    }
-
-    /// Refuses the request, if it is still unanswered, because too few replicas responded in time.
-    pub(super) fn refuse_overdue(
+    /// Sends a successful reply, unless the request has a reply already. In a session, the reply carries a new token, which records that the
+    /// session has seen `seen_versions`.
+    pub(super) fn reply(
         &mut self,
         context: &mut Context<'_>,
-        responses: ResponseCounts,
-        need: ResponseCounts,
-        verb: &str,
+        reply: Reply,
+        seen_versions: &Versions,
     ) {
-        let (n, all) = (self.targets.len(), responses.all);
-        let mut message = format!("{all} of {n} replicas {verb} in time, {} needed", need.all);
-        for (responses, need, who) in [
-            (responses.primary, need.primary, "of the key's own replicas"),
-            (responses.durable, need.durable, "durably"),
-            (
-                responses.there,
-                need.there,
-                "in the key's second replica set (membership is changing)",
-            ),
-        ] {
-            if responses < need {
-                message += &format!("; {responses} {who}, {need} needed");
-            }
-        }
-        self.refuse(context, Refusal::new(StatusCode::DeadlineExceeded, message));
+        let Some(requester) = self.requester.take() else {
+            return;
+        };
+        let token = match self.session.take() {
+            Some(session) => session.into_token(context, self.operation, &self.key, seen_versions),
+            None => Bytes::new(),
+        };
+        requester.answer(context, self.operation, reply.with_session(token));
     }
 
-    /// Refuses the request, if it is still unanswered, because replica errors have put the quorum out of reach.
-    pub(super) fn refuse_unable(
-        &mut self,
-        context: &mut Context<'_>,
-        Refusal { code, message }: Refusal,
-        responses: ResponseCounts,
-        need: ResponseCounts,
-        verb: &str,
-    ) {
-        let (n, responses, needed) = (self.targets.len(), responses.all, need.all);
-        let message = format!("{message}; {responses} of {n} replicas {verb}, {needed} needed");
-        self.refuse(context, Refusal::new(code, message));
-    }
-
+    /// Sends a refusal, unless the request has a reply already.
     pub(super) fn refuse(&mut self, context: &mut Context<'_>, refusal: Refusal) {
         if let Some(requester) = self.requester.take() {
             requester.answer(context, self.operation, Reply::Refused(refusal));
         }
     }
 
-    /// Replaces `down` with the first node of `route` that is not yet a target, and returns its index.
-    pub(super) fn replace(&mut self, down: NodeId, route: &Route) -> Option<usize> {
-        let index = self.index_of(down)?;
-        let is_known = |node| {
-            self.targets
-                .iter()
-                .chain(&self.left_out)
-                .any(|it| it.node == node)
+    /// Refuses the request because too few targets responded in time. `verb` says in the message what they did, such as "acknowledged".
+    pub(super) fn refuse_for_timeout(
+        &mut self,
+        context: &mut Context<'_>,
+        received: ResponseCounts,
+        required: ResponseCounts,
+        verb: &str,
+    ) {
+        let n = self.targets.len();
+        let mut message = format!(
+            "{} of {n} replicas {verb} in time, {} needed",
+            received.total, required.total
+        );
+        let mut mention_if_short = |received: usize, required: usize, description: &str| {
+            if received < required {
+                message += &format!("; {received} {description}, {required} needed");
+            }
         };
-        let is_new = |target: &&Target| !is_known(target.node);
-        let mut new = *route.targets.iter().find(is_new)?;
-        // A route covers only the side of a membership change that serves reads.
-        if self.targets[index].side == MigrationSide::There {
-            return None;
-        }
-        if self
-            .targets
-            .iter()
-            .any(|target| target.side != MigrationSide::Both)
-        {
-            new.side = MigrationSide::Here;
-        }
-        self.targets[index] = new;
-        Some(index)
+        mention_if_short(
+            received.primary,
+            required.primary,
+            "of the key's own replicas",
+        );
+        mention_if_short(received.durable, required.durable, "durably");
+        mention_if_short(
+            received.other_side,
+            required.other_side,
+            "in the key's second replica set (membership is changing)",
+        );
+        self.refuse(context, Refusal::new(StatusCode::DeadlineExceeded, message));
+    }
+
+    /// Refuses the request because errors of its targets have made the quorum impossible. The refusal is `cause`, with the counts added to
+    /// its message. `verb` says there what the successful targets did, such as "acknowledged".
+    pub(super) fn refuse_for_replica_errors(
+        &mut self,
+        context: &mut Context<'_>,
+        cause: Refusal,
+        received: ResponseCounts,
+        required: ResponseCounts,
+        verb: &str,
+    ) {
+        let n = self.targets.len();
+        let message = format!(
+            "{}; {} of {n} replicas {verb}, {} needed",
+            cause.message, received.total, required.total
+        );
+        self.refuse(context, Refusal::new(cause.code, message));
     }
 }
 
@@ -267,15 +347,15 @@ mod tests {
         let [n1, n2, n3, n4] = [1, 2, 3, 4].map(NodeId::node);
         let route = |nodes: [NodeId; 2]| Route::to_all(nodes.into_iter().collect());
         let Route { replicas, targets } = route([n1, n2]);
-        let mut header = RequestState {
+        let mut request = RequestState {
             replicas,
             targets,
             ..RequestState::default()
         };
-        header.join(&[n1, n3]);
-        assert_eq!(header.replace(n3, &route([n1, n4])), None);
-        assert_eq!(header.replace(n2, &route([n1, n4])), Some(1));
-        let votes = header.reach_without(&[n3]);
-        assert_eq!((votes.all, votes.there), (2, 1));
+        request.add_other_side(&[n1, n3]);
+        assert_eq!(request.replace_target(n3, &route([n1, n4])), None);
+        assert_eq!(request.replace_target(n2, &route([n1, n4])), Some(1));
+        let counts = request.best_case_without(&[n3]);
+        assert_eq!((counts.total, counts.other_side), (2, 1));
     }
 }

@@ -6,7 +6,7 @@ use crate::view::ClusterView;
 use smallvec::SmallVec;
 use tidemark_core::id::NodeId;
 
-/// Computes the route for a key, given its number of replicas.
+/// Computes the route of a key from a view of the cluster, the key, and N.
 pub type RoutingFn = fn(&ClusterView, &[u8], usize) -> Route;
 
 /// Where requests for a key go.
@@ -24,15 +24,15 @@ pub type Targets = SmallVec<[Target; 5]>;
 /// A node that a request goes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// The node.
+    /// The node that is asked.
     pub node: NodeId,
     /// The replica that this fallback stands in for; `None` if the node is a replica itself.
     pub stands_for: Option<NodeId>,
-    /// The side of a membership change on which the node holds the key.
+    /// During a membership change: whether the node is an old replica of the key, a new one, or both.
     pub side: MigrationSide,
 }
 
-/// The side of a membership change on which a node holds a key.
+/// While a membership change moves a key, the key has two *sides*: its old replicas and its new ones. This says which a node belongs to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MigrationSide {
     /// Both sides. This is always the case when no change is in progress.
@@ -51,7 +51,7 @@ impl Route {
         Self::to_all(view.preference(key, n))
     }
 
-    /// Routes to exactly these replicas.
+    /// A route whose targets are exactly `replicas`, without fallbacks.
     #[must_use]
     pub fn to_all(replicas: PreferenceList) -> Self {
         Self {
@@ -79,9 +79,14 @@ impl Target {
         }
     }
 
-    /// Whether its answer counts for a site: it is there, and so is the replica that it stands in for.
+    /// The replica that this target's copy is meant for: the one that it stands in for, or else the target itself.
+    pub(super) fn intended_replica(&self) -> NodeId {
+        self.stands_for.unwrap_or(self.node)
+    }
+
+    /// True if this target's response counts for `site`. The target must be in that site, and so must any replica that it stands in for.
     pub(super) fn counts_for(&self, sites: &Sites, site: &str) -> bool {
-        let is_there = |node: NodeId| sites.name(node) == site;
-        is_there(self.node) && self.stands_for.is_none_or(is_there)
+        let is_in_site = |node: NodeId| sites.name(node) == site;
+        is_in_site(self.node) && self.stands_for.is_none_or(is_in_site)
     }
 }

@@ -1,7 +1,7 @@
-//! Sessions on quorums: the token has a mark for each key, which covers what the session has read and written of it.
+//! Sessions on quorums. The token has a *mark* for each key: a summary of the versions that the session has read and written of that key.
 //!
-//! A read answers only with versions that cover the mark. A write first reads such versions and takes them along, so that no replica shows
-//! it without them.
+//! A read answers only with versions that cover the mark. A write first reads such versions and sends them along with its own, so that no
+//! replica shows the write without them.
 //!
 //! Reference: Terry et al., Session guarantees for weakly consistent replicated data, PDIS 1994, §5. Departs from it: the guarantees hold
 //! for each key by itself.
@@ -12,105 +12,134 @@ use crate::request::Refusal;
 use crate::session::{CatchUpPolicy, TokenCodec, foreign};
 use crate::versioning::Versions;
 use bytes::Bytes;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use tidemark_core::id::OperationId;
 use tidemark_core::wire::SessionMark;
 
-/// How a cluster keeps sessions.
+/// The settings that all sessions of a cluster share.
 #[derive(Clone, Copy)]
 pub(super) struct SessionPolicy {
     pub(super) tokens: TokenCodec,
-    pub(super) behind: CatchUpPolicy,
-    /// How many keys a token holds.
-    pub(super) most: usize,
+    /// What a read does if its answers are behind the session.
+    pub(super) catch_up: CatchUpPolicy,
+    /// The largest number of keys in one token.
+    pub(super) max_keys: usize,
 }
 
-/// The session of one request.
+/// The decoded session token of one request.
 #[derive(Clone)]
 pub(super) struct Session {
-    pub(super) rules: SessionPolicy,
-    /// For each key, its mark and a number that grows with every use of the session.
-    marks: BTreeMap<Bytes, (Bytes, u64)>,
+    pub(super) policy: SessionPolicy,
+    keys: BTreeMap<Bytes, KeyHistory>,
+}
+
+/// What a session remembers of one key.
+#[derive(Clone, Default)]
+struct KeyHistory {
+    /// A summary of the versions that the session has read and written.
+    mark: Bytes,
+    /// When the session last used the key, by a counter that grows with each of its operations.
+    last_used: u64,
 }
 
 impl SessionPolicy {
+    /// Decodes a client's session token. Fails if this cluster did not make the token.
     pub(super) fn open(self, context: &Context<'_>, token: &Bytes) -> Result<Session, Refusal> {
-        let mut marks: BTreeMap<Bytes, (Bytes, u64)> = BTreeMap::new();
-        for SessionMark {
-            name,
-            clock,
-            number,
-        } in self.tokens.open(token)?
-        {
-            let (mark, used) = marks.entry(name).or_default();
-            let joined = context.local_store.versioning.join_marks(mark, &clock);
-            (*mark, *used) = (joined.ok_or_else(foreign)?, number.max(*used));
+        let mut keys: BTreeMap<Bytes, KeyHistory> = BTreeMap::new();
+        // A client may concatenate several tokens, so a key can occur more than once.
+        for entry in self.tokens.open(token)? {
+            let history = keys.entry(entry.name).or_default();
+            let joined = context
+                .local_store
+                .versioning
+                .join_marks(&history.mark, &entry.clock);
+            history.mark = joined.ok_or_else(foreign)?;
+            history.last_used = history.last_used.max(entry.number);
         }
-        Ok(Session { rules: self, marks })
+        Ok(Session { policy: self, keys })
     }
 }
 
 impl Session {
-    /// Whether the session has used a key.
-    pub(super) fn knows(&self, key: &Bytes) -> bool {
-        self.marks.contains_key(key)
+    /// True if the session has read or written `key`, and still remembers that.
+    pub(super) fn has_used(&self, key: &Bytes) -> bool {
+        self.keys.contains_key(key)
     }
 
     /// A summary of what the session has read and written of a key; empty if it has not used the key.
     pub(super) fn mark(&self, key: &Bytes) -> &[u8] {
-        self.marks.get(key).map_or(&[], |(mark, _)| mark)
+        self.keys.get(key).map_or(&[], |history| &history.mark)
     }
 
-    /// Whether these versions of a key include everything that the session has read and written of it.
+    /// True if `versions` include everything that the session has read and written of `key`.
     pub(super) fn is_covered(
         &self,
         context: &Context<'_>,
         key: &Bytes,
         versions: &Versions,
     ) -> bool {
+        let Some(history) = self.keys.get(key) else {
+            return true;
+        };
+        // The versions cover the session's mark if joining that mark adds nothing to theirs.
         let versioning = &context.local_store.versioning;
-        self.marks.get(key).is_none_or(|(mark, _)| {
-            let held = versioning.mark(versions);
-            versioning.join_marks(&held, mark) == Some(held)
-        })
+        let mark_of_versions = versioning.mark(versions);
+        versioning.join_marks(&mark_of_versions, &history.mark) == Some(mark_of_versions)
     }
 
-    /// The token after an operation that read or wrote these versions.
-    pub(super) fn after(
+    /// Encodes the token for the session's next request, after `operation` has read or written these `versions` of `key`.
+    pub(super) fn into_token(
         mut self,
         context: &mut Context<'_>,
-        (operation, key): (OperationId, &Bytes),
+        operation: OperationId,
+        key: &Bytes,
         versions: &Versions,
     ) -> Bytes {
         let versioning = &context.local_store.versioning;
-        let last = self.marks.values().map(|(_, used)| *used).max();
-        let (before, _) = self.marks.remove(key).unwrap_or_default();
-        let mark = versioning.join_marks(&before, &versioning.mark(versions));
-        if let Some(mark) = mark.filter(|mark| !mark.is_empty()) {
-            let used = last.unwrap_or(0).saturating_add(1);
-            self.marks.insert(key.clone(), (mark, used));
+        let latest_use = self.keys.values().map(|history| history.last_used).max();
+        let previous = self.keys.remove(key).unwrap_or_default();
+        // An empty mark means that the session has seen no version of the key, so there is nothing to remember.
+        if let Some(mark) = versioning.join_marks(&previous.mark, &versioning.mark(versions))
+            && !mark.is_empty()
+        {
+            let last_used = latest_use.unwrap_or(0).saturating_add(1);
+            self.keys
+                .insert(key.clone(), KeyHistory { mark, last_used });
         }
-        let sealed = |(name, (clock, number))| SessionMark {
-            name,
-            clock,
-            number,
+
+        let to_wire = |(key, history): (Bytes, KeyHistory)| SessionMark {
+            name: key,
+            clock: history.mark,
+            number: history.last_used,
         };
-        let mut marks: Vec<_> = self.marks.into_iter().map(sealed).collect();
-        let bytes = |mark: &SessionMark| mark.name.len() + mark.clock.len();
-        if marks.len() > self.rules.most || marks.iter().map(bytes).sum::<usize>() > MOST_BYTES {
-            marks.sort_by_key(|mark| std::cmp::Reverse(mark.number));
-            marks.truncate(self.rules.most);
-            let mut used = 0;
-            marks.retain(|mark| {
-                let before = used;
-                used += bytes(mark);
-                before <= MOST_BYTES
-            });
-            context.refuse(operation, SESSION_FORGOT_KEY);
+        let mut marks: Vec<_> = self.keys.into_iter().map(to_wire).collect();
+        if marks.len() > self.policy.max_keys
+            || marks.iter().map(size_in_token).sum::<usize>() > MAX_TOKEN_BYTES
+        {
+            forget_least_recently_used(&mut marks, self.policy.max_keys);
+            context.warn(operation, SESSION_FORGOT_KEY);
         }
-        self.rules.tokens.seal(marks)
+        self.policy.tokens.seal(marks)
     }
 }
 
+/// Keeps the most recently used marks, up to `max_keys` of them and up to the first that exceeds [`MAX_TOKEN_BYTES`].
+fn forget_least_recently_used(marks: &mut Vec<SessionMark>, max_keys: usize) {
+    marks.sort_by_key(|mark| Reverse(mark.number));
+    marks.truncate(max_keys);
+    let mut token_bytes = 0;
+    marks.retain(|mark| {
+        let has_room = token_bytes <= MAX_TOKEN_BYTES;
+        token_bytes += size_in_token(mark);
+        has_room
+    });
+}
+
+/// The bytes of a key and its mark.
+fn size_in_token(mark: &SessionMark) -> usize {
+    mark.name.len() + mark.clock.len()
+}
+
 /// A token takes no further key once it has this many bytes, so that it fits into a request.
-const MOST_BYTES: usize = 512 << 10;
+const MAX_TOKEN_BYTES: usize = 512 << 10;

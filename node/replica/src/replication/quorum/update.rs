@@ -12,99 +12,137 @@
 use super::Coordinator;
 use super::quorums::WriteQuorum;
 use super::request_state::RequestState;
-use super::write::{self, ReplyContent, UnstampedWrite};
+use super::write::{ReplyContent, UnstampedWrite};
 use crate::context::Context;
 use crate::datatype::{self, UpdateWrite};
 use crate::replication::answer::answer;
-use crate::request::{Refusal, Reply, StatusCode, Update, UpdateOutcome, UpdateResult};
-use crate::versioning::{self, Versions, operations};
+use crate::request::{Refusal, Reply, StatusCode, Update, UpdateResult};
+use crate::versioning::{StampedWrite, Versions, operations};
 
 impl Coordinator {
-    /// Applies an update to the versions that its read found, and starts the write.
-    pub(super) fn update(
+    /// Applies an update to the versions that its read found, and starts the write of the result.
+    pub(super) fn apply_update(
         &mut self,
         context: &mut Context<'_>,
-        mut header: RequestState,
-        writing: WriteQuorum,
+        mut request: RequestState,
+        quorum: WriteQuorum,
         update: &Update,
-        read: Versions,
+        mut read_versions: Versions,
     ) -> Result<(), Refusal> {
         datatype::check_without_log(update, context.local_store.merges_custom_types)?;
-        let operation = header.operation;
-        let (read, actor) = if header.replicas.contains(&context.id) {
-            let own = context.load(&header.key, operation)?;
-            let read = context.local_store.versioning.sync(&read, &own);
-            (read, self.counters.replica(context))
+        let operation = request.operation;
+
+        let actor = if request.replicas.contains(&context.id) {
+            // This node may have stored other updates while the read was in flight. This update must build on them.
+            let stored_versions = context.load(&request.key, operation)?;
+            read_versions = context
+                .local_store
+                .versioning
+                .sync(&read_versions, &stored_versions);
+            self.counters.replica_actor(context)
         } else {
             // The read may lack this node's earlier updates, so this update needs a new actor.
-            (read, self.counters.new_actor(context))
+            self.counters.new_actor(context)
         };
-        let mut seen = context.local_store.versioning.resolve(&read);
-        if let Some(updated) = self.outcomes.get(operation) {
-            if !updated.outcome.applied {
-                reply(context, &mut header, updated, &read);
-                return Ok(());
-            }
-            // The original request may not have reached its quorum yet, so its result is written again.
-            let again = versioning::StampedWrite {
-                held: read.clone(),
-                sent: read,
-                context: seen,
-            };
-            let replying = ReplyContent::Update(Box::new(updated));
-            return self.spread(context, header, writing, again, replying);
+
+        // An update must not be applied twice. A duplicate is recognized by its result in memory, or else by the key's clock.
+        if let Some(result) = self.update_results.get(operation) {
+            return self.repeat_result(context, request, quorum, result, read_versions);
         }
-        if context.local_store.versioning.has_applied(&read, operation) {
+        if context
+            .local_store
+            .versioning
+            .has_applied(&read_versions, operation)
+        {
             // This status leaves the outcome unknown, which is true: the first copy may not have reached its quorum.
             return Err(Refusal::new(StatusCode::Unavailable, APPLIED_BEFORE));
         }
-        let applied = datatype::apply(update, &read, actor, context.now.wall)?
+
+        let mut supersedes = context.local_store.versioning.resolve(&read_versions);
+        let effect = datatype::apply(update, &read_versions, actor, context.now.wall)?
             .within(context.limits.value_bytes)?;
-        let updated = result(applied.outcome, &read);
-        let value = match applied.write {
+        let result = UpdateResult {
+            outcome: effect.outcome,
+            read: operations(&read_versions),
+            ..UpdateResult::default()
+        };
+        let value = match effect.write {
             UpdateWrite::Value(value) => Some(value),
-            UpdateWrite::Delete => applied.emptied,
+            UpdateWrite::Delete => effect.emptied,
             UpdateWrite::Keep => {
-                self.outcomes.remember(context, operation, &updated);
-                reply(context, &mut header, updated, &read);
+                self.update_results.remember(context, operation, &result);
+                reply_without_writing(context, &mut request, result, &read_versions);
                 return Ok(());
             }
         };
-        if header.may_repeat {
-            let versioning = &context.local_store.versioning;
-            seen = versioning.remember_update(seen, operation, context.now.wall);
+
+        // The result in memory does not survive a restart, so an update that may arrive again is also noted in the key's clock.
+        if request.may_repeat {
+            supersedes = context.local_store.versioning.remember_update(
+                supersedes,
+                operation,
+                context.now.wall,
+            );
             self.has_unsynced_update = true;
             // Otherwise, stamping would treat the update as a put that may be retried.
-            header.may_repeat = false;
+            request.may_repeat = false;
         }
-        let seen = &seen;
-        let written = UnstampedWrite { value, seen, read };
-        let stamped = write::stamp(context, &mut self.counters, &header, written)?;
-        let replying = ReplyContent::Update(Box::new(updated.clone()));
-        self.spread(context, header, writing, stamped, replying)?;
-        self.outcomes.remember(context, operation, &updated);
+        let write = UnstampedWrite {
+            value,
+            supersedes: &supersedes,
+            read_versions,
+        };
+        let reply_content = ReplyContent::Update(Box::new(result.clone()));
+        self.stamp_and_replicate(context, request, quorum, write, reply_content)?;
+        self.update_results.remember(context, operation, &result);
         Ok(())
     }
-}
 
-fn result(outcome: UpdateOutcome, read: &Versions) -> UpdateResult {
-    UpdateResult {
-        outcome,
-        read: operations(read),
-        ..UpdateResult::default()
+    /// Answers the duplicate of an update with the `result` of the first copy, without applying the update again.
+    fn repeat_result(
+        &mut self,
+        context: &mut Context<'_>,
+        mut request: RequestState,
+        quorum: WriteQuorum,
+        result: UpdateResult,
+        read_versions: Versions,
+    ) -> Result<(), Refusal> {
+        if !result.outcome.applied {
+            reply_without_writing(context, &mut request, result, &read_versions);
+            return Ok(());
+        }
+        // The first copy may not have reached its quorum yet. So the current versions are written again, with their clocks unchanged.
+        let unchanged = StampedWrite {
+            context: context.local_store.versioning.resolve(&read_versions),
+            held: read_versions.clone(),
+            sent: read_versions,
+        };
+        self.replicate(
+            context,
+            request,
+            quorum,
+            unchanged,
+            ReplyContent::Update(Box::new(result)),
+        )
     }
 }
 
-/// Answers an update that wrote nothing.
-fn reply(
+/// Answers an update that changes nothing, such as a failed compare-and-set. The reply has a context that covers what the update read.
+fn reply_without_writing(
     context: &mut Context<'_>,
-    header: &mut RequestState,
-    mut updated: UpdateResult,
-    read: &Versions,
+    request: &mut RequestState,
+    mut result: UpdateResult,
+    read_versions: &Versions,
 ) {
-    let covered = context.local_store.versioning.resolve(read);
-    updated.answer = answer(context, &header.key, &Versions::new(), covered, Vec::new());
-    header.reply(context, Reply::Updated(Box::new(updated)), read);
+    let covering_context = context.local_store.versioning.resolve(read_versions);
+    result.answer = answer(
+        context,
+        &request.key,
+        &Versions::new(),
+        covering_context,
+        Vec::new(),
+    );
+    request.reply(context, Reply::Updated(Box::new(result)), read_versions);
 }
 
 const APPLIED_BEFORE: &str =

@@ -1,456 +1,417 @@
-//! One write in flight: stamps it, sends it to all its targets, and replies when enough have acknowledged.
+//! The write path: what happens to a put, from the client's request to the last acknowledgement.
 //!
-//! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.5, §4.6.
+//! 1. **Choose the coordinator** (`start.rs`; §4.5). The coordinator looks up the write's *targets*. With a strict quorum, these are the
+//!    first N nodes of the key's preference list. With a sloppy quorum, fallbacks stand in for those that are down (`sloppy.rs`; §4.6).
+//! 2. **Check the request** (`start_put`). The coordinator works out W, refuses the put if there are too few targets, and decodes the
+//!    context that the client got from its last read.
+//! 3. **Stamp the new version** (`stamp_and_replicate`, `write/stamp.rs`; §4.4). Its clock descends from the client's context, so it
+//!    supersedes what the client has read. Concurrent versions stay as siblings.
+//! 4. **Store it and send it** (`replicate`, `send_to_targets`; §4.5). The coordinator stores the version if it is a target itself, and
+//!    sends a `Store` message to every other target.
+//! 5. **The targets store it** (`on_store` in `replica_handlers.rs`). A replica merges the version with its own. A fallback keeps it as a
+//!    hint, which `repair/hint.rs` delivers later (§4.6). Each target responds with a `StoreReply`.
+//! 6. **Count the responses** (`on_store_reply`, `record_response`). If so many targets refuse that W is out of reach, the put fails early
+//!    (`write/failure.rs`).
+//! 7. **Reply to the client** once W targets have acknowledged (`reply_if_quorum_is_reached`; §4.5).
+//! 8. **Finish** once all targets have responded, or at the deadline (`finish_write`). If the options say so, the coordinator keeps hints
+//!    for the silent replicas, or rolls a failed write back (`write/missed_writes.rs`).
+//!
+//! The functions below stand in this order. A delete is a put of a tombstone. Updates, deletes without a context and some writes of
+//! sessions read the key first (`read_before_write.rs`), and then take steps 3 to 8.
+//!
+//! Reference: DeCandia et al., Dynamo, SOSP 2007. The section numbers above are the paper's.
 
+mod failure;
 mod missed_writes;
+mod pending;
+mod stamp;
 
 pub(super) use missed_writes::Outages;
+pub(super) use pending::{PendingWrite, ReplyContent};
+pub(super) use stamp::{UnstampedWrite, stamp};
 
-use super::counters::VersionCounters;
-use super::levels::SiteShortfall;
-use super::quorums::WriteQuorum;
+use super::quorums::{FailedWrite, MissedWrite, WriteQuorum};
 use super::relay::RelayAssignments;
 use super::request_state::RequestState;
-use super::route::Route;
-use super::votes::ResponseCounts;
+use super::response_counts::ResponseCounts;
+use super::{Coordinator, NO_REPLY_WANTED, PendingRequest};
 use crate::context::Context;
-use crate::replication::answer::answer;
-use crate::request::{self, Answer, Refusal, Reply, ReturnSiblings, StatusCode};
-use crate::versioning::{NewWrite as Stamped, StampedWrite, Versions, WriteActor};
+use crate::level::Level;
+use crate::replication::admission;
+use crate::request::{Refusal, ReturnSiblings, WriteQuorumOptions};
+use crate::versioning::{StampedWrite, Versions};
 use bytes::Bytes;
-use smallvec::SmallVec;
-use std::time::Duration;
-use tidemark_core::id::{NodeId, OperationId};
-use tidemark_core::message::{Message, Method};
+use pending::PreparedWrite;
+use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::message::Message;
 use tidemark_core::wire;
 
-pub(super) struct PendingWrite {
-    header: RequestState,
-    writing: WriteQuorum,
-    /// The versions sent to the other targets.
-    sent: Versions,
-    /// A context that covers the write.
-    covered: Bytes,
-    /// The prepared reply, without the list of nodes that acknowledged. Empty once it has been sent.
-    reply: Answer,
-    /// The rest of the reply, if the write belongs to an update.
-    updated: Option<Box<request::UpdateResult>>,
-    acknowledged: SmallVec<[NodeId; 5]>,
-    /// Targets that refused the write.
-    unable: SmallVec<[NodeId; 5]>,
-    /// The latest of their refusals.
-    refusal: Option<Refusal>,
-    /// Whether a target was replaced. It may have stored the write, whatever the others say.
-    has_former_target: bool,
-    votes: ResponseCounts,
-    /// When the write stops waiting for more acknowledgements than are required.
-    patient_until: Duration,
-    method: Method,
-    began: Duration,
-}
-
-/// What the reply to a write holds.
-pub(super) enum ReplyContent {
-    /// The answer to a put, or to a delete with a context.
-    Write(ReturnSiblings),
-    /// The answer to a delete without a context, with the operations that its tombstone [covers](Answer::covered_writes).
-    Delete(Vec<OperationId>),
-    /// The result of an update.
-    Update(Box<request::UpdateResult>),
-}
-
-/// The contents of a write before it is stamped.
-pub(super) struct UnstampedWrite<'a> {
+/// The arguments of a put, or of a delete that has a context.
+pub(super) struct Put {
+    /// The value to write; `None` for a tombstone.
     pub(super) value: Option<Bytes>,
-    /// The context that the write supersedes.
-    pub(super) seen: &'a [u8],
-    /// The versions that were read first.
-    pub(super) read: Versions,
+    /// The context that the write supersedes, in the opaque form in which the client sent it.
+    pub(super) sealed_context: Bytes,
+    /// The client's own choice of W, PW and DW.
+    pub(super) needs: WriteQuorumOptions,
+    /// The client's own choice of W as a named level.
+    pub(super) level: Option<Level>,
+    pub(super) siblings: ReturnSiblings,
 }
 
-/// Stamps a write. A replica continues from its stored clock; any other coordinator uses its own counter.
-pub(super) fn stamp(
-    context: &mut Context<'_>,
-    counters: &mut VersionCounters,
-    header: &RequestState,
-    written: UnstampedWrite<'_>,
-) -> Result<StampedWrite, Refusal> {
-    let UnstampedWrite { value, seen, read } = written;
-    let is_replica = header.replicas.contains(&context.id);
-    let (held, stamp) = if is_replica {
-        let held = context.load(&header.key, header.operation)?;
-        let actor = context
-            .local_store
-            .versioning
-            .actor(&held, counters.replica(context));
-        let actor = actor.unwrap_or_else(|| counters.new_actor(context));
-        (held, WriteActor::Replica(actor))
-    } else {
-        let (actor, counter) = counters.next(context, &header.key);
-        (Versions::new(), WriteActor::Outside(actor, counter))
-    };
-    if !context.local_store.versioning.admits(seen, &held) {
-        return Err(stale(context, header, seen, &held));
-    }
-    // The read of a retried delete may show that other replicas already applied it, even if this node has not.
-    let held = match header.may_repeat && !read.is_empty() {
-        true => context.local_store.versioning.sync(&held, &read),
-        false => held,
-    };
-    let mut now = context.now;
-    now.wall = header.timestamp.unwrap_or(now.wall);
-    let session = (header.session.as_ref()).filter(|_| !planted!("session-write-goes-alone"));
-    if let Some(session) = session {
-        let versioning = &context.local_store.versioning;
-        // A retry must get the same time as the first attempt. It has the same token, but its read may find later writes.
-        now.wall = match header.timestamp {
-            Some(_) if !planted!("retry-stamped-after-its-read") => {
-                versioning.time_after_mark(session.mark(&header.key), now.wall)
-            }
-            Some(_) | None => versioning.time_after(&read, now.wall),
+/// A target's confirmation that it has stored a write.
+struct Acknowledgement {
+    /// True if the write is on the target's disk, so that it counts towards DW.
+    is_durable: bool,
+}
+
+impl Coordinator {
+    /// Step 2: works out the quorum of a put, decodes the client's context, and starts the write.
+    pub(super) fn start_put(
+        &mut self,
+        context: &mut Context<'_>,
+        request: RequestState,
+        put: Put,
+    ) -> Result<(), Refusal> {
+        let quorum = self
+            .options
+            .write_quorum_for(context, &request, put.needs, put.level)?;
+        let supersedes = admission::opened(context, &request.key, &put.sealed_context)?;
+
+        // No replica may show a session's write without what the session saw before. So the write must first read those versions.
+        if request.session_has_used_key() {
+            return self.start_session_write(
+                context,
+                request,
+                quorum,
+                put.value,
+                supersedes,
+                put.siblings,
+            );
+        }
+
+        let write = UnstampedWrite {
+            value: put.value,
+            supersedes: &supersedes,
+            read_versions: Versions::new(),
         };
+        self.stamp_and_replicate(
+            context,
+            request,
+            quorum,
+            write,
+            ReplyContent::Write(put.siblings),
+        )
     }
-    let write = Stamped {
-        context: seen,
-        value,
-        operation: header.operation,
-        may_repeat: header.may_repeat,
-        stamp,
-        now,
-    };
-    // A tombstone does not hide the siblings beside it, so a delete must remove those that it covers.
-    let mut updated = if write.value.is_none() {
-        context.local_store.versioning.supersede(&held, write)
-    } else {
-        context.local_store.versioning.update(&held, write)
-    };
-    invariant!(
-        context
-            .local_store
-            .versioning
-            .accepts_versions(&updated.sent),
-        "peers accept the clocks of a new write"
-    );
-    if session.is_some() {
-        updated.held = context.local_store.versioning.sync(&updated.held, &read);
-        updated.sent = context.local_store.versioning.sync(&updated.sent, &read);
-    }
-    let (siblings, limits) = (updated.held.len(), context.limits);
-    if siblings > limits.siblings as usize && siblings > held.len() {
-        let most = limits.siblings;
-        let message = format!(
-            "the key has {most} siblings, which is the limit; read them and write them back as one"
-        );
-        return Err(Refusal::new(StatusCode::ResourceExhausted, message));
-    }
-    if siblings > limits.warn_siblings as usize {
-        let warning = format!(
-            "warning: the write succeeded, but the key has {siblings} siblings, and \
-             limits.warn_siblings is {}",
-            limits.warn_siblings
-        );
-        context.refuse(header.operation, warning);
-    }
-    Ok(updated)
-}
 
-/// The refusal for a write whose context does not cover this node's versions.
-fn stale(context: &Context<'_>, header: &RequestState, seen: &[u8], held: &Versions) -> Refusal {
-    let text = |clock: &[u8]| {
-        let pairs = context.local_store.versioning.describe(clock).into_iter();
-        let pairs: Vec<_> = pairs
-            .map(|(actor, count)| format!("{actor}:{count}"))
-            .collect();
-        format!("{{{}}}", pairs.join(" "))
-    };
-    let (key, held) = (
-        header.key.escape_ascii(),
-        context.local_store.versioning.resolve(held),
-    );
-    let message = format!(
-        "the context is stale: it covers {}, but \"{key}\" is at {}; read the key again and write \
-         with the new context",
-        text(seen),
-        text(&held)
-    );
-    Refusal::new(StatusCode::FailedPrecondition, message)
+    /// Step 3: gives a write its clock, and then replicates it.
+    pub(super) fn stamp_and_replicate(
+        &mut self,
+        context: &mut Context<'_>,
+        request: RequestState,
+        quorum: WriteQuorum,
+        write: UnstampedWrite<'_>,
+        reply_content: ReplyContent,
+    ) -> Result<(), Refusal> {
+        let stamped = stamp(context, &mut self.counters, &request, write)?;
+        self.replicate(context, request, quorum, stamped, reply_content)
+    }
+
+    /// Step 4: settles the targets of a stamped write, adds the write to the requests in flight, and sends it.
+    pub(super) fn replicate(
+        &mut self,
+        context: &mut Context<'_>,
+        mut request: RequestState,
+        mut quorum: WriteQuorum,
+        stamped: StampedWrite,
+        reply_content: ReplyContent,
+    ) -> Result<(), Refusal> {
+        let operation = request.operation;
+        let deadline = request.deadline;
+        record_placement_if_unknown(context, &request);
+
+        // While a membership change moves the key, reads switch from its old replicas to its new ones. The write needs a quorum of
+        // both sets, so that a read finds it in either.
+        if let Some(other_side) = context
+            .view
+            .other_side(&request.key, request.replicas.len())
+        {
+            request.add_other_side(&other_side);
+            quorum.require_both_sides();
+        }
+        self.options.leave_out_down_targets(context, &mut request);
+        let relays = match &mut self.relay_selector {
+            Some(selector) => selector.choose(context, &request),
+            None => RelayAssignments::new(),
+        };
+        let PreparedWrite {
+            mut write,
+            local_versions,
+        } = PendingWrite::prepare(context, request, quorum, stamped, reply_content);
+
+        // With W = 0 (fire and forget), sending also replies to the client, and there is nothing to wait for.
+        if quorum.required == ResponseCounts::default() {
+            write.send_to_targets(context, NO_REPLY_WANTED, local_versions, &relays)?;
+            return Ok(());
+        }
+
+        // The messages carry the request number, so the write must enter the table before it is sent.
+        let alarm =
+            write.wait_for_preferred_quorum(context, self.options.quorums.preferred_within.0);
+        let request_number = self
+            .pending
+            .insert(deadline, operation, PendingRequest::Write(write));
+        let Some(PendingRequest::Write(write)) = self.pending.find(request_number, operation)
+        else {
+            return Ok(());
+        };
+        if let Err(refusal) =
+            write.send_to_targets(context, request_number, local_versions, &relays)
+        {
+            self.pending.remove(request_number);
+            return Err(refusal);
+        }
+
+        // If this node is the only target, no further response will come.
+        if write.is_only_target(context.id) {
+            self.remove_and_finish_write(context, request_number);
+        }
+        self.pending.wake(request_number, alarm);
+        Ok(())
+    }
 }
 
 impl PendingWrite {
-    /// Prepares a stamped write. Also returns the versions that this node must store if it is a replica.
-    pub(super) fn new(
-        context: &Context<'_>,
-        header: RequestState,
-        writing: WriteQuorum,
-        stamped: StampedWrite,
-        replying: ReplyContent,
-    ) -> (Self, Versions) {
-        let mut reply = if let ReplyContent::Write(ReturnSiblings::Returned) = replying {
-            let covered = context.local_store.versioning.resolve(&stamped.held);
-            answer(context, &header.key, &stamped.held, covered, Vec::new())
-        } else {
-            let covered = stamped.context.clone();
-            answer(context, &header.key, &Versions::new(), covered, Vec::new())
-        };
-        let mut updated = None;
-        match replying {
-            ReplyContent::Write(_) => {}
-            ReplyContent::Delete(operations) => reply.covered_writes = operations,
-            ReplyContent::Update(result) => updated = Some(result),
-        }
-        let is_delete = stamped
-            .sent
-            .iter()
-            .any(|version| version.value.is_none() && version.operation == header.operation.bits());
-        let method = if is_delete {
-            Method::Delete
-        } else {
-            Method::Put
-        };
-        let write = Self {
-            header,
-            writing,
-            sent: stamped.sent,
-            covered: stamped.context,
-            reply,
-            updated,
-            acknowledged: SmallVec::new(),
-            unable: SmallVec::new(),
-            refusal: None,
-            has_former_target: false,
-            votes: ResponseCounts::default(),
-            patient_until: Duration::ZERO,
-            method,
-            began: context.now.elapsed,
-        };
-        (write, stamped.held)
-    }
-
-    /// Starts waiting for the preferred quorum, if it is larger than the required one. Returns when the wait ends.
-    pub(super) fn be_patient(&mut self, context: &Context<'_>, time: Duration) -> Option<Duration> {
-        if self.writing.want == self.writing.need {
-            return None;
-        }
-        self.patient_until = context.now.elapsed + self.header.patience(context, time);
-        Some(self.patient_until)
-    }
-
-    /// Sends the write to every target; if this node is one, it acknowledges immediately. Returns whether all targets have responded.
+    /// Step 4, continued: sends the write to every target. If this node is a target, it stores the write and counts its own response.
     ///
     /// # Errors
-    /// This node is a replica and cannot store the write. Nothing is sent, because the node's next write would reuse the dot.
-    pub(super) fn send(
+    /// This node is a replica and cannot store the write. Nothing is sent then. A replica continues from the clock that it has stored, so
+    /// its next write would get the same dot (actor and counter) as this one.
+    fn send_to_targets(
         &mut self,
         context: &mut Context<'_>,
-        number: u64,
-        held: Versions,
-        relayed: &RelayAssignments,
-    ) -> Result<bool, Refusal> {
-        let (here, begun) = (self.header.index_of(context.id), context.outputs.len());
-        let held = here.map(|index| self.hold(context, index, held));
-        if let Some(Err(refusal)) = &held
-            && self.header.replicas.contains(&context.id)
+        request_number: u64,
+        local_versions: Versions,
+        relays: &RelayAssignments,
+    ) -> Result<(), Refusal> {
+        let own_index = self.request.index_of(context.id);
+        let first_output = context.outputs.len();
+        let own_response =
+            own_index.map(|index| self.store_locally(context, index, local_versions));
+        if let Some(Err(refusal)) = &own_response
+            && self.request.replicas.contains(&context.id)
         {
             return Err(refusal.clone());
         }
-        // Move the messages to other targets ahead of the outputs of the local write.
-        let noted = context.outputs.len() - begun;
-        for index in (0..self.header.targets.len()).filter(|index| Some(*index) != here) {
-            if !relayed.contains_key(&self.header.targets[index].node) {
-                self.store(context, number, index, relayed);
+        let local_outputs = context.outputs.len() - first_output;
+
+        for (index, target) in self.request.targets.iter().enumerate() {
+            let is_reached_by_relay = relays.contains_key(&target.node);
+            if Some(index) != own_index && !is_reached_by_relay {
+                self.send_store(context, request_number, index, relays);
             }
         }
-        context.outputs[begun..].rotate_left(noted);
-        if let Some(held) = held {
-            return Ok(self.on_response(context, context.id, held));
+        // The local write ran first only because its failure stops the write. Move the messages ahead of its outputs.
+        context.outputs[first_output..].rotate_left(local_outputs);
+
+        match own_response {
+            Some(response) => self.record_response(context, context.id, response),
+            // With W = 0, the quorum is reached without any response.
+            None => self.reply_if_quorum_is_reached(context),
         }
-        self.conclude(context);
-        Ok(false)
+        Ok(())
     }
 
-    /// Handles a target's response; `Ok(true)` is a durable acknowledgement. Returns whether all targets have responded.
-    pub(super) fn on_response(
-        &mut self,
-        context: &mut Context<'_>,
-        from: NodeId,
-        held: Result<bool, Refusal>,
-    ) -> bool {
-        if let Some(index) = self.header.index_of(from)
-            && !self.has_response_from(from)
-        {
-            match held {
-                Ok(durable) => {
-                    self.acknowledged.push(from);
-                    self.header
-                        .count(&mut self.votes, &self.header.targets[index], durable);
-                }
-                Err(refusal) => {
-                    self.unable.push(from);
-                    self.refusal = Some(refusal);
-                }
-            }
-            invariant!(
-                self.acknowledged.len() + self.unable.len() <= self.header.targets.len(),
-                "each target of a write counts once"
-            );
-            self.conclude(context);
-            self.give_up(context);
-        }
-        self.have_all_answered()
-    }
-
-    /// Refuses the request once the quorum is out of reach and it is known whether any target stored the write.
-    fn give_up(&mut self, context: &mut Context<'_>) {
-        let Some(refusal) = &self.refusal else {
-            return;
-        };
-        let need = self.writing.need;
-        let is_nowhere = self.unable.len() == self.header.targets.len();
-        let is_able = |node| !self.unable.contains(&node);
-        let lack = self.writing.lack(context, &self.header, is_able);
-        let code = match self.acknowledged.len() {
-            _ if lack.is_none() && self.header.reach_without(&self.unable).reach(&need) => return,
-            0 if !is_nowhere => return,
-            0 if !self.has_former_target => refusal.code,
-            _ => StatusCode::Unavailable,
-        };
-        let refusal = Refusal::new(code, refusal.message.clone());
-        self.header
-            .refuse_unable(context, refusal, self.votes, need, "acknowledged");
-    }
-
-    fn has_response_from(&self, node: NodeId) -> bool {
-        self.acknowledged.contains(&node) || self.unable.contains(&node)
-    }
-
-    fn have_all_answered(&self) -> bool {
-        self.acknowledged.len() + self.unable.len() == self.header.targets.len()
-    }
-
-    /// Replies if enough targets have acknowledged.
-    pub(super) fn conclude(&mut self, context: &mut Context<'_>) {
-        let WriteQuorum { need, want, .. } = self.writing;
-        let waits = context.now.elapsed < self.patient_until && !self.have_all_answered();
-        let goal = if waits { want } else { need };
-        if self.header.requester.is_some() && self.votes.reach(&goal) && self.is_done(context) {
-            let mut reply = std::mem::take(&mut self.reply);
-            reply.answered = self.acknowledged.to_vec();
-            let reply = match self.updated.take() {
-                Some(mut updated) => {
-                    updated.answer = reply;
-                    Reply::Updated(updated)
-                }
-                None => Reply::Written(reply),
-            };
-            let seen = planted!("session-forgets-writes", &Versions::new(), &self.sent);
-            self.header.reply(context, reply, seen);
-        }
-    }
-
-    /// The configuration number under which the write started.
-    pub(super) fn members_version(&self) -> u64 {
-        self.header.members_version
-    }
-
-    pub(super) fn key(&self) -> &Bytes {
-        &self.header.key
-    }
-
-    /// Whether the write is still waiting for `node`.
-    pub(super) fn misses(&self, node: NodeId) -> bool {
-        self.header.index_of(node).is_some() && !self.has_response_from(node)
-    }
-
-    /// `down` failed: sends the write to its replacement, if there is one.
-    pub(super) fn replace(
-        &mut self,
-        context: &mut Context<'_>,
-        number: u64,
-        down: NodeId,
-        route: &Route,
-    ) {
-        if let Some(index) = self.header.replace(down, route) {
-            self.has_former_target = true;
-            self.store(context, number, index, &RelayAssignments::new());
-        }
-    }
-
-    /// Whether the write has reached its required quorum.
-    pub(super) fn is_done(&self, context: &Context<'_>) -> bool {
-        self.votes.reach(&self.writing.need) && self.lack(context).is_none()
-    }
-
-    /// The first site in which too few targets have acknowledged.
-    fn lack<'a>(&self, context: &'a Context<'_>) -> Option<SiteShortfall<'a>> {
-        let has_acknowledged = |node| self.acknowledged.contains(&node);
-        self.writing.lack(context, &self.header, has_acknowledged)
-    }
-
-    /// Refuses the request because too few targets acknowledged in time.
-    pub(super) fn refuse_overdue(&mut self, context: &mut Context<'_>) {
-        if let Some(message) = self
-            .lack(context)
-            .map(|lack| lack.describe("acknowledged in time"))
-        {
-            return (self.header)
-                .refuse(context, Refusal::new(StatusCode::DeadlineExceeded, message));
-        }
-        let (heard, need) = (self.votes, self.writing.need);
-        self.header
-            .refuse_overdue(context, heard, need, "acknowledged");
-    }
-
-    /// Stores the write locally. Returns whether it is durable.
-    fn hold(
+    /// Stores the write on this node, which is the target at `own_index`. `local_versions` are the key's versions after stamping.
+    fn store_locally(
         &self,
         context: &mut Context<'_>,
-        index: usize,
-        held: Versions,
-    ) -> Result<bool, Refusal> {
-        let RequestState {
-            operation,
-            key,
-            replicas,
-            ..
-        } = &self.header;
-        match self.header.targets[index].stands_for {
-            Some(replica) => context.stand_in(replica, key, &self.sent, *operation)?,
-            None if replicas.contains(&context.id) => {
-                context.replace(key, held, *operation, self.method)?;
-            }
+        own_index: usize,
+        local_versions: Versions,
+    ) -> Result<Acknowledgement, Refusal> {
+        let key = &self.request.key;
+        let operation = self.request.operation;
+        if let Some(replica) = self.request.targets[own_index].stands_for {
+            // This node is a fallback, so it keeps the write as a hint.
+            context.stand_in(replica, key, &self.versions, operation)?;
+        } else if self.request.replicas.contains(&context.id) {
+            // Stamping has already applied the write to this replica's stored versions.
+            context.replace(key, local_versions, operation, self.method)?;
+        } else {
             // This node is receiving the key in a hand-over. Merge, because the write was stamped without the versions already here.
-            None => context.hold(key, &self.sent, *operation, self.method)?,
+            context.hold(key, &self.versions, operation, self.method)?;
         }
-        for replica in self.header.shared_by(context.id) {
+        for replica in self.request.extra_replicas_of(context.id) {
             // The write is stored already. A further hint over the limit is reported and dropped.
-            let _ = context.stand_in(replica, key, &self.sent, *operation);
+            let _ = context.stand_in(replica, key, &self.versions, operation);
         }
-        Ok(context.is_durable())
+        Ok(Acknowledgement {
+            is_durable: context.is_durable(),
+        })
     }
 
-    fn store(
+    /// Sends the `Store` message to the target at `index`. Step 5 happens on that node.
+    fn send_store(
         &self,
         context: &mut Context<'_>,
-        number: u64,
+        request_number: u64,
         index: usize,
-        relayed: &RelayAssignments,
+        relays: &RelayAssignments,
     ) {
-        let target = self.header.targets[index];
-        let behind = relayed.iter().filter(|(_, relay)| **relay == target.node);
+        let target = self.request.targets[index];
+        let extra_replicas = self.request.extra_replicas_of(target.node);
+        let relayed_by_target = relays.iter().filter(|(_, relay)| **relay == target.node);
         let store = wire::Store {
-            request: number,
-            key: self.header.key.clone(),
-            versions: self.sent.clone(),
-            operation: self.header.operation.bits(),
+            request: request_number,
+            key: self.request.key.clone(),
+            versions: self.versions.clone(),
+            operation: self.request.operation.bits(),
             hint_for: target.stands_for.map(|replica| replica.bits().into()),
-            durable: self.writing.need.durable > 0,
-            roll: self.header.members_version,
-            also_for: (self.header.shared_by(target.node))
+            durable: self.quorum.required.durable > 0,
+            roll: self.request.members_version,
+            also_for: extra_replicas
                 .map(|replica| replica.bits().into())
                 .collect(),
-            relay_to: behind.map(|(node, _)| node.bits().into()).collect(),
+            relay_to: relayed_by_target
+                .map(|(node, _)| node.bits().into())
+                .collect(),
             reply_to: None,
         };
         context.send(target.node, Message::Store(store));
+    }
+}
+
+impl Coordinator {
+    /// Step 6: passes a target's acknowledgement or refusal to the request that waits for it.
+    pub(super) fn on_store_reply(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+        operation: OperationId,
+        reply: wire::StoreReply,
+    ) {
+        let request_number = reply.request;
+        match self.pending.find(request_number, operation) {
+            Some(PendingRequest::Write(write)) => {
+                let response = match reply.refusal {
+                    None => Ok(Acknowledgement {
+                        is_durable: reply.durable,
+                    }),
+                    Some(refusal) => Err(refusal.into()),
+                };
+                write.record_response(context, from, response);
+                if write.have_all_responded() {
+                    self.remove_and_finish_write(context, request_number);
+                }
+            }
+            // Reads store versions too: a blocking read repair waits for these acknowledgements.
+            Some(PendingRequest::Read(read)) if reply.refusal.is_none() => {
+                let progress = read.on_repair_acknowledged(context, from);
+                self.apply_read_progress(context, request_number, progress);
+            }
+            Some(_) | None => {}
+        }
+    }
+}
+
+impl PendingWrite {
+    /// Step 6, continued: counts a target's response, and replies to the client if that decides the write.
+    fn record_response(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+        response: Result<Acknowledgement, Refusal>,
+    ) {
+        // A target that was replaced no longer counts, and the network may deliver a response twice.
+        let Some(index) = self.request.index_of(from) else {
+            return;
+        };
+        if self.has_response_from(from) {
+            return;
+        }
+
+        match response {
+            Ok(Acknowledgement { is_durable }) => {
+                self.acknowledged_by.push(from);
+                let target = &self.request.targets[index];
+                self.request
+                    .count_response(&mut self.acknowledgements, target, is_durable);
+            }
+            Err(refusal) => {
+                self.refused_by.push(from);
+                self.last_refusal = Some(refusal);
+            }
+        }
+        invariant!(
+            self.acknowledged_by.len() + self.refused_by.len() <= self.request.targets.len(),
+            "each target of a write counts once"
+        );
+        self.reply_if_quorum_is_reached(context);
+        self.fail_if_quorum_is_impossible(context);
+    }
+
+    /// Step 7: tells the client that the write succeeded, if enough targets have acknowledged and the client has no reply yet.
+    pub(super) fn reply_if_quorum_is_reached(&mut self, context: &mut Context<'_>) {
+        // With `preferred_writes`, the write waits a while for more than W acknowledgements, unless no more can come.
+        let waits_for_preferred =
+            context.now.elapsed < self.preferred_until && !self.have_all_responded();
+        let goal = if waits_for_preferred {
+            self.quorum.preferred
+        } else {
+            self.quorum.required
+        };
+        if !self.request.has_replied()
+            && self.acknowledgements.meets(&goal)
+            && self.has_quorum(context)
+        {
+            let reply = self.take_reply();
+            let seen_by_session =
+                planted!("session-forgets-writes", &Versions::new(), &self.versions);
+            self.request.reply(context, reply, seen_by_session);
+        }
+    }
+}
+
+impl Coordinator {
+    /// Takes a write out of the table of requests in flight, and finishes it. All its targets must have responded.
+    fn remove_and_finish_write(&mut self, context: &mut Context<'_>, request_number: u64) {
+        if let Some(PendingRequest::Write(write)) = self.pending.remove(request_number) {
+            self.finish_write(context, write);
+        }
+    }
+
+    /// Step 8: ends a write, because all its targets have responded or its deadline has come.
+    pub(super) fn finish_write(&mut self, context: &mut Context<'_>, mut write: PendingWrite) {
+        if write.has_quorum(context) {
+            if self.options.quorums.missed_write == MissedWrite::Hint {
+                write.keep_hints(context, &mut self.outages);
+            }
+            return;
+        }
+
+        // The write has failed. Even so, it may be on some replicas, and may still reach others.
+        write.fail_with_timeout(context);
+        match self.options.quorums.failed_write {
+            FailedWrite::Leave => {}
+            FailedWrite::Hint => write.keep_hints(context, &mut self.outages),
+            FailedWrite::RollBack => {
+                self.last_sequence += 1;
+                let operation = missed_writes::rollback_id(context, self.last_sequence);
+                write.roll_back(context, &mut self.counters, operation);
+            }
+        }
+    }
+}
+
+/// Records in the history which nodes should hold the written key, unless the history has that already.
+///
+/// The clients of a run report the placement of their own keys, but only for the initial membership. That leaves the keys of other
+/// clients, and keys that are first written after a membership change.
+fn record_placement_if_unknown(context: &mut Context<'_>, request: &RequestState) {
+    let is_from_client_of_run = request.operation.issuer().role() == Role::Client;
+    let members_have_changed = context.view.members_config().number > 0;
+    let is_new_key = || context.local_store.storage.load(&request.key) == Ok(Versions::new());
+    if !is_from_client_of_run || (members_have_changed && is_new_key()) {
+        context.place(&request.key, &request.replicas);
     }
 }

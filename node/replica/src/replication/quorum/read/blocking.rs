@@ -1,100 +1,97 @@
-//! Blocking read repair: a read replies only once a quorum holds its result.
+//! Blocking read repair: a read writes its result back to the stale targets, and replies only once a quorum holds that result.
 //!
 //! Reference: Apache Cassandra, `read_repair.adoc`.
 
-use super::{PendingRead, ReadProgress, ReplicaResponse};
+use super::ReadProgress;
+use super::pending::PendingRead;
+use super::phase::ReadPhase;
+use super::response::{ReadResponse, TargetAnswer};
 use crate::context::Context;
-use crate::replication::quorum::read::phase::ReadPhase;
-use crate::replication::quorum::read::response::ReadResponse;
-use crate::replication::quorum::request_state::RequestState;
+use crate::replication::quorum::NO_REPLY_WANTED;
 use crate::versioning::Versions;
 use tidemark_core::id::NodeId;
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
 
 impl PendingRead {
-    /// Handles a stale replica's acknowledgement of a blocking read repair.
-    pub(in crate::replication::quorum) fn repaired(
+    /// The merged versions of the read, or `None` until a quorum holds them. The first call starts the repair of the stale targets.
+    pub(super) fn result_after_blocking_repair(
         &mut self,
         context: &mut Context<'_>,
-        from: NodeId,
-    ) -> ReadProgress {
-        let Some(merged) = self.phase.written_back().cloned() else {
-            return ReadProgress::default();
-        };
-        let replica = |heard: &&mut ReplicaResponse| heard.target.node == from;
-        if let Some(heard) = self.answers.iter_mut().find(replica) {
-            heard.response = ReadResponse::Versions(merged);
-        }
-        self.advance(context, 0)
-    }
-
-    /// The result of the read; `None` if it cannot be returned yet. With blocking read repair, stale replicas are updated first, and a
-    /// quorum must hold the result.
-    pub(super) fn settle(&mut self, context: &mut Context<'_>, number: u64) -> Option<Versions> {
+        request_number: u64,
+    ) -> Option<Versions> {
         let merged = match std::mem::replace(&mut self.phase, ReadPhase::Quorum) {
+            // The result is fixed once it has been written back, whatever answers have arrived since.
             ReadPhase::WriteBack(merged) => merged,
-            ReadPhase::Quorum | ReadPhase::Session { .. } => {
-                let merged = self.merged(context);
-                if context.blocks_reads {
-                    self.write_back(context, number, &merged);
-                }
+            ReadPhase::Quorum | ReadPhase::CatchUp { .. } => {
+                let merged = self.merge_answers(context);
+                self.write_back(context, request_number, &merged);
                 merged
             }
         };
-        let holds = |replica: &ReplicaResponse| replica.holds(&merged);
-        if !context.blocks_reads || self.reaches(context, &self.reading.need, holds) {
+        let holds_result = |answer: &TargetAnswer| answer.holds(&merged);
+        if self.answers_meet(context, &self.quorum.required, holds_result) {
             return Some(merged);
         }
         self.phase = ReadPhase::WriteBack(merged);
         None
     }
 
-    /// Sends the merged versions to the stale replicas.
-    fn write_back(&mut self, context: &mut Context<'_>, number: u64, merged: &Versions) {
-        let RequestState { operation, key, .. } = &self.header;
-        for heard in &mut self.answers {
-            let node = heard.target.node;
-            match &heard.response {
-                ReadResponse::Versions(versions) if versions != merged => {}
-                ReadResponse::Versions(_) | ReadResponse::Digest(_) => continue,
+    /// Sends the merged versions to the targets that answered with other versions. If this node is such a replica, it repairs itself.
+    fn write_back(&mut self, context: &mut Context<'_>, request_number: u64, merged: &Versions) {
+        let key = &self.request.key;
+        let operation = self.request.operation;
+        for answer in &mut self.answers {
+            if answer.holds(merged) {
+                continue;
             }
-            match heard.target.stands_for {
-                None if node == context.id => {
-                    let held = context.hold(key, merged, *operation, Method::Repair);
-                    if held.is_ok() {
-                        heard.response = ReadResponse::Versions(merged.clone());
-                    }
+            let node = answer.target.node;
+            if let Some(replica) = answer.target.stands_for {
+                // A fallback must keep the versions as a hint, and only a `Store` can name the replica that a hint is for.
+                let store = wire::Store {
+                    request: request_number,
+                    key: key.clone(),
+                    versions: merged.clone(),
+                    operation: operation.bits(),
+                    hint_for: Some(replica.bits().into()),
+                    roll: self.request.members_version,
+                    ..wire::Store::default()
+                };
+                context.send(node, Message::Store(store));
+            } else if node == context.id {
+                if context.hold(key, merged, operation, Method::Repair).is_ok() {
+                    answer.response = ReadResponse::Versions(merged.clone());
                 }
-                None => {
-                    let repair = wire::Repair {
-                        key: key.clone(),
-                        versions: merged.clone(),
-                        operation: operation.bits(),
-                        request: number,
-                    };
-                    context.send(node, Message::Repair(repair));
-                }
-                Some(replica) => {
-                    let store = wire::Store {
-                        request: number,
-                        key: key.clone(),
-                        versions: merged.clone(),
-                        operation: operation.bits(),
-                        hint_for: Some(replica.bits().into()),
-                        roll: self.header.members_version,
-                        ..wire::Store::default()
-                    };
-                    context.send(node, Message::Store(store));
-                }
+            } else {
+                let repair = wire::Repair {
+                    key: key.clone(),
+                    versions: merged.clone(),
+                    operation: operation.bits(),
+                    request: request_number,
+                };
+                context.send(node, Message::Repair(repair));
             }
         }
     }
-}
 
-impl ReplicaResponse {
-    /// Whether the replica holds exactly `merged`. A digest counts, because digests have already been compared.
-    pub(super) fn holds(&self, merged: &Versions) -> bool {
-        self.response.versions().is_none_or(|held| held == merged)
+    /// Handles a stale target's acknowledgement that it has stored the result of the read.
+    pub(in crate::replication::quorum) fn on_repair_acknowledged(
+        &mut self,
+        context: &mut Context<'_>,
+        from: NodeId,
+    ) -> ReadProgress {
+        let Some(merged) = self.phase.versions_written_back().cloned() else {
+            return ReadProgress::default();
+        };
+        // From here on, the target counts as if it had answered with the result.
+        if let Some(answer) = self
+            .answers
+            .iter_mut()
+            .find(|answer| answer.target.node == from)
+        {
+            answer.response = ReadResponse::Versions(merged);
+        }
+        // The read has done all its asking by this phase, so it needs no request number for further messages.
+        self.advance(context, NO_REPLY_WANTED)
     }
 }

@@ -1,98 +1,126 @@
-//! What a read does while its answers lack something that its session has seen.
+//! What a read does while its answers lack a version that the client's session has already seen.
+//!
+//! Depending on the [`CatchUpPolicy`], it fails at once, or it keeps asking until some target has that version or the deadline comes.
 
-use super::PendingRead;
+use super::pending::PendingRead;
+use super::phase::ReadPhase;
+use super::response::ReadResponse;
 use crate::context::Context;
-use crate::replication::quorum::read::phase::ReadPhase;
-use crate::replication::quorum::read::response::ReadResponse;
 use crate::request::{Refusal, StatusCode};
 use crate::session::CatchUpPolicy;
 use crate::versioning::Versions;
+use std::time::Duration;
 use tidemark_core::id::NodeId;
 
 impl PendingRead {
-    /// Whether the answers cover the session. If not, asks further, plans to ask again, or refuses.
-    pub(super) fn has_caught_up(&mut self, context: &mut Context<'_>, number: u64) -> bool {
-        let Some(session) = self
-            .header
-            .session
-            .as_ref()
-            .filter(|_| self.phase.written_back().is_none())
-        else {
+    /// Returns `true` if the answers include everything that the session has seen, or if there is no session. Otherwise, fails the read or
+    /// starts to ask again, as the policy says, and returns `false`.
+    pub(super) fn catch_up_with_session(
+        &mut self,
+        context: &mut Context<'_>,
+        request_number: u64,
+    ) -> bool {
+        let Some(session) = &self.request.session else {
             return true;
         };
-        let merged = self.merged(context);
-        if session.is_covered(context, &self.header.key, &merged) || planted!("session-ignored") {
+        // A blocking read repair begins only after this check has passed.
+        if self.phase.versions_written_back().is_some() {
+            return true;
+        }
+        let merged = self.merge_answers(context);
+        if session.is_covered(context, &self.request.key, &merged) || planted!("session-ignored") {
             self.phase = ReadPhase::Quorum;
             return true;
         }
-        if let ReadPhase::Session { .. } = self.phase {
-            return false;
+        if !self.phase.is_catching_up() {
+            self.start_catching_up(context, request_number, session.policy.catch_up);
         }
-        match session.rules.behind {
+        false
+    }
+
+    /// Reacts to the first quorum of answers that is behind the session: fails the read, or schedules the first poll of the targets.
+    fn start_catching_up(
+        &mut self,
+        context: &mut Context<'_>,
+        request_number: u64,
+        policy: CatchUpPolicy,
+    ) {
+        match policy {
             CatchUpPolicy::Fail => {
                 let message = "the replicas that answered are behind the session";
                 let refusal = Refusal::new(StatusCode::FailedPrecondition, message);
-                self.header.refuse(context, refusal);
-                return false;
+                return self.request.refuse(context, refusal);
             }
             CatchUpPolicy::Ask => {
-                let header = &mut self.header;
-                header.targets.extend(header.left_out.drain(..));
-                while self.asked < self.header.targets.len() {
-                    self.ask_one_more(context, number);
+                // The missing version may be on any target, even one in another site or one that is believed to be down.
+                self.request.restore_left_out_targets();
+                while self.asked_count < self.request.targets.len() {
+                    self.ask_one_more(context, request_number);
                 }
             }
             CatchUpPolicy::Wait => {}
         }
-        let pause = self.header.deadline.saturating_sub(self.began) / POLLS;
-        let poll_at = context.now.elapsed + pause;
-        self.phase = ReadPhase::Session { poll_at, pause };
-        false
+        let timeout = self.request.deadline.saturating_sub(self.started_at);
+        self.schedule_poll(context, timeout / FIRST_PAUSE_DIVISOR);
     }
 
-    /// Asks the same replicas again, if that is due. Each pause is half as long again as the last.
-    pub(super) fn poll(&mut self, context: &mut Context<'_>, number: u64) {
-        let now = context.now.elapsed;
-        let pause = match self.phase {
-            ReadPhase::Session { poll_at, pause } if poll_at <= now => pause,
-            ReadPhase::Quorum | ReadPhase::Session { .. } | ReadPhase::WriteBack(_) => return,
+    /// Asks the same targets again, if the read is behind its session and the next poll is due. Each pause is 1.5 times the one before.
+    pub(super) fn poll_if_due(&mut self, context: &mut Context<'_>, request_number: u64) {
+        let ReadPhase::CatchUp { next_poll, pause } = self.phase else {
+            return;
         };
-        let pause = (pause + pause / 2).max(std::time::Duration::from_micros(1));
-        let poll_at = now + pause;
-        self.phase = ReadPhase::Session { poll_at, pause };
-        for index in 0..self.asked {
-            if self.header.targets[index].node != context.id {
-                self.fetch(context, number, index);
-            } else if let Ok(known) = context.known(&self.header.key, self.header.operation) {
-                self.on_later_response(context, context.id, &known);
+        if next_poll > context.now.elapsed {
+            return;
+        }
+        self.schedule_poll(context, (pause + pause / 2).max(MIN_PAUSE));
+        for index in 0..self.asked_count {
+            if self.request.targets[index].node != context.id {
+                self.send_fetch(context, request_number, index);
+            } else if let Ok(own_versions) =
+                context.known(&self.request.key, self.request.operation)
+            {
+                self.merge_later_answer(context, context.id, &own_versions);
             }
         }
     }
 
-    /// Adds a replica's later answer to its earlier one.
-    pub(super) fn on_later_response(
+    fn schedule_poll(&mut self, context: &Context<'_>, pause: Duration) {
+        let next_poll = context.now.elapsed + pause;
+        self.phase = ReadPhase::CatchUp { next_poll, pause };
+    }
+
+    /// Merges a target's answer to a poll into its earlier answer.
+    pub(super) fn merge_later_answer(
         &mut self,
         context: &Context<'_>,
         from: NodeId,
-        later: &Versions,
+        later_versions: &Versions,
     ) {
-        let mut answers = self.answers.iter_mut();
-        if let Some(replica) = answers.find(|replica| replica.target.node == from)
-            && let ReadResponse::Versions(earlier) = &mut replica.response
+        if let Some(answer) = self
+            .answers
+            .iter_mut()
+            .find(|answer| answer.target.node == from)
+            && let ReadResponse::Versions(versions) = &mut answer.response
         {
-            *earlier = context.local_store.versioning.sync(earlier, later);
+            *versions = context
+                .local_store
+                .versioning
+                .sync(versions, later_versions);
         }
     }
 
-    /// The refusal of a read that is still behind at its deadline.
-    pub(super) fn still_behind(&self) -> Refusal {
-        let (heard, asked) = (self.answers.len(), self.asked);
+    /// The refusal of a read whose answers are still behind the session at its deadline.
+    pub(super) fn behind_session_refusal(&self) -> Refusal {
+        let answered = self.answers.len();
+        let asked = self.asked_count;
         let message = format!(
-            "{heard} of {asked} replicas answered in time, but they are behind the session"
+            "{answered} of {asked} replicas answered in time, but they are behind the session"
         );
         Refusal::new(StatusCode::DeadlineExceeded, message)
     }
 }
 
-/// The first pause is the request's timeout divided by this.
-const POLLS: u32 = 100;
+/// The pause before the first poll is the request's timeout divided by this number.
+const FIRST_PAUSE_DIVISOR: u32 = 100;
+/// The shortest pause between two polls. A pause of zero would never grow.
+const MIN_PAUSE: Duration = Duration::from_micros(1);

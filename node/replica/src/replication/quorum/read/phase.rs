@@ -6,27 +6,42 @@ use std::time::Duration;
 /// What a read waits for before it replies. It goes through the phases in this order, and most reads need only the first. After its
 /// reply, a read stays open to collect late answers for read repair.
 #[derive(Debug)]
-pub(crate) enum ReadPhase {
-    /// A quorum of answers. If their digests differ, it waits for the full data.
+pub(super) enum ReadPhase {
+    /// The read waits for a quorum of answers. If their digests differ, it waits for the full data.
     Quorum,
-    /// Answers that cover what its session has seen. It asks again at `poll_at`, which is `pause` after it last asked.
-    Session { poll_at: Duration, pause: Duration },
-    /// Blocking read repair: a quorum that has stored these merged versions.
+    /// The read waits for answers that include what its session has seen. It asks again at `next_poll`, which is `pause` after it last
+    /// asked.
+    CatchUp {
+        next_poll: Duration,
+        pause: Duration,
+    },
+    /// Blocking read repair: the read waits until a quorum has stored these merged versions.
     WriteBack(Versions),
 }
 
 impl ReadPhase {
-    pub(super) fn poll_at(&self) -> Option<Duration> {
+    pub(super) fn is_catching_up(&self) -> bool {
+        matches!(self, Self::CatchUp { .. })
+    }
+
+    /// When a read that is behind its session asks its targets again; `None` in the other phases.
+    pub(super) fn next_poll(&self) -> Option<Duration> {
         match self {
-            Self::Session { poll_at, .. } => Some(*poll_at),
+            Self::CatchUp { next_poll, .. } => Some(*next_poll),
             Self::Quorum | Self::WriteBack(_) => None,
         }
     }
 
-    pub(super) fn written_back(&self) -> Option<&Versions> {
+    /// The time of the next poll if it differs from `previous_poll`, and so needs a new alarm.
+    pub(super) fn next_poll_if_changed(&self, previous_poll: Option<Duration>) -> Option<Duration> {
+        self.next_poll().filter(|time| Some(*time) != previous_poll)
+    }
+
+    /// The versions that a blocking read repair has sent to the stale targets; `None` in the other phases.
+    pub(super) fn versions_written_back(&self) -> Option<&Versions> {
         match self {
             Self::WriteBack(merged) => Some(merged),
-            Self::Quorum | Self::Session { .. } => None,
+            Self::Quorum | Self::CatchUp { .. } => None,
         }
     }
 }

@@ -1,18 +1,55 @@
-//! A replica's response to a read.
+//! A target's response to a read.
 
+use crate::replication::quorum::route::Target;
+use crate::request::Refusal;
 use crate::versioning::{Versions, digest};
+use tidemark_core::wire;
 
-/// A replica's answer.
+/// A successful response to a read, and the target that sent it.
+pub(super) struct TargetAnswer {
+    pub(super) target: Target,
+    pub(super) response: ReadResponse,
+}
+
+impl TargetAnswer {
+    /// True if the target holds exactly the versions `merged`. A digest always passes: the read has compared digests before it asks this.
+    pub(super) fn holds(&self, merged: &Versions) -> bool {
+        self.response
+            .versions()
+            .is_none_or(|versions| versions == merged)
+    }
+}
+
+/// What a target returns for a key.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum ReadResponse {
+pub(super) enum ReadResponse {
+    /// All its versions of the key; empty if it does not have the key.
     Versions(Versions),
-    /// A hash of the versions.
+    /// Only a hash of its versions.
     Digest(u64),
 }
 
 impl ReadResponse {
+    /// Extracts a target's versions, digest or refusal from its reply.
+    pub(super) fn from_reply(reply: wire::FetchReply) -> Result<Self, Refusal> {
+        if let Some(refusal) = reply.refusal {
+            return Err(refusal.into());
+        }
+        Ok(match reply.digest {
+            Some(digest) => Self::Digest(digest),
+            None => Self::Versions(reply.versions),
+        })
+    }
+
     pub(super) fn is_digest(&self) -> bool {
         matches!(self, Self::Digest(_))
+    }
+
+    pub(super) fn digest(&self) -> Option<u64> {
+        match self {
+            Self::Digest(digest) => Some(*digest),
+            Self::Versions(_) => None,
+        }
     }
 
     pub(super) fn versions(&self) -> Option<&Versions> {
@@ -22,6 +59,7 @@ impl ReadResponse {
         }
     }
 
+    /// True if the target has some version of the key, even if that is a tombstone.
     pub(super) fn is_found(&self) -> bool {
         match self {
             Self::Versions(versions) => !versions.is_empty(),

@@ -2,129 +2,171 @@
 //!
 //! Reference: Apache Cassandra, `hints.adoc`, and `StorageProxy.shouldHint` for the window.
 
-use super::{PendingWrite, UnstampedWrite, stamp};
+use super::pending::PendingWrite;
+use super::stamp::{UnstampedWrite, stamp};
 use crate::context::Context;
-use crate::replication::quorum::NOBODY_WAITS;
+use crate::replication::quorum::NO_REPLY_WANTED;
 use crate::replication::quorum::counters::VersionCounters;
 use crate::replication::quorum::relay::RelayAssignments;
-use crate::versioning::{StampedWrite, Versions};
+use crate::replication::quorum::route::Target;
+use crate::versioning::Versions;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
 
-/// For each replica that does not answer, when the first write began that it missed.
+/// Tracks since when each replica has been missing writes. Once an outage is longer than the hint window, the replica gets no more hints.
 #[derive(Default)]
-pub(in crate::replication::quorum) struct Outages(BTreeMap<NodeId, Duration>);
+pub(in crate::replication::quorum) struct Outages {
+    /// For each unresponsive replica, the start of the first write that it missed.
+    started_at: BTreeMap<NodeId, Duration>,
+}
 
 impl Outages {
-    /// A replica has answered.
+    /// Ends the outage of a replica that is reachable again.
     pub(in crate::replication::quorum) fn end(&mut self, replica: NodeId) {
-        self.0.remove(&replica);
+        self.started_at.remove(&replica);
     }
 
-    /// Whether a write that a replica missed is within the window for hints.
-    fn is_recent(&mut self, context: &Context<'_>, replica: NodeId, began: Duration) -> bool {
+    /// Notes that `replica` missed a write. Returns `true` if the write began within the hint window of the replica's outage.
+    fn is_within_hint_window(
+        &mut self,
+        context: &Context<'_>,
+        replica: NodeId,
+        write_start: Duration,
+    ) -> bool {
         let Some(window) = context.hint_window else {
             return true;
         };
+        // If the replica is up and no hints wait for it, any earlier outage is over, and this write begins a new one.
         if context.view.is_up(replica) && context.local_store.hints.of(replica).next().is_none() {
             self.end(replica);
         }
-        let since = self.0.entry(replica).or_insert(began);
-        *since = began.min(*since);
-        began - *since <= window
+        // Writes do not finish in the order in which they began.
+        let outage_start = self.started_at.entry(replica).or_insert(write_start);
+        *outage_start = write_start.min(*outage_start);
+        write_start - *outage_start <= window
     }
 }
 
 impl PendingWrite {
     /// Keeps a hint for every replica that has not acknowledged, unless the client was told that the write did not happen.
-    pub(in crate::replication::quorum) fn keep_hints(
-        self,
-        context: &mut Context<'_>,
-        outages: &mut Outages,
-    ) {
-        let header = &self.header;
-        if self.unable.len() == header.targets.len() && !self.has_former_target {
+    pub(super) fn keep_hints(self, context: &mut Context<'_>, outages: &mut Outages) {
+        if self.is_stored_nowhere() {
             return;
         }
-        let asked = header
-            .targets
-            .iter()
-            .chain(&header.left_out)
-            .chain(&header.shared);
-        let silent = asked.filter(|target| !self.acknowledged.contains(&target.node));
-        let silent = silent.map(|target| target.stands_for.unwrap_or(target.node));
-        let is_done = self.is_done(context);
-        for replica in silent.chain(header.unserved().filter(|_| is_done)) {
-            if outages.is_recent(context, replica, self.began) {
-                self.keep_hint(context, replica);
-                continue;
+        let has_succeeded = self.has_quorum(context);
+        let has_missed_write = |target: &&Target| !self.acknowledged_by.contains(&target.node);
+        for target in self.request.all_placements().filter(has_missed_write) {
+            self.keep_or_drop_hint(context, outages, target.intended_replica());
+        }
+        // A sloppy quorum has no target for a replica that is down if it runs out of fallbacks.
+        if has_succeeded {
+            for replica in self.request.replicas_without_target() {
+                self.keep_or_drop_hint(context, outages, replica);
             }
-            let count = context.local_store.hints.len() as u64;
-            context.note_maintenance(MaintenanceKind::HintDropped, replica, |note| {
-                (note.operation, note.key, note.count) =
-                    (header.operation, header.key.clone(), count);
-            });
         }
     }
 
-    /// Keeps one hint. In the last step of its leave, a node sends new hints to another member at once, or its clients could keep it
-    /// from ever leaving. The quorum of the write does not depend on them.
-    fn keep_hint(&self, context: &mut Context<'_>, replica: NodeId) {
-        let (key, operation) = (&self.header.key, self.header.operation);
-        if !context.is_departing() || self.members_version() < context.view.members_config().number
-        {
-            // A hint over the limit is reported and dropped.
-            let _ = context.keep_hint(replica, key, &self.sent, operation);
+    /// Keeps a hint for `replica`. If the replica's outage has outlasted the hint window, only records that the hint was dropped.
+    fn keep_or_drop_hint(&self, context: &mut Context<'_>, outages: &mut Outages, replica: NodeId) {
+        if outages.is_within_hint_window(context, replica, self.started_at) {
+            self.keep_hint(context, replica);
             return;
         }
-        let takers = context.view.hint_takers(replica, key, context.replicas);
-        let taker = takers.into_iter().find(|node| *node != replica);
+        let stored_hints = context.local_store.hints.len() as u64;
+        context.note_maintenance(MaintenanceKind::HintDropped, replica, |event| {
+            event.operation = self.request.operation;
+            event.key = self.request.key.clone();
+            event.count = stored_hints;
+        });
+    }
+
+    /// Keeps the write as a hint for `replica`, or passes the hint to another member if this node is about to leave the cluster.
+    fn keep_hint(&self, context: &mut Context<'_>, replica: NodeId) {
+        let key = &self.request.key;
+        let operation = self.request.operation;
+        let began_in_earlier_step = self.members_version() < context.view.members_config().number;
+        if !context.is_departing() || began_in_earlier_step {
+            // A hint over the limit is reported and dropped.
+            let _ = context.keep_hint(replica, key, &self.versions, operation);
+            return;
+        }
+
+        // The last step of a leave waits until the node has no hints. If the node kept new ones, its clients could keep it from ever
+        // leaving. So it sends the hint away at once. The quorum of the write does not depend on the hint.
+        let candidates = context.view.hint_takers(replica, key, context.replicas);
+        let new_keeper = candidates.into_iter().find(|node| *node != replica);
         let handoff = wire::Handoff {
             key: key.clone(),
-            versions: self.sent.clone(),
+            versions: self.versions.clone(),
             operation: operation.bits(),
-            hint_for: taker.map(|_| replica.bits().into()),
+            hint_for: new_keeper.map(|_| replica.bits().into()),
         };
-        context.send(taker.unwrap_or(replica), Message::Handoff(handoff));
+        context.send(new_keeper.unwrap_or(replica), Message::Handoff(handoff));
     }
 
-    /// Supersedes the write with a tombstone on the targets that acknowledged it. The rollback is a separate operation.
-    pub(in crate::replication::quorum) fn roll_back(
+    /// Supersedes a failed write with a tombstone on the targets that acknowledged it. The rollback is a separate operation, with the id
+    /// `operation`.
+    pub(super) fn roll_back(
         mut self,
         context: &mut Context<'_>,
         counters: &mut VersionCounters,
         operation: OperationId,
     ) {
-        (self.header.operation, self.header.may_repeat) = (operation, false);
-        let after = (context.local_store.versioning).time_after(&self.sent, context.now.wall);
-        self.header.timestamp =
-            (self.header.timestamp.is_some() || self.header.session.is_some()).then_some(after);
+        self.request.operation = operation;
+        self.request.may_repeat = false;
+
+        // A client's timestamp or a session can put the write ahead of this node's clock. The tombstone must still come after it.
+        let after_write = context
+            .local_store
+            .versioning
+            .time_after(&self.versions, context.now.wall);
+        if self.request.client_timestamp.is_some() || self.request.session.is_some() {
+            self.request.client_timestamp = Some(after_write);
+        }
         let tombstone = UnstampedWrite {
             value: None,
-            seen: &self.covered,
-            read: Versions::new(),
+            supersedes: &self.covering_context,
+            read_versions: Versions::new(),
         };
-        let stamped = stamp(context, counters, &self.header, tombstone);
-        let StampedWrite { held, sent, .. } = match stamped {
+        let stamped = match stamp(context, counters, &self.request, tombstone) {
             Ok(stamped) => stamped,
             Err(refusal) => return context.refuse(operation, refusal.message),
         };
-        (self.sent, self.method) = (sent, Method::Delete);
-        let here = self.header.index_of(context.id);
-        let here = here.filter(|_| self.acknowledged.contains(&context.id));
-        // If the tombstone cannot be stored locally, the error is reported and the write stays: a dot must not be used twice.
-        if here.is_some_and(|index| self.hold(context, index, held).is_err()) {
+        self.versions = stamped.sent;
+        self.method = Method::Delete;
+
+        // If the tombstone cannot be stored locally, the error is reported and the write stays. Sending the tombstone anyway would let
+        // this node's next write reuse its dot.
+        if let Some(own_index) = self.request.index_of(context.id)
+            && self.acknowledged_by.contains(&context.id)
+            && self
+                .store_locally(context, own_index, stamped.held)
+                .is_err()
+        {
             return;
         }
-        for node in std::mem::take(&mut self.acknowledged) {
-            let index = self.header.index_of(node).filter(|_| node != context.id);
-            if let Some(index) = index {
-                self.store(context, NOBODY_WAITS, index, &RelayAssignments::new());
+        for &node in &self.acknowledged_by {
+            if node != context.id
+                && let Some(index) = self.request.index_of(node)
+            {
+                self.send_store(context, NO_REPLY_WANTED, index, &RelayAssignments::new());
             }
         }
     }
+}
+
+/// The operation id of a rollback. It has the highest bit of this life's sequence numbers set, which distinguishes it from the ids that
+/// the node assigns to client requests.
+pub(super) fn rollback_id(context: &Context<'_>, sequence: u64) -> OperationId {
+    // A life that is a second of the wall clock takes more bits of the id than a life that is counted from 1.
+    let rollback_bit: u64 = if context.life < Actor::TIMED {
+        1 << 31
+    } else {
+        1 << 23
+    };
+    OperationId::new(context.id, rollback_bit | sequence)
 }
