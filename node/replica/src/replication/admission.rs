@@ -1,11 +1,12 @@
-//! Admission control: refuses a request if it is invalid or too large, or if too many requests are in flight.
+//! The checks that a request must pass before any replication strategy starts it: it must be valid and not too large, and there must be
+//! room for one more request in flight.
 
 use crate::context::Context;
 use crate::request::{Refusal, Request, RequestKind, StatusCode};
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Checks that a request is valid and that there is room for it.
+/// Checks that a request is valid, and that there is room for it beside the `in_flight` requests that the node already has.
 pub(crate) fn check(
     context: &Context<'_>,
     request: &Request,
@@ -20,65 +21,78 @@ pub(crate) fn check(
         );
         return refuse(StatusCode::ResourceExhausted, message);
     }
+
     // The key of a poll or a scan is a prefix, so it may be empty.
-    if request.key.is_empty()
-        && !matches!(
-            request.call,
-            RequestKind::Changes { .. } | RequestKind::Scan(_)
-        )
-    {
+    let key_is_prefix = matches!(
+        request.call,
+        RequestKind::Changes { .. } | RequestKind::Scan(_)
+    );
+    if request.key.is_empty() && !key_is_prefix {
         return refuse(StatusCode::InvalidArgument, "the key is empty".to_owned());
     }
     check_key(context, "the key", &request.key)?;
-    let sent = match &request.call {
-        RequestKind::Get { .. }
+
+    match &request.call {
+        RequestKind::Put {
+            value,
+            context: sealed_context,
+            checksum,
+            ..
+        } => {
+            check_value(context, value, *checksum)?;
+            opened(context, &request.key, sealed_context)?;
+        }
+        RequestKind::Delete {
+            context: Some(sealed_context),
+            ..
+        } => {
+            opened(context, &request.key, sealed_context)?;
+        }
+        RequestKind::Delete { context: None, .. }
+        | RequestKind::Get { .. }
         | RequestKind::Probe
         | RequestKind::Update { .. }
         | RequestKind::Changes { .. }
         | RequestKind::Scan(_)
-        | RequestKind::Watch(_) => {
-            return Ok(());
-        }
-        RequestKind::Put {
-            value,
-            context,
-            checksum,
-            ..
-        } => {
-            if value.len() > limits.value_bytes as usize {
-                let (length, most) = (value.len(), limits.value_bytes);
-                let message = format!("the value has {length} bytes; the limit is {most}");
-                return refuse(StatusCode::InvalidArgument, message);
-            }
-            if checksum.is_some_and(|checksum| checksum != xxh3_64(value)) {
-                let message = "the value does not match its checksum";
-                return refuse(StatusCode::DataLoss, message.to_owned());
-            }
-            Some(context)
-        }
-        RequestKind::Delete { context, .. } => context.as_ref(),
-    };
-    sent.map_or(Ok(()), |sent| {
-        opened(context, &request.key, sent).map(|_| ())
-    })
+        | RequestKind::Watch(_) => {}
+    }
+    Ok(())
 }
 
-/// Checks the length of a key that a request has under this name.
+/// Checks that the value of a put is not too long, and that it matches its checksum if the client sent one.
+fn check_value(context: &Context<'_>, value: &[u8], checksum: Option<u64>) -> Result<(), Refusal> {
+    let length = value.len();
+    let limit = context.limits.value_bytes;
+    if length > limit as usize {
+        let message = format!("the value has {length} bytes; the limit is {limit}");
+        return Err(Refusal::new(StatusCode::InvalidArgument, message));
+    }
+    if checksum.is_some_and(|checksum| checksum != xxh3_64(value)) {
+        return Err(Refusal::new(
+            StatusCode::DataLoss,
+            "the value does not match its checksum",
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that a key is not too long. `name` is what the error message calls it, such as "the key".
 pub(crate) fn check_key(context: &Context<'_>, name: &str, key: &[u8]) -> Result<(), Refusal> {
-    let (length, most) = (key.len(), context.limits.key_bytes);
-    if length <= most as usize {
+    let length = key.len();
+    let limit = context.limits.key_bytes;
+    if length <= limit as usize {
         return Ok(());
     }
-    let message = format!("{name} has {length} bytes; the limit is {most}");
+    let message = format!("{name} has {length} bytes; the limit is {limit}");
     Err(Refusal::new(StatusCode::InvalidArgument, message))
 }
 
-/// Validates and unseals the context that a client sent with a write.
-pub(crate) fn opened(context: &Context<'_>, key: &[u8], sent: &Bytes) -> Result<Bytes, Refusal> {
+/// Decodes the opaque context that a client sent with a write. Fails if the versioning strategy does not recognize it.
+pub(crate) fn opened(context: &Context<'_>, key: &[u8], sealed: &Bytes) -> Result<Bytes, Refusal> {
     context
         .local_store
         .versioning
-        .open(key, sent)
+        .open(key, sealed)
         .ok_or_else(|| {
             let message =
                 "the context does not come from this store; use one from a response, or none";
@@ -86,5 +100,6 @@ pub(crate) fn opened(context: &Context<'_>, key: &[u8], sent: &Bytes) -> Result<
         })
 }
 
+/// The refusal of a poll for changes, in a cluster without a replicated log.
 pub(crate) const NO_LOG: &str =
     "quorums keep no log of changes; choose the replication kind raft or harpoon";

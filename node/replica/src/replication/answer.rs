@@ -8,46 +8,49 @@ use bytes::Bytes;
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::wire::StoredVersion;
 
-/// Builds an answer that lists `versions` with the context `covered`. A retried write that was stamped twice is listed once. Expired values
-/// are left out.
+/// Builds the answer to a client that lists `versions`, without tombstones and expired values.
+///
+/// `covering_context` is the context for the client's next write, and `answered` are the replicas that responded.
 pub(crate) fn answer(
     context: &Context<'_>,
     key: &[u8],
     versions: &Versions,
-    covered: Bytes,
+    covering_context: Bytes,
     answered: Vec<NodeId>,
 ) -> Answer {
+    let versioning = &context.local_store.versioning;
     let lapsed = lapsed(versions, context.now.wall);
     let versions = visible(versions, context.now.wall);
+
+    // A retried write may have been stamped twice. The client must not see it as two siblings.
     let mut listed: Vec<&StoredVersion> = Vec::with_capacity(versions.len());
     for version in versions.iter().filter(|version| version.value.is_some()) {
         if listed
             .iter()
-            .all(|other| other.operation != version.operation)
+            .all(|earlier| earlier.operation != version.operation)
         {
             listed.push(version);
         }
     }
+
     let has_siblings = listed.len() > 1;
-    let told = listed.into_iter().filter_map(|version| {
+    let returned = listed.into_iter().filter_map(|version| {
         Some(ReturnedVersion {
             value: version.value.clone()?,
             operation: OperationId::from_bits(version.operation),
-            clock: match has_siblings {
-                true => context
-                    .local_store
-                    .versioning
-                    .describe_sibling(&version.clock),
-                false => context.local_store.versioning.describe(&version.clock),
+            clock: if has_siblings {
+                versioning.describe_sibling(&version.clock)
+            } else {
+                versioning.describe(&version.clock)
             },
         })
     });
     Answer {
-        versions: told.collect(),
+        versions: returned.collect(),
         lapsed,
         covered_writes: Vec::new(),
-        clock: context.local_store.versioning.describe(&covered),
-        context: context.local_store.versioning.seal(key, covered),
+        clock: versioning.describe(&covering_context),
+        context: versioning.seal(key, covering_context),
         answered,
         coordinator: Some(context.id),
         session: Default::default(),
@@ -55,7 +58,7 @@ pub(crate) fn answer(
     }
 }
 
-/// Answers from this node's local data only.
+/// Answers a probe: a read of this node's own copy and hints, which asks no other node.
 pub(crate) fn known_here(
     context: &mut Context<'_>,
     key: &Bytes,
@@ -65,11 +68,11 @@ pub(crate) fn known_here(
         let message = format!("{} holds no keys; name a node that does", context.id);
         return Err(Refusal::new(StatusCode::FailedPrecondition, message));
     }
-    let known = context.known(key, operation)?;
-    let covered = context.local_store.versioning.resolve(&known);
+    let versions = context.known(key, operation)?;
+    let covering_context = context.local_store.versioning.resolve(&versions);
     let replicas = context.view.preference(key, context.replicas);
     Ok(Answer {
         is_off_replica: !replicas.contains(&context.id),
-        ..answer(context, key, &known, covered, vec![context.id])
+        ..answer(context, key, &versions, covering_context, vec![context.id])
     })
 }

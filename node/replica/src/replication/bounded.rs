@@ -1,7 +1,7 @@
 //! Bounded staleness: every site takes writes at once, and answers a read only if it has heard from all other sites recently enough.
 //!
 //! Reference: Terry et al., Consistency-based service level agreements for cloud storage, SOSP 2013, §3.2, §4.3. Departs from it: there
-//! is no primary, so a cut stops the reads of all sites. For a primary, see `max_staleness` of the log strategies.
+//! is no primary, so a network partition stops the reads of all sites. For a primary, see `max_staleness` of the log strategies.
 
 use super::Build;
 use super::stream::{PROMISES, StreamOptions, StreamReplication};

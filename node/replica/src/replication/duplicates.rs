@@ -7,16 +7,17 @@ use foldhash::fast::FixedState;
 use std::collections::{HashSet, VecDeque};
 use tidemark_core::id::{NodeId, OperationId};
 
-/// The latest forwarded writes.
+/// Remembers the latest writes that other nodes have forwarded to this one.
 #[derive(Default)]
 pub(crate) struct DuplicateFilter {
-    /// Never iterated.
+    /// The set is never iterated, so its order cannot affect a run.
     known: HashSet<ForwardedId, FixedState>,
-    /// Oldest first.
+    /// The same ids, oldest first.
     order: VecDeque<ForwardedId>,
 }
 
-/// The node that forwarded a request, its number for it, and the operation. A client's retry gets a new number.
+/// Identifies a forwarded request by the forwarding node, that node's request number, and the operation.
+/// A client's retry gets a new number.
 type ForwardedId = (NodeId, u64, OperationId);
 
 impl DuplicateFilter {
@@ -26,7 +27,7 @@ impl DuplicateFilter {
             return false;
         }
         self.order.push_back(request);
-        if self.order.len() > MOST_KEPT
+        if self.order.len() > MAX_REMEMBERED
             && let Some(oldest) = self.order.pop_front()
         {
             self.known.remove(&oldest);
@@ -35,5 +36,5 @@ impl DuplicateFilter {
     }
 }
 
-/// A copy that is overtaken by this many other forwarded writes counts as a new request.
-const MOST_KEPT: usize = 1 << 15;
+/// How many forwarded writes are remembered. A duplicate that arrives after this many others counts as a new request.
+const MAX_REMEMBERED: usize = 1 << 15;

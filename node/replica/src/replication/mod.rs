@@ -1,4 +1,7 @@
 //! How a write reaches its replicas and a read finds them: the seam of replication strategies.
+//!
+//! Dynamo's quorums are in `quorum/`; start with `quorum/write.rs` and `quorum/read.rs`. Replicated logs are in `log/`, and causal and
+//! bounded-staleness replication in `stream/`.
 
 pub(crate) mod admission;
 pub(crate) mod answer;
@@ -29,7 +32,7 @@ use tidemark_core::message::Message;
 use tidemark_core::registry::{Entry, OpenSeam, OptionError, Options};
 use tidemark_core::wire::PartitionHosts;
 
-/// A way of coordinating requests.
+/// A replication strategy: it coordinates clients' requests, and decides which nodes store and serve each key.
 pub trait Replication: Send {
     /// Called once, with the cluster's initial members.
     fn start(&mut self, _founders: &[NodeId]) {}
@@ -37,7 +40,7 @@ pub trait Replication: Send {
     /// N: how many nodes hold a key.
     fn replicas(&self) -> usize;
 
-    /// How versions are ordered, if the strategy decides that itself.
+    /// The versioning that this strategy requires; `None` to use the one in the plan.
     fn versioning(&self) -> Option<Box<dyn Versioning>> {
         None
     }
@@ -47,7 +50,7 @@ pub trait Replication: Send {
         None
     }
 
-    /// Those of the `missing` members without which the strategy cannot move its keys, if it moves them itself.
+    /// The members among `missing` that the strategy needs in order to move its keys. Empty if it does not move keys itself.
     fn blockers(&self, _view: &ClusterView, _missing: &[NodeId]) -> Vec<NodeId> {
         Vec::new()
     }
@@ -57,37 +60,37 @@ pub trait Replication: Send {
         Vec::new()
     }
 
-    /// Whether the members can never change.
+    /// True if the strategy does not support membership changes.
     fn has_fixed_members(&self) -> bool {
         false
     }
 
-    /// Where the strategy keeps its replica selection; `None` if it has no use for one.
+    /// The slot in which the strategy keeps its replica selection, which may still be empty. `None` if the strategy has no use for one.
     fn selection(&mut self) -> Option<&mut Option<Box<dyn Selection>>> {
         None
     }
 
-    /// Whether the node can answer scans and watches from what the replicas store.
+    /// True if the node's feed may serve scans and watches, from what the replicas have in their local stores.
     fn has_feed(&self) -> bool {
         true
     }
 
-    /// Whether this is a scan that the strategy serves itself, because it knows where the keys are.
+    /// True if the request is a scan that the strategy serves itself, because it knows where the keys are.
     fn serves_scan(&self, _request: &Request) -> bool {
         false
     }
 
-    /// Whether the strategy handles `Fetch` and `Repair` messages itself.
+    /// True if the strategy handles `Fetch` and `Repair` messages itself.
     fn repairs_keys(&self) -> bool {
         false
     }
 
-    /// Whether replies to clients must wait for this node's pending writes.
+    /// True if replies to clients must wait until this node's pending writes are durable.
     fn waits_for_disk(&self) -> bool {
         true
     }
 
-    /// Whether all messages to peers must wait for this node's pending writes, even those that claim no durability.
+    /// True if all messages to peers must wait until this node's pending writes are durable, even messages that claim no durability.
     fn messages_wait_for_disk(&self) -> bool {
         false
     }
@@ -98,10 +101,10 @@ pub trait Replication: Send {
     /// The number of requests in flight.
     fn in_flight(&self) -> usize;
 
-    /// The lowest configuration number under which an in-flight write started; `None` if no write is in flight.
+    /// The number of the oldest membership configuration under which an in-flight write started; `None` if no write is in flight.
     fn oldest_write(&self) -> Option<u64>;
 
-    /// How many nodes a membership change may leave behind without losing writes or causing stale reads. These nodes must be too few to
+    /// How many nodes a membership change may go on without, at no risk of lost writes or stale reads. These nodes must be too few to
     /// form a write quorum on their own, or a read quorum if quorums overlap.
     fn may_leave_behind(&self) -> usize;
 
@@ -111,7 +114,7 @@ pub trait Replication: Send {
     /// Handles a peer's response or a forwarded request. The replica's side of the protocol is handled elsewhere.
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, message: Message);
 
-    /// Called when this node changes its belief about another.
+    /// Called when this node changes its belief about whether another node is up.
     fn believed(&mut self, _context: &mut Context<'_>, _node: NodeId, _belief: PeerStatus) {}
 
     /// Handles the alarms that are due.
@@ -124,14 +127,16 @@ pub trait Replication: Send {
 /// Builds a strategy from its options.
 pub type Build = fn(&Options, NodeIdentity) -> Result<Box<dyn Replication>, OptionError>;
 
-/// A strategy that does I/O, and so lives in another crate. The crate `tidemark` registers it when it is linked.
+/// The entry of a replication strategy that does I/O, and so lives in another crate. The crate `tidemark` registers it when it is linked.
 pub struct LinkedEntry(pub Entry<Build>);
 
 inventory::collect!(LinkedEntry);
 
-/// With the linked entry, and those that the program has registered.
+/// All replication strategies: the built-in ones, any [`LinkedEntry`], and those that the program has registered.
 pub static SEAM: OpenSeam<Build> = OpenSeam::new(|| {
-    let linked = inventory::iter::<LinkedEntry>.into_iter().map(|it| it.0);
+    let linked = inventory::iter::<LinkedEntry>
+        .into_iter()
+        .map(|LinkedEntry(entry)| *entry);
     ENTRIES.iter().copied().chain(linked).collect()
 });
 

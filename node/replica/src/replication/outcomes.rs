@@ -9,8 +9,15 @@ use tidemark_core::id::OperationId;
 #[derive(Default)]
 pub(super) struct UpdateResultCache {
     results: BTreeMap<OperationId, UpdateResult>,
-    /// The operations and the sizes of their results, oldest first.
-    order: VecDeque<(OperationId, usize)>,
+    /// One entry for each result, oldest first.
+    order: VecDeque<CachedSize>,
+    /// The total size of the results.
+    bytes: usize,
+}
+
+/// The memory that the cached result of one operation takes.
+struct CachedSize {
+    operation: OperationId,
     bytes: usize,
 }
 
@@ -19,28 +26,31 @@ impl UpdateResultCache {
         self.results.get(&operation).cloned()
     }
 
+    /// Remembers the result of an update, and forgets the oldest results if the cache is over its limit.
     pub(super) fn remember(
         &mut self,
         context: &Context<'_>,
         operation: OperationId,
-        updated: &UpdateResult,
+        result: &UpdateResult,
     ) {
         // This node assigned the operation id, and the request has not crossed the network since, so it cannot have duplicates.
         if operation.issuer() == context.id {
             return;
         }
-        let values = updated.outcome.values.iter();
+        let values = result.outcome.values.iter();
         let bytes = size_of::<UpdateResult>()
-            + size_of_val(&updated.read[..])
-            + values.map(|it| size_of_val(it) + it.len()).sum::<usize>();
-        self.results.insert(operation, updated.clone());
-        self.order.push_back((operation, bytes));
+            + size_of_val(&result.read[..])
+            + values
+                .map(|value| size_of_val(value) + value.len())
+                .sum::<usize>();
+        self.results.insert(operation, result.clone());
+        self.order.push_back(CachedSize { operation, bytes });
         self.bytes += bytes;
         while self.bytes > context.limits.outcome_bytes as usize
-            && let Some((oldest, bytes)) = self.order.pop_front()
+            && let Some(oldest) = self.order.pop_front()
         {
-            self.results.remove(&oldest);
-            self.bytes -= bytes;
+            self.results.remove(&oldest.operation);
+            self.bytes -= oldest.bytes;
         }
     }
 }

@@ -5,11 +5,15 @@ use std::collections::BinaryHeap;
 use std::time::Duration;
 use tidemark_core::id::OperationId;
 
-/// Values keyed by request number. A number combines a slot's index and its generation.
+/// The requests that a node has in flight, keyed by request number.
+///
+/// Slots are reused. A request number combines a slot's index with its generation, so a late response cannot find the slot's next request.
 pub(crate) struct PendingRequests<T> {
     slots: Vec<Slot<T>>,
+    /// The indexes of the empty slots.
     free: Vec<u32>,
-    /// Deadlines and other alarms. Some belong to finished requests, but the earliest always belongs to a live one.
+    /// The times and request numbers of deadlines and other alarms, earliest first. Some belong to finished requests, but
+    /// the earliest always belongs to a live one.
     alarms: BinaryHeap<Reverse<(Duration, u64)>>,
 }
 
@@ -22,9 +26,12 @@ pub(crate) enum ExpiredTimer<T> {
     Deadline(T),
 }
 
+/// The place of one request in the table.
 struct Slot<T> {
+    /// How many requests have used this slot.
     generation: u32,
     deadline: Duration,
+    /// The request and the operation that it belongs to; `None` if the slot is free.
     value: Option<(OperationId, T)>,
 }
 
@@ -60,10 +67,11 @@ impl<T> PendingRequests<T> {
             u32::try_from(self.slots.len() - 1).expect("the limit on requests is a u32")
         });
         let slot = &mut self.slots[index as usize];
+        // Generation 0 is skipped, because the request number 0 means that no reply is wanted.
         slot.generation = slot.generation.wrapping_add(1).max(1);
         slot.deadline = deadline;
         slot.value = Some((operation, value));
-        let number = u64::from(slot.generation) << 32 | u64::from(index);
+        let number = request_number(slot.generation, index as usize);
         self.alarms.push(Reverse((deadline, number)));
         number
     }
@@ -78,64 +86,56 @@ impl<T> PendingRequests<T> {
 
     /// The numbers of all requests in flight.
     pub(crate) fn numbers(&self) -> Vec<u64> {
-        let number = |(index, slot): (usize, &Slot<T>)| {
-            let number = u64::from(slot.generation) << 32 | index as u64;
-            slot.value.as_ref().map(|_| number)
-        };
-        self.slots.iter().enumerate().filter_map(number).collect()
+        let occupied = self
+            .slots
+            .iter()
+            .enumerate()
+            .filter(|(_, slot)| slot.value.is_some());
+        occupied
+            .map(|(index, slot)| request_number(slot.generation, index))
+            .collect()
     }
 
-    /// As [`PendingRequests::get`], without changing it.
+    /// The request with this number, if it is still in flight. Unlike [`PendingRequests::get`], this needs no mutable access.
     pub(crate) fn peek(&self, number: u64) -> Option<&T> {
         let slot = self
             .slots
-            .get(index(number))
-            .filter(|slot| slot.is(number))?;
+            .get(slot_index(number))
+            .filter(|slot| slot.holds(number))?;
         slot.value.as_ref().map(|(_, value)| value)
     }
 
     /// The request with this number, if it is still in flight.
     pub(crate) fn get(&mut self, number: u64) -> Option<&mut T> {
-        let slot = self.slots.get_mut(index(number))?;
-        let is_live = slot.is(number);
-        let (_, value) = slot.value.as_mut().filter(|_| is_live)?;
+        let (_, value) = self.live_slot(number)?.value.as_mut()?;
         Some(value)
     }
 
     /// The request with this number, if it is still in flight and belongs to `operation`.
     pub(crate) fn find(&mut self, number: u64, operation: OperationId) -> Option<&mut T> {
-        let slot = self
-            .slots
-            .get_mut(index(number))
-            .filter(|slot| slot.is(number))?;
-        slot.value
-            .as_mut()
-            .filter(|(owner, _)| *owner == operation)
-            .map(|(_, value)| value)
+        let (owner, value) = self.live_slot(number)?.value.as_mut()?;
+        (*owner == operation).then_some(value)
     }
 
+    /// Removes and returns the request with this number, if it is still in flight. Its alarms are cancelled.
     pub(crate) fn remove(&mut self, number: u64) -> Option<T> {
-        let slot = self
-            .slots
-            .get_mut(index(number))
-            .filter(|slot| slot.is(number))?;
-        let (_, value) = slot.value.take()?;
-        self.free.push(index(number) as u32);
-        self.forget_the_gone();
+        let (_, value) = self.live_slot(number)?.value.take()?;
+        self.free.push(slot_index(number) as u32);
+        self.drop_stale_alarms();
         Some(value)
     }
 
-    /// The earliest alarm, if it is due.
+    /// Removes and returns the earliest alarm, if it is due. At a deadline, the request is removed too.
     pub(crate) fn pop_due(&mut self, now: Duration) -> Option<ExpiredTimer<T>> {
         let Reverse((time, number)) = *self.alarms.peek()?;
         if time > now {
             return None;
         }
-        if time >= self.slots[index(number)].deadline {
+        if time >= self.slots[slot_index(number)].deadline {
             return self.remove(number).map(ExpiredTimer::Deadline);
         }
         self.alarms.pop();
-        self.forget_the_gone();
+        self.drop_stale_alarms();
         Some(ExpiredTimer::Alarm(number))
     }
 
@@ -143,10 +143,17 @@ impl<T> PendingRequests<T> {
         self.alarms.peek().map(|Reverse((time, _))| *time)
     }
 
+    /// The slot of the request with this number, if that request is still in flight.
+    fn live_slot(&mut self, number: u64) -> Option<&mut Slot<T>> {
+        self.slots
+            .get_mut(slot_index(number))
+            .filter(|slot| slot.holds(number))
+    }
+
     /// Pops the alarms of finished requests until the earliest alarm belongs to a live one.
-    fn forget_the_gone(&mut self) {
-        while let Some(Reverse((_, first))) = self.alarms.peek()
-            && !self.slots[index(*first)].is(*first)
+    fn drop_stale_alarms(&mut self) {
+        while let Some(Reverse((_, number))) = self.alarms.peek()
+            && !self.slots[slot_index(*number)].holds(*number)
         {
             self.alarms.pop();
         }
@@ -154,13 +161,19 @@ impl<T> PendingRequests<T> {
 }
 
 impl<T> Slot<T> {
-    fn is(&self, number: u64) -> bool {
+    /// True if the slot holds the request with this number, and not an earlier or later one.
+    fn holds(&self, number: u64) -> bool {
         self.value.is_some() && u64::from(self.generation) == number >> 32
     }
 }
 
-/// The slot is the number's lower half.
-fn index(number: u64) -> usize {
+/// A request number has its slot's generation in the upper 32 bits, and the slot's index in the lower 32.
+fn request_number(generation: u32, index: usize) -> u64 {
+    u64::from(generation) << 32 | index as u64
+}
+
+/// The index of the slot that a request number refers to.
+fn slot_index(number: u64) -> usize {
     (number as u32) as usize
 }
 
@@ -175,39 +188,39 @@ mod tests {
 
     #[test]
     fn a_late_answer_finds_nothing_though_its_slot_is_in_use_again() {
-        let mut flights = PendingRequests::default();
-        let old = flights.insert(Duration::from_millis(5), operation(1), 'a');
-        assert_eq!(flights.remove(old), Some('a'));
-        let new = flights.insert(Duration::from_millis(9), operation(2), 'b');
-        assert_eq!(flights.find(old, operation(1)), None);
+        let mut pending = PendingRequests::default();
+        let old = pending.insert(Duration::from_millis(5), operation(1), 'a');
+        assert_eq!(pending.remove(old), Some('a'));
+        let new = pending.insert(Duration::from_millis(9), operation(2), 'b');
+        assert_eq!(pending.find(old, operation(1)), None);
         assert_eq!(
-            flights.find(new, operation(1)),
+            pending.find(new, operation(1)),
             None,
             "the operation must match too"
         );
-        assert_eq!(flights.find(new, operation(2)), Some(&mut 'b'));
-        assert_eq!((flights.len(), flights.remove(old)), (1, None));
+        assert_eq!(pending.find(new, operation(2)), Some(&mut 'b'));
+        assert_eq!((pending.len(), pending.remove(old)), (1, None));
     }
 
     #[test]
     fn the_alarm_is_the_earliest_of_those_still_in_flight() {
         let ms = Duration::from_millis;
-        let mut flights = PendingRequests::default();
-        let numbers = [3, 1, 4].map(|at| flights.insert(ms(at), operation(at), at));
-        flights.wake(numbers[2], [ms(2), ms(9)]);
-        flights.remove(numbers[1]);
-        flights.wake(numbers[1], [ms(1)]);
-        assert_eq!(flights.numbers(), [numbers[0], numbers[2]]);
-        assert_eq!(flights.next_alarm(), Some(ms(2)));
-        assert_eq!(flights.pop_due(ms(1)), None);
+        let mut pending = PendingRequests::default();
+        let numbers = [3, 1, 4].map(|at| pending.insert(ms(at), operation(at), at));
+        pending.wake(numbers[2], [ms(2), ms(9)]);
+        pending.remove(numbers[1]);
+        pending.wake(numbers[1], [ms(1)]);
+        assert_eq!(pending.numbers(), [numbers[0], numbers[2]]);
+        assert_eq!(pending.next_alarm(), Some(ms(2)));
+        assert_eq!(pending.pop_due(ms(1)), None);
         assert_eq!(
-            flights.pop_due(ms(5)),
+            pending.pop_due(ms(5)),
             Some(ExpiredTimer::Alarm(numbers[2]))
         );
-        assert_eq!(flights.pop_due(ms(5)), Some(ExpiredTimer::Deadline(3)));
-        assert_eq!(flights.pop_due(ms(5)), Some(ExpiredTimer::Deadline(4)));
+        assert_eq!(pending.pop_due(ms(5)), Some(ExpiredTimer::Deadline(3)));
+        assert_eq!(pending.pop_due(ms(5)), Some(ExpiredTimer::Deadline(4)));
         assert_eq!(
-            (flights.pop_due(Duration::MAX), flights.next_alarm()),
+            (pending.pop_due(Duration::MAX), pending.next_alarm()),
             (None, None)
         );
     }

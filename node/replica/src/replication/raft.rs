@@ -19,9 +19,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 
 fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Replication>, OptionError> {
     let options: LogOptions = parse(options)?;
-    let election = match options.pre_vote {
-        true => ElectionMode::PreVote,
-        false => ElectionMode::Plain,
+    let election = if options.pre_vote {
+        ElectionMode::PreVote
+    } else {
+        ElectionMode::Plain
     };
     Ok(Box::new(LogReplication::new(options, election, identity)?))
 }

@@ -12,11 +12,12 @@ use tidemark_core::wire;
 pub(crate) enum Requester {
     /// A client of this node.
     Client(CallId),
-    /// A node that forwarded its client's request, and its number for that request.
+    /// A node that forwarded its client's request, and that node's request number.
     Peer(NodeId, u64),
 }
 
 impl Requester {
+    /// Sends the reply to the requester.
     pub(crate) fn answer(self, context: &mut Context<'_>, operation: OperationId, reply: Reply) {
         match self {
             Self::Client(call_id) => context.reply(call_id, reply),
@@ -24,7 +25,7 @@ impl Requester {
         }
     }
 
-    /// The output that carries a reply.
+    /// The output that carries `reply` to the requester, for a caller that sends it later.
     pub(crate) fn output(self, operation: OperationId, reply: Reply) -> Output {
         match self {
             Self::Client(call_id) => Output::Reply(call_id, reply),
@@ -39,7 +40,7 @@ impl Requester {
         }
     }
 
-    /// Records a refusal, and answers with it.
+    /// Records a refusal in the history, and sends it to the requester.
     pub(crate) fn refuse(
         self,
         context: &mut Context<'_>,
@@ -51,7 +52,7 @@ impl Requester {
     }
 }
 
-/// The reply to a forwarded request.
+/// Converts the coordinator's response to a forwarded request into the reply for the client.
 pub(crate) fn returned(result: Option<wire::forward_reply::Result>) -> Reply {
     let empty = || Refusal::new(StatusCode::Unavailable, "the coordinator's reply is empty");
     result.map_or_else(|| Reply::Refused(empty()), Reply::from)
