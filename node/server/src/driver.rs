@@ -3,20 +3,22 @@
 //! The driver has a thread, so that sockets are served while it waits for the disk or works through a long queue. Waking that thread
 //! costs more than most inputs do, so a few inputs that cannot block are handled by the task that would wake it.
 
+mod inbox;
+
+pub(crate) use inbox::Inbox;
+
 use super::Reporter;
 use super::discovery::AddressBook;
 use super::outbox::Delivery;
 use super::queue::Queue;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use std::{io, thread};
 use tidemark_core::event::Event;
-use tidemark_core::id::{NodeId, OperationId};
-use tidemark_core::message::Message;
+use tidemark_core::id::OperationId;
 use tidemark_core::span::Span;
 use tidemark_core::wire::RollReply;
 use tidemark_replica::conditions::{MachineConditions, SharedConditions};
@@ -24,9 +26,8 @@ use tidemark_replica::config::Config;
 use tidemark_replica::durability::{BATCH, DiskAction};
 use tidemark_replica::input::{Input, Output};
 use tidemark_replica::invariants::panic_message;
-use tidemark_replica::membership_order::MembershipOrder;
 use tidemark_replica::replica::Replica;
-use tidemark_replica::request::{CallId, Refusal, Reply, Request, StatusCode};
+use tidemark_replica::request::{CallId, Refusal, Reply};
 use tidemark_replica::storage::StorageError;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{oneshot, watch};
@@ -35,29 +36,32 @@ use tokio::task::{JoinSet, yield_now};
 /// A replica and the destinations of its outputs.
 pub(super) struct Driver {
     replica: Replica,
-    orders: Arc<Queue<QueuedInput>>,
+    /// The inputs that wait for the replica. [`Inbox`] fills this queue.
+    inputs: Arc<Queue<QueuedInput>>,
     outbox: Arc<Queue<Delivery>>,
     reporter: Reporter,
-    /// Set if nodes may join that the plan does not list.
+    /// The known addresses, from which the replica learns of new nodes. Set if nodes may join that the plan does not list.
     pub(super) addresses: Option<watch::Receiver<AddressBook>>,
-    machine: SharedConditions,
-    /// The machine's conditions, as of the current batch.
+    /// The machine's faults, which other threads may change at any time.
+    shared_conditions: SharedConditions,
+    /// A copy of the machine's faults, taken before the current batch.
     conditions: MachineConditions,
-    /// Callers waiting for a reply. One that cancels stays here until the core replies, at the latest by the request's deadline.
-    waiting: BTreeMap<CallId, Caller>,
+    /// The callers that wait for a reply. A caller that cancels stays here until the replica replies, at the latest by the request's
+    /// deadline.
+    callers: BTreeMap<CallId, Caller>,
     /// The replica's pending outputs; empty between inputs.
     outputs: Vec<Output>,
-    /// Whether the outbox has received anything since its task was last woken.
-    has_put: bool,
-    /// The orders being handled; empty between batches.
+    /// True if the outbox has received anything since its task was last woken.
+    has_new_deliveries: bool,
+    /// The inputs being handled; empty between batches.
     batch: Vec<QueuedInput>,
-    /// When the thread wakes by itself. `None` until it first sleeps, and after a failure.
+    /// When the sleeping thread will wake by itself. `None` until it first sleeps, and after a storage error.
     sleeps_until: Option<Duration>,
-    /// A failure of the storage that the thread has yet to learn.
-    failed: Option<StorageError>,
+    /// An error from a batch that was handled inline. The thread returns it when it next wakes.
+    storage_error: Option<StorageError>,
 }
 
-/// Whether a storage engine may keep its caller waiting.
+/// Whether calls to the storage engine can block. Only an engine that never blocks may be used outside the driver's thread.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum StorageBlocking {
     Never,
@@ -76,26 +80,31 @@ impl StorageBlocking {
 /// A driver's thread, which ends by itself only if the storage fails.
 pub(super) type DriverThread = JoinHandle<Result<(), StorageError>>;
 
-/// A handle to a driver's bounded input queue.
-#[derive(Clone)]
-pub(super) struct Inbox {
-    orders: Arc<Queue<QueuedInput>>,
-    /// The next ticket. Tickets are never reused.
-    call_ids: Arc<AtomicU64>,
-    driver: thread::Thread,
-    reporter: Reporter,
+/// A driver whose thread is running.
+pub(super) struct RunningDriver {
+    pub(super) inbox: Inbox,
+    pub(super) thread: DriverThread,
+    /// Resolves when the thread ends for any reason.
+    pub(super) thread_ended: oneshot::Receiver<()>,
 }
 
 /// The result of a membership request.
-type MembershipResult = Result<Box<RollReply>, Refusal>;
+pub(crate) type MembershipResult = Result<Box<RollReply>, Refusal>;
 
 /// An input, the time it was queued, and the caller waiting for the answer.
 struct QueuedInput {
-    since: Duration,
+    queued_at: Duration,
     input: Input,
-    caller: Option<(CallId, Caller)>,
+    caller: Option<OpenCall>,
 }
 
+/// A caller, and the id with which the replica will answer it.
+struct OpenCall {
+    id: CallId,
+    caller: Caller,
+}
+
+/// The channel on which a caller waits for its answer.
 enum Caller {
     Client(oneshot::Sender<Reply>),
     /// Asks for the member list, or for a membership change.
@@ -103,42 +112,44 @@ enum Caller {
 }
 
 impl Driver {
-    /// Creates a driver that queues at most `limit` orders and puts its messages and replies in `outbox`.
+    /// Creates a driver that queues at most `limit` inputs and puts its messages and replies in `outbox`.
     pub(super) fn new(
         replica: Replica,
         limit: u32,
         outbox: Arc<Queue<Delivery>>,
         reporter: Reporter,
-        machine: SharedConditions,
+        shared_conditions: SharedConditions,
     ) -> Self {
         Self {
             replica,
-            orders: Arc::new(Queue::new(limit)),
+            inputs: Arc::new(Queue::new(limit)),
             outbox,
             reporter,
             addresses: None,
-            machine,
+            shared_conditions,
             conditions: MachineConditions::default(),
-            waiting: BTreeMap::new(),
+            callers: BTreeMap::new(),
             outputs: Vec::new(),
-            has_put: false,
+            has_new_deliveries: false,
             batch: Vec::new(),
             sleeps_until: None,
-            failed: None,
+            storage_error: None,
         }
     }
 
-    /// Starts the thread and the task that wakes it. The returned receiver resolves when the thread ends for any reason.
+    /// Starts the driver's thread, and adds the task that wakes it to `tasks`.
     pub(super) fn start(
         self,
-        waits: StorageBlocking,
-        bells: &mut JoinSet<()>,
-    ) -> io::Result<(Inbox, DriverThread, oneshot::Receiver<()>)> {
-        let (alive, died) = oneshot::channel::<()>();
-        let (orders, reporter) = (Arc::clone(&self.orders), self.reporter.clone());
+        blocking: StorageBlocking,
+        tasks: &mut JoinSet<()>,
+    ) -> io::Result<RunningDriver> {
+        // Nothing is sent on this channel. The thread drops `alive` when it returns or panics.
+        let (alive, thread_ended) = oneshot::channel::<()>();
+        let inputs = Arc::clone(&self.inputs);
+        let reporter = self.reporter.clone();
         let name = format!("driver {}", self.reporter.id);
         let driver = Arc::new(Mutex::new(self));
-        let at_hand = match waits {
+        let driver_for_inline_use = match blocking {
             StorageBlocking::Never => Arc::downgrade(&driver),
             StorageBlocking::Sometimes => Weak::new(),
         };
@@ -147,43 +158,52 @@ impl Driver {
             Self::run(driver)
         })?;
         let inbox = Inbox {
-            orders,
+            inputs,
             call_ids: Arc::default(),
             driver: thread.thread().clone(),
             reporter,
         };
-        let bell = DriverWaker {
+        let waker = DriverWaker {
             inbox: inbox.clone(),
-            at_hand,
+            driver_for_inline_use,
         };
-        bells.spawn(bell.toll());
-        Ok((inbox, thread, died))
+        tasks.spawn(waker.run());
+        Ok(RunningDriver {
+            inbox,
+            thread,
+            thread_ended,
+        })
     }
 
+    /// The driver's thread: handles all inputs and timeouts, and sleeps in between. The driver is unlocked while it sleeps.
     fn run(driver: Arc<Mutex<Self>>) -> Result<(), StorageError> {
         let lock = || driver.lock().expect("the replica does not panic");
-        lock().take_inventory();
+        lock().report_inventory();
         loop {
-            let Some(rest) = lock().work()? else {
+            let Some(sleep_time) = lock().work()? else {
                 return Ok(());
             };
-            thread::park_timeout(rest);
+            thread::park_timeout(sleep_time);
         }
     }
 
-    fn take_inventory(&self) {
+    /// Records an event for each key that the node holds when it starts.
+    fn report_inventory(&self) {
         for stored in self.replica.inventory(self.reporter.clock.elapsed()) {
             self.reporter.note(stored);
         }
     }
 
-    /// Handles orders and alarms until none is left. Returns how long the thread may sleep, or `None` if it is to end.
+    /// Handles inputs and timeouts until none is left. Returns how long the thread may sleep, or `None` if the queue is closed and the
+    /// thread must end.
     fn work(&mut self) -> Result<Option<Duration>, StorageError> {
         self.sleeps_until = None;
-        self.failed.take().map_or(Ok(()), Err)?;
-        while self.orders.take(BATCH, &mut self.batch) {
+        if let Some(error) = self.storage_error.take() {
+            return Err(error);
+        }
+        while self.inputs.take(BATCH, &mut self.batch) {
             let now = self.reporter.clock.elapsed();
-            self.look_at_machine(now);
+            self.refresh_conditions(now);
             let due = self.replica.next_timeout().unwrap_or(Duration::MAX);
             if self.batch.is_empty() && due > now {
                 self.sleeps_until = Some(due);
@@ -191,26 +211,36 @@ impl Driver {
             }
             self.handle_batch()?;
         }
-        self.replica.sync().map(|()| None)
+        self.replica.sync()?;
+        Ok(None)
     }
 
-    /// Handles the queued orders in place of the sleeping thread, if that is quick. Returns whether the thread may sleep on.
-    fn stand_in(&mut self) -> bool {
+    /// Handles the queued inputs on the calling task, if there are few and they cannot block. Returns `true` if the driver's thread may go
+    /// on sleeping, and `false` if it must be woken.
+    fn try_handle_inline(&mut self) -> bool {
         let Some(sleeps_until) = self.sleeps_until else {
             return false;
         };
-        self.look_at_machine(self.reporter.clock.elapsed());
-        if !self.conditions.slow_sync.is_zero() || !self.orders.take_all(FEW, &mut self.batch) {
+        self.refresh_conditions(self.reporter.clock.elapsed());
+        // A slow sync would block this task, and with it the node's sockets.
+        if !self.conditions.slow_sync.is_zero()
+            || !self
+                .inputs
+                .take_all_if_few(MAX_INLINE_INPUTS, &mut self.batch)
+        {
             return false;
         }
-        if let Err(failed) = self.handle_batch() {
-            (self.failed, self.sleeps_until) = (Some(failed), None);
+        if let Err(error) = self.handle_batch() {
+            self.storage_error = Some(error);
+            self.sleeps_until = None;
             return false;
         }
+        // The inputs may have started a timer that expires before the thread would wake.
         let due = self.replica.next_timeout();
         due.is_none_or(|due| due >= sleeps_until)
     }
 
+    /// Handles the inputs in `self.batch`, and keeps the emptied vector for reuse.
     fn handle_batch(&mut self) -> Result<(), StorageError> {
         let mut batch = std::mem::take(&mut self.batch);
         let handled = self.handle(&mut batch);
@@ -219,8 +249,8 @@ impl Driver {
     }
 
     /// Reads the current machine faults and applies them to the replica.
-    fn look_at_machine(&mut self, now: Duration) {
-        self.conditions = self.machine.take();
+    fn refresh_conditions(&mut self, now: Duration) {
+        self.conditions = self.shared_conditions.take();
         let drift = self.conditions.skew.steady_drift();
         self.replica.set_drift(now, drift);
         if let Some(seed) = self.conditions.rot {
@@ -228,50 +258,70 @@ impl Driver {
         }
     }
 
+    /// Handles a batch of inputs, makes their writes durable together, and then sends the outputs that waited for that.
     fn handle(&mut self, batch: &mut Vec<QueuedInput>) -> Result<(), StorageError> {
-        if let Some(addresses) = &mut self.addresses
-            && addresses.has_changed().unwrap_or(false)
-        {
-            for node in addresses.borrow_and_update().0.keys() {
-                self.replica.introduce(*node);
-            }
+        self.introduce_new_nodes();
+        let began = self.reporter.clock.elapsed();
+        let size = batch.len();
+        self.handle_timeout_if_due(began);
+
+        // Inputs that store nothing come first, so that their outputs need not wait for the disk.
+        for queued in batch.extract_if(.., |queued| !queued.input.may_store()) {
+            self.handle_queued(began, queued);
         }
-        let (began, size) = (self.reporter.clock.elapsed(), batch.len());
-        if self.replica.next_timeout().is_some_and(|due| due <= began) {
-            self.input(Duration::ZERO, Input::Timeout);
+        self.notify_outbox();
+        for queued in batch.drain(..) {
+            self.handle_queued(began, queued);
         }
-        for order in batch.extract_if(.., |order| !order.input.may_store()) {
-            self.execute(began, order);
-        }
-        self.ring();
-        for order in batch.drain(..) {
-            self.execute(began, order);
-        }
-        // A leader sends the entries of the whole batch now, so that its followers sync while it does.
-        if self.replica.next_timeout().is_some_and(|due| due <= began) {
-            self.input(Duration::ZERO, Input::Timeout);
-        }
-        self.ring();
+        // With this timeout, a leader sends the entries of the whole batch, so that its followers sync while it does.
+        self.handle_timeout_if_due(began);
+        self.notify_outbox();
+
         let handled = self.reporter.clock.elapsed();
         if self.replica.end_batch(handled, &mut self.outputs)? == DiskAction::Sync {
             self.wait(self.conditions.slow_sync);
         }
-        self.release();
-        self.ring();
+        self.dispatch_outputs();
+        self.notify_outbox();
+        self.report_if_slow(size, began, handled);
+        Ok(())
+    }
+
+    /// Tells the replica of all nodes in the address book, if that has changed.
+    fn introduce_new_nodes(&mut self) {
+        if let Some(addresses) = &mut self.addresses
+            && addresses.has_changed().unwrap_or(false)
+        {
+            for node in addresses.borrow_and_update().locations.keys() {
+                self.replica.introduce(*node);
+            }
+        }
+    }
+
+    fn handle_timeout_if_due(&mut self, now: Duration) {
+        if self.replica.next_timeout().is_some_and(|due| due <= now) {
+            self.handle_input(Duration::ZERO, Input::Timeout);
+        }
+    }
+
+    /// Records a warning if the batch that has just ended took too long. Its `size` inputs were handled from `began` until `handled`.
+    fn report_if_slow(&self, size: usize, began: Duration, handled: Duration) {
         let took = self.reporter.clock.elapsed() - began;
-        if took > SLOW {
+        if took > SLOW_BATCH {
             let sync = took - (handled - began);
             let reason = format!(
                 "a batch of {size} inputs took {took:?}, including {sync:?} to sync and send"
             );
             self.reporter.refuse(OperationId::NONE, reason);
         }
-        Ok(())
     }
 
-    fn execute(&mut self, began: Duration, order: QueuedInput) {
-        self.waiting.extend(order.caller);
-        self.input(began.saturating_sub(order.since), order.input);
+    /// Handles one input of the batch that began at `batch_began`, and remembers its caller.
+    fn handle_queued(&mut self, batch_began: Duration, queued: QueuedInput) {
+        if let Some(OpenCall { id, caller }) = queued.caller {
+            self.callers.insert(id, caller);
+        }
+        self.handle_input(batch_began.saturating_sub(queued.queued_at), queued.input);
     }
 
     /// Blocks for `time` to simulate a slow disk. Wake-ups do not shorten the wait.
@@ -284,7 +334,8 @@ impl Driver {
         }
     }
 
-    fn input(&mut self, waited: Duration, input: Input) {
+    /// Gives the replica an input that has spent `waited` in the queue, and dispatches the outputs that need not wait for the disk.
+    fn handle_input(&mut self, waited: Duration, input: Input) {
         let now = self.conditions.skew.apply(self.reporter.clock.now());
         if let Input::Message(from, message) = &input {
             self.reporter.note(Event::Received {
@@ -295,34 +346,37 @@ impl Driver {
                 method: message.method(),
             });
         }
+        // A panic is caught only to print which node panicked, and when.
         let handle = || self.replica.handle(now, waited, input, &mut self.outputs);
         if let Err(panic) = catch_unwind(AssertUnwindSafe(handle)) {
-            let (id, at) = (self.reporter.id, Span(now.elapsed));
+            let id = self.reporter.id;
+            let at = Span(now.elapsed);
             eprintln!(
                 "tidemark: {id} panicked at {at}: {}",
                 panic_message(&*panic)
             );
             resume_unwind(panic);
         }
-        self.release();
+        self.dispatch_outputs();
     }
 
     /// Dispatches the replica's pending outputs.
-    fn release(&mut self) {
+    fn dispatch_outputs(&mut self) {
         let mut outputs = std::mem::take(&mut self.outputs);
         for output in outputs.drain(..) {
             match output {
                 Output::Note(event) => self.reporter.note(event),
                 Output::Send(to, message) => self.deliver(Delivery::Send(to, message)),
                 Output::Reply(call_id, reply) => {
-                    if let Some(Caller::Client(caller)) = self.waiting.remove(&call_id) {
+                    if let Some(Caller::Client(caller)) = self.callers.remove(&call_id) {
                         self.deliver(Delivery::Reply(caller, reply));
                     }
                 }
-                Output::Enrolled(call_id, enrolled) => {
-                    if let Some(Caller::Administrator(caller)) = self.waiting.remove(&call_id) {
+                Output::Enrolled(call_id, result) => {
+                    if let Some(Caller::Administrator(caller)) = self.callers.remove(&call_id) {
                         // The caller may have cancelled.
-                        let _ = caller.send(enrolled.map(|it| Box::new(self.replica.roll(*it))));
+                        let _ =
+                            caller.send(result.map(|status| Box::new(self.replica.roll(*status))));
                     }
                 }
             }
@@ -330,8 +384,9 @@ impl Driver {
         self.outputs = outputs;
     }
 
+    /// Puts a reply or message in the outbox. If the outbox is full, a message is dropped, and the drop is recorded.
     fn deliver(&mut self, delivery: Delivery) {
-        self.has_put = true;
+        self.has_new_deliveries = true;
         if let Err(TrySendError::Full(Delivery::Send(to, message))) = self.outbox.push(delivery) {
             let method = message.method();
             let reason = format!("a {method} message to {to} was dropped: the outbox is full");
@@ -340,9 +395,9 @@ impl Driver {
     }
 
     /// Wakes the outbox task once for all new deliveries.
-    fn ring(&mut self) {
-        if std::mem::take(&mut self.has_put) {
-            self.outbox.ring();
+    fn notify_outbox(&mut self) {
+        if std::mem::take(&mut self.has_new_deliveries) {
+            self.outbox.notify();
         }
     }
 }
@@ -350,119 +405,42 @@ impl Driver {
 impl Drop for Driver {
     /// Tells waiting callers that the driver has stopped.
     fn drop(&mut self) {
-        self.orders.abandon();
+        self.inputs.abandon();
         self.outbox.close();
-        self.outbox.ring();
+        self.outbox.notify();
     }
 }
 
-impl Inbox {
-    /// Queues a client request and returns a receiver for the reply.
-    pub(super) fn ask(&self, request: Request) -> Result<oneshot::Receiver<Reply>, Refusal> {
-        let operation = request.operation;
-        self.order(operation, Caller::Client, |call_id| {
-            Input::Request(call_id, request)
-        })
-    }
-
-    /// Asks the driver for the member list, or for a membership change.
-    pub(super) fn request_members(
-        &self,
-        order: Option<MembershipOrder>,
-    ) -> Result<oneshot::Receiver<MembershipResult>, Refusal> {
-        self.order(
-            OperationId::NONE,
-            Caller::Administrator,
-            |call_id| match order {
-                Some(order) => Input::Order(call_id, order),
-                None => Input::Enrol(call_id, None),
-            },
-        )
-    }
-
-    fn order<T>(
-        &self,
-        operation: OperationId,
-        caller: impl FnOnce(oneshot::Sender<T>) -> Caller,
-        input: impl FnOnce(CallId) -> Input,
-    ) -> Result<oneshot::Receiver<T>, Refusal> {
-        let (reply, answer) = oneshot::channel();
-        let call_id = CallId(self.call_ids.fetch_add(1, Ordering::Relaxed));
-        let caller = Some((call_id, caller(reply)));
-        match self.orders.push(self.order_of(input(call_id), caller)) {
-            Ok(()) => {
-                self.orders.ring();
-                Ok(answer)
-            }
-            Err(TrySendError::Full(_)) => {
-                let message = format!(
-                    "{} inputs are queued for the node, which is the limit",
-                    self.orders.limit()
-                );
-                self.reporter.refuse(operation, message.clone());
-                Err(Refusal::new(StatusCode::ResourceExhausted, message))
-            }
-            Err(TrySendError::Closed(_)) => Err(Refusal::new(
-                StatusCode::Unavailable,
-                "the node has stopped",
-            )),
-        }
-    }
-
-    fn order_of(&self, input: Input, caller: Option<(CallId, Caller)>) -> QueuedInput {
-        QueuedInput {
-            since: self.reporter.clock.elapsed(),
-            input,
-            caller,
-        }
-    }
-
-    /// Queues a peer's message. If the queue is full, drops the message and records the drop.
-    pub(super) fn on_message(&self, from: NodeId, message: Message) {
-        let order = self.order_of(Input::Message(from, message), None);
-        match self.orders.push(order) {
-            Err(TrySendError::Full(QueuedInput {
-                input: Input::Message(_, message),
-                ..
-            })) => {
-                let (method, limit) = (message.method(), self.orders.limit());
-                let reason = format!(
-                    "a {method} message from {from} was dropped: {limit} inputs are already queued"
-                );
-                self.reporter.refuse(message.operation(), reason);
-            }
-            _ => self.orders.ring(),
-        }
-    }
-
-    /// Stops the driver once it has drained its queue.
-    pub(super) fn stop(&self) {
-        self.orders.close();
-        self.driver.unpark();
-    }
-}
-
-/// Makes the driver handle its orders. Dropping it stops the driver.
+/// The task that gets queued inputs handled: by itself if that is quick, and otherwise by waking the driver's thread. Dropping it stops
+/// the driver.
 struct DriverWaker {
     inbox: Inbox,
-    /// The driver, unless only its own thread may use it.
-    at_hand: Weak<Mutex<Driver>>,
+    /// The driver. It cannot be upgraded if the storage may block, so that only the driver's own thread uses it.
+    driver_for_inline_use: Weak<Mutex<Driver>>,
 }
 
 impl DriverWaker {
-    /// Acts once for all inputs that arrive in one scheduler pass.
-    async fn toll(self) {
+    /// Waits for inputs, and reacts once to all that arrive in one pass of the scheduler.
+    async fn run(self) {
         loop {
-            self.inbox.orders.rung().await;
-            let stand_in = |driver: Arc<Mutex<Driver>>| {
-                driver.try_lock().is_ok_and(|mut driver| driver.stand_in())
-            };
-            if !self.at_hand.upgrade().is_some_and(stand_in) {
-                // Let all other ready tasks run first.
+            self.inbox.inputs.notified().await;
+            if !self.try_handle_inline() {
+                // All other ready tasks run first, so that their inputs join the same batch.
                 yield_now().await;
                 self.inbox.driver.unpark();
             }
         }
+    }
+
+    /// Returns `true` if the queued inputs have been handled, and the driver's thread may go on sleeping.
+    fn try_handle_inline(&self) -> bool {
+        let Some(driver) = self.driver_for_inline_use.upgrade() else {
+            return false;
+        };
+        // If the lock is taken, the thread is at work.
+        driver
+            .try_lock()
+            .is_ok_and(|mut driver| driver.try_handle_inline())
     }
 }
 
@@ -472,10 +450,10 @@ impl Drop for DriverWaker {
     }
 }
 
-/// The most inputs that are handled without the thread. More are worth a second core.
-const FEW: usize = 8;
+/// The most inputs that are handled without waking the driver's thread. For more, using a second core is worth the cost of waking it.
+const MAX_INLINE_INPUTS: usize = 8;
 /// Batches that take longer than this are reported.
-const SLOW: Duration = Duration::from_millis(50);
+const SLOW_BATCH: Duration = Duration::from_millis(50);
 
 #[cfg(test)]
 mod tests;

@@ -7,9 +7,9 @@ use tokio::net::TcpListener;
 /// The front ends of one node process.
 #[derive(Default)]
 pub struct FrontEnds {
-    /// Their options.
+    /// The options that all front ends share.
     pub options: FrontOptions,
-    /// Where each of them listens.
+    /// The protocol and the listening socket of each front end.
     pub listeners: Vec<(Protocol, TcpListener)>,
 }
 
@@ -66,7 +66,7 @@ impl Default for FrontOptions {
 }
 
 impl FrontOptions {
-    /// Whether no option is set.
+    /// True if every option has its default value.
     #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
@@ -74,13 +74,13 @@ impl FrontOptions {
 
     /// The chosen protocols, each once and in a fixed order.
     pub fn chosen(&self) -> impl Iterator<Item = Protocol> {
-        let all = [Protocol::Redis, Protocol::Rest].into_iter();
-        all.filter(|protocol| self.protocols.contains(protocol))
+        let protocols_in_order = [Protocol::Redis, Protocol::Rest].into_iter();
+        protocols_in_order.filter(|protocol| self.protocols.contains(protocol))
     }
 }
 
 impl Protocol {
-    /// Its name in plans.
+    /// The protocol's name in plans.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

@@ -1,4 +1,8 @@
-//! The shell: a driver for the replica, a link to every other node, and the server that clients and peers connect to.
+//! A node as a process: a driver for the replica, a link to every other node, and the server that clients and peers connect to.
+//!
+//! The replica decides everything and does no I/O. This crate is the shell around it. A request or message arrives in `api`, and is queued
+//! for the `driver`, which owns the replica. The driver puts the replica's replies and messages in the `outbox`, which passes them to the
+//! waiting callers and to each peer's `link`. Begin with [`serve`].
 
 mod api;
 mod discovery;
@@ -14,7 +18,7 @@ pub use front::{FrontEnds, FrontOptions, Protocol, SiblingPolicy};
 
 use api::{RequestGate, front::FrontEndHandle, grpc, peer::PeerService, redis, rest};
 use discovery::{AddressBook, DiscoveryService};
-use driver::{Driver, StorageBlocking};
+use driver::{Driver, DriverThread, Inbox, RunningDriver, StorageBlocking};
 use link::PeerLinks;
 use queue::Queue;
 use std::borrow::Cow;
@@ -46,17 +50,18 @@ use tonic_health::server::HealthReporter;
 pub struct Settings {
     /// The cluster's configuration.
     pub config: Config,
-    /// The protocols that it speaks to clients besides gRPC.
+    /// The protocols that the node speaks to clients besides gRPC.
     pub fronts: FrontEnds,
     /// This node's id.
     pub id: NodeId,
     /// The number of this life of the node, starting at 1.
     pub life: u32,
-    /// How many of the first numbers for manual operations it leaves to the fault proxy.
+    /// How many operation numbers of this life are left to the fault proxy. The node numbers the manual operations that it records after
+    /// them.
     pub reserved_operations: u32,
     /// The address (host:port) of the directed link to each other node.
     pub links: BTreeMap<NodeId, String>,
-    /// The addresses of further nodes, if any may join.
+    /// Finds the addresses of nodes that join later; `None` if `links` has all nodes.
     pub discovery: Option<Arc<Discovery>>,
     /// The run's clock.
     pub clock: Clock,
@@ -78,7 +83,7 @@ pub trait EventSink: Send + Sync {
     }
 }
 
-/// Resolves to whether an event would survive a crash of its process.
+/// Resolves to `true` once an event would survive a crash of its process, or to `false` if it never will.
 pub type DurableFuture = Pin<Box<dyn Future<Output = bool> + Send>>;
 
 impl<F: Fn(Event) + Send + Sync> EventSink for F {
@@ -131,7 +136,8 @@ pub async fn serve(
     serve_after(None::<Ready<()>>, listener, settings, note, shutdown).await
 }
 
-/// Like [`serve`]. It awaits `started` once the replica has handled its first input, and sends nothing until then.
+/// Like [`serve`], but the node sends nothing until `started` has completed. `started` is awaited once the replica has handled its first
+/// input.
 pub async fn serve_after(
     started: Option<impl Future<Output = ()>>,
     listener: TcpListener,
@@ -159,26 +165,44 @@ pub async fn serve_after(
     let storage = config::storage(&config, id, data.as_deref())?;
     let disk = FaultyDisk::under(storage, conditions.clone());
     let replica = Replica::new(&config, id, life, disk)?;
-    let mut lanes = JoinSet::new();
-    let no_others = || watch::channel(AddressBook::default()).1;
-    let addresses = discovery
-        .as_ref()
-        .map_or_else(no_others, |it| it.addresses());
-    let outgoing = PeerLinks::open(&links, addresses.clone(), &config, &reporter)?;
-    let limit = config.limits.queue;
+
+    // The links to the peers, and the driver that feeds them.
+    let mut outbox_task = JoinSet::new();
+    let addresses = match &discovery {
+        Some(discovery) => discovery.addresses(),
+        None => {
+            let (_, empty_book) = watch::channel(AddressBook::default());
+            empty_book
+        }
+    };
+    let peer_links = PeerLinks::open(&links, addresses.clone(), &config, &reporter)?;
+    let queue_limit = config.limits.queue;
     // Room for a reply to every open request, plus the messages bound for the links.
-    let outbox = Arc::new(Queue::new(limit.saturating_add(config.limits.requests)));
+    let outbox = Arc::new(Queue::new(
+        queue_limit.saturating_add(config.limits.requests),
+    ));
     let deliveries = Arc::clone(&outbox);
-    let mut driver = Driver::new(replica, limit, outbox, reporter.clone(), conditions.clone());
-    driver.addresses = discovery.as_ref().map(|it| it.addresses());
-    let mut bells = JoinSet::new();
-    let (inbox, thread, died) = driver
-        .start(StorageBlocking::of(&config), &mut bells)
+    let mut driver = Driver::new(
+        replica,
+        queue_limit,
+        outbox,
+        reporter.clone(),
+        conditions.clone(),
+    );
+    driver.addresses = discovery.as_ref().map(|discovery| discovery.addresses());
+    let mut waker_task = JoinSet::new();
+    let RunningDriver {
+        inbox,
+        thread,
+        thread_ended,
+    } = driver
+        .start(StorageBlocking::of(&config), &mut waker_task)
         .map_err(ServeError::Thread)?;
 
+    // The services for clients and peers.
     let health = HealthReporter::new();
     let (stop, stopping) = watch::channel(false);
-    let reception = RequestGate::new(
+    let gate = RequestGate::new(
         inbox.clone(),
         reporter.clone(),
         life,
@@ -186,7 +210,7 @@ pub async fn serve_after(
         config.limits.clone(),
     );
     let front = FrontEndHandle {
-        reception: reception.clone(),
+        gate: gate.clone(),
         reporter: reporter.clone(),
         conditions,
         options: fronts.options,
@@ -204,53 +228,58 @@ pub async fn serve_after(
         limits: config.limits.clone(),
         sizes: Arc::default(),
     };
-    let mut server = grpc::open(
-        listener,
-        &reception,
-        peers,
-        DiscoveryService(discovery),
-        &health,
-    );
-    let closing = async {
+    let mut server = grpc::open(listener, &gate, peers, DiscoveryService(discovery), &health);
+
+    // The node runs until it is shut down, or until its listener or its driver fails.
+    let shutting_down = async {
         shutdown.await;
         grpc::set_health(&health, ServingStatus::NotServing).await;
-        let closed = timeout(ANSWERED_WITHIN, reception.close()).await;
+        let closed = timeout(SHUTDOWN_REPLY_TIMEOUT, gate.close()).await;
         stop.send_replace(true);
         closed
     };
-    let opening = async {
+    let start_sending = async {
         if let Some(started) = started {
-            // Any input starts a protocol, and the answer to this one bypasses the outbox.
+            // Any input starts the replica's protocol. A request for the members is used, because its answer bypasses the outbox.
             let _members = inbox.request_members(None).ok()?.await.ok()?;
             started.await;
         }
-        outbox::start(deliveries, outgoing, &mut lanes);
+        outbox::start(deliveries, peer_links, &mut outbox_task);
+        // `None` disables this branch of the `select!` below, so that the node keeps running.
         None::<Infallible>
     };
     let _closed = tokio::select! {
-        Some(never) = opening => match never {},
-        closed = closing => closed,
+        Some(never) = start_sending => match never {},
+        closed = shutting_down => closed,
         () = &mut server => return Err(ServeError::Ended("listener", id)),
-        _ = died => return Err(ended(thread.join(), id)),
+        _ = thread_ended => return Err(driver_error(thread.join(), id)),
     };
     // Connections still open after the timeout can safely be dropped.
-    let _ = timeout(DRAINED_WITHIN, server).await;
-    let joined = spawn_blocking(move || {
+    let _ = timeout(SHUTDOWN_DRAIN_TIMEOUT, server).await;
+    stop_driver(inbox, thread, id).await?;
+    let _ = timeout(SHUTDOWN_DRAIN_TIMEOUT, outbox_task.join_all()).await;
+    Ok(())
+}
+
+/// Lets the driver finish its queue and sync the storage, and waits for its thread to end.
+async fn stop_driver(inbox: Inbox, thread: DriverThread, id: NodeId) -> Result<(), ServeError> {
+    let joining = spawn_blocking(move || {
         inbox.stop();
         thread.join()
     });
-    match joined.await {
-        Ok(Ok(Ok(()))) => {}
-        Ok(joined) => return Err(ended(joined, id)),
-        Err(_) => return Err(ServeError::Ended("driver", id)),
+    let Ok(thread_result) = joining.await else {
+        return Err(ServeError::Ended("driver", id));
+    };
+    match thread_result {
+        Ok(Ok(())) => Ok(()),
+        failure => Err(driver_error(failure, id)),
     }
-    let _ = timeout(DRAINED_WITHIN, lanes.join_all()).await;
-    Ok(())
 }
 
 /// Serves the front ends until the returned tasks are dropped.
 fn open_fronts(front: FrontEndHandle, listeners: Vec<(Protocol, TcpListener)>) -> JoinSet<()> {
-    let (front, mut tasks) = (Arc::new(front), JoinSet::new());
+    let front = Arc::new(front);
+    let mut tasks = JoinSet::new();
     for (protocol, listener) in listeners {
         match protocol {
             Protocol::Redis => tasks.spawn(redis::serve(Arc::clone(&front), listener)),
@@ -258,15 +287,17 @@ fn open_fronts(front: FrontEndHandle, listeners: Vec<(Protocol, TcpListener)>) -
         };
     }
     if !tasks.is_empty() {
-        tasks.spawn(async move { match grpc::look_after(&front.connections).await {} });
+        tasks.spawn(
+            async move { match grpc::close_stalled_connections(&front.connections).await {} },
+        );
     }
     tasks
 }
 
-/// Why the driver stopped unexpectedly.
-fn ended(joined: thread::Result<Result<(), StorageError>>, id: NodeId) -> ServeError {
+/// The error for a driver whose thread ended with this result: a storage failure, a panic, or an end that nobody asked for.
+fn driver_error(joined: thread::Result<Result<(), StorageError>>, id: NodeId) -> ServeError {
     match joined {
-        Ok(Err(failed)) => ServeError::Storage(id, failed),
+        Ok(Err(error)) => ServeError::Storage(id, error),
         Ok(Ok(())) | Err(_) => ServeError::Ended("driver", id),
     }
 }
@@ -276,7 +307,7 @@ fn ended(joined: thread::Result<Result<(), StorageError>>, id: NodeId) -> ServeE
 struct Reporter {
     id: NodeId,
     clock: Clock,
-    /// `None` if events are not recorded.
+    /// Where events go; `None` if they are not recorded.
     note: Option<Arc<dyn EventSink>>,
 }
 
@@ -287,6 +318,7 @@ impl Reporter {
         }
     }
 
+    /// Records a `Refused` event: something was dropped or rejected, or deserves a warning.
     fn refuse(&self, operation: OperationId, reason: impl Into<Cow<'static, str>>) {
         self.note(Event::Refused {
             at: self.clock.elapsed(),
@@ -298,6 +330,6 @@ impl Reporter {
 }
 
 /// How long calls in flight may take when the node shuts down.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
+const SHUTDOWN_REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long connections, and then links, may take to drain at shutdown.
-const DRAINED_WITHIN: Duration = Duration::from_millis(200);
+const SHUTDOWN_DRAIN_TIMEOUT: Duration = Duration::from_millis(200);

@@ -27,27 +27,29 @@ use tonic::Status;
 use tonic::codegen::http::uri::{Authority, PathAndQuery};
 use tonic::transport::Endpoint;
 
-/// The metadata that names a stream's sender.
+/// The gRPC metadata key that names a stream's sender.
 pub(super) const FROM: &str = "tidemark-from";
 
-/// The queues of all lanes.
+/// The outgoing links to all peers. Each peer has one lane for each method that has been used.
 pub(super) struct PeerLinks {
     peers: BTreeMap<NodeId, Arc<Peer>>,
-    /// The nodes whose links were given. They may lead through a proxy, so no other address replaces them.
-    given: Vec<NodeId>,
-    book: watch::Receiver<AddressBook>,
+    /// The nodes whose links were given at the start. Such a link may lead through a proxy, so the address book never replaces it.
+    fixed_links: Vec<NodeId>,
+    address_book: watch::Receiver<AddressBook>,
     queues: BTreeMap<(NodeId, Method), Sender<Message>>,
     /// One task for each lane.
     lanes: JoinSet<()>,
     seed: u64,
-    limit: u32,
+    /// The most messages that may wait in one lane.
+    queue_limit: u32,
     reporter: Reporter,
 }
 
 impl PeerLinks {
+    /// Prepares a link to each of `addresses`. No connection is made until the first message.
     pub(super) fn open(
         addresses: &BTreeMap<NodeId, String>,
-        mut book: watch::Receiver<AddressBook>,
+        mut address_book: watch::Receiver<AddressBook>,
         config: &Config,
         reporter: &Reporter,
     ) -> Result<Self, ServeError> {
@@ -61,30 +63,31 @@ impl PeerLinks {
             })?;
             peers.insert(to, Arc::new(Peer::at(&endpoint)));
         }
-        book.mark_changed();
+        // This makes the first message look at the addresses that the book already has.
+        address_book.mark_changed();
         Ok(Self {
             peers,
-            given: addresses.keys().copied().collect(),
-            book,
+            fixed_links: addresses.keys().copied().collect(),
+            address_book,
             queues: BTreeMap::new(),
             lanes: JoinSet::new(),
             seed: config.seed,
-            limit: config.limits.queue,
+            queue_limit: config.limits.queue,
             reporter: reporter.clone(),
         })
     }
 
     /// Queues a message without blocking. If the queue is full, drops the message and records the drop.
     pub(super) fn send(&mut self, to: NodeId, message: Message) {
-        if self.book.has_changed().unwrap_or(false) {
-            self.follow_book();
+        if self.address_book.has_changed().unwrap_or(false) {
+            self.apply_address_changes();
         }
         let method = message.method();
         let (message, why) = match self.queue(to, method) {
             None => (message, "there is no link".to_owned()),
             Some(queue) => match queue.try_send(message) {
                 Ok(()) => return,
-                Err(TrySendError::Full(message)) => (message, format!("{} wait", self.limit)),
+                Err(TrySendError::Full(message)) => (message, format!("{} wait", self.queue_limit)),
                 Err(TrySendError::Closed(message)) => (message, "its link has ended".to_owned()),
             },
         };
@@ -92,14 +95,18 @@ impl PeerLinks {
         self.reporter.refuse(message.operation(), reason);
     }
 
-    /// Opens links to new nodes, and to those that listen elsewhere now.
-    fn follow_book(&mut self) {
-        for (node, location) in &self.book.borrow_and_update().0 {
+    /// Opens links to new nodes, and to nodes whose address has changed.
+    fn apply_address_changes(&mut self) {
+        for (node, location) in &self.address_book.borrow_and_update().locations {
             let endpoint = Endpoint::from_shared(format!("http://{}", location.address));
             let peer = Peer::at(&endpoint.expect("it is an address"));
-            let is_same = (self.peers.get(node)).is_some_and(|old| old.target == peer.target);
-            if !is_same && !self.given.contains(node) {
+            let is_same = self
+                .peers
+                .get(node)
+                .is_some_and(|old| old.target == peer.target);
+            if !is_same && !self.fixed_links.contains(node) {
                 self.peers.insert(*node, Arc::new(peer));
+                // Dropping their queues ends the lanes to the old address.
                 self.queues.retain(|(to, _), _| to != node);
             }
         }
@@ -111,35 +118,36 @@ impl PeerLinks {
         self.lanes.join_all().await;
     }
 
-    /// The queue of a lane, which starts with its first message; `None` if there is no link.
+    /// The queue of the lane for a peer and a method. Starts the lane on first use. `None` if there is no link to the peer.
     fn queue(&mut self, to: NodeId, method: Method) -> Option<&Sender<Message>> {
         let lane = match self.queues.entry((to, method)) {
             Entry::Occupied(lane) => return Some(lane.into_mut()),
             Entry::Vacant(lane) => lane,
         };
         let peer = Arc::clone(self.peers.get(&to)?);
-        let (queue, waiting) = channel(self.limit.max(1) as usize);
-        let sender = SendQueue {
+        let (queue, waiting) = channel(self.queue_limit.max(1) as usize);
+        let new_lane = Lane {
             to,
             method,
             waiting,
-            first: None,
+            peeked: None,
             next_k: 1,
             reporter: self.reporter.clone(),
         };
         let purpose = format!("pauses of {method} to {to}");
-        let chance = random::stream(self.seed, &purpose, self.reporter.id);
-        self.lanes.spawn(sender.carry(peer, chance));
+        let rng = random::stream(self.seed, &purpose, self.reporter.id);
+        self.lanes.spawn(new_lane.run(peer, rng));
         Some(lane.insert(queue))
     }
 }
 
 /// Another node. Its lanes share a connection.
 struct Peer {
+    /// The peer's address for the `:authority` of requests.
     name: Authority,
-    /// `host:port`.
+    /// The address to connect to, as `host:port`.
     target: Arc<str>,
-    line: LazyConnection,
+    connection: LazyConnection,
 }
 
 impl Peer {
@@ -149,35 +157,39 @@ impl Peer {
         Self {
             target: format!("{}:{}", name.host(), name.port_u16().unwrap_or(80)).into(),
             name,
-            line: LazyConnection::new(LONGEST_PAUSE),
+            connection: LazyConnection::new(MAX_BACKOFF),
         }
     }
 }
 
-struct SendQueue {
+/// The task that sends the messages of one method to one peer.
+struct Lane {
     to: NodeId,
     method: Method,
     waiting: Receiver<Message>,
-    /// Taken from the queue, and not yet numbered.
-    first: Option<Message>,
+    /// A message that was taken from `waiting`, but not sent yet.
+    peeked: Option<Message>,
+    /// The number of the next message on this lane.
     next_k: u64,
     reporter: Reporter,
 }
 
-impl SendQueue {
-    /// Sends messages until the queue is closed and empty.
-    async fn carry(mut self, peer: Arc<Peer>, mut chance: impl Rng) {
+impl Lane {
+    /// Sends messages until the queue is closed and empty. If a call breaks, it opens another one after a backoff.
+    async fn run(mut self, peer: Arc<Peer>, mut rng: impl Rng) {
         let mut failures = 0;
-        while self.has_message().await {
+        while self.wait_for_message().await {
             let opened = self.reporter.clock.elapsed();
             if let Err(error) = self.stream(&peer).await {
-                let (from, to, method) = (self.reporter.id, self.to, self.method);
+                let from = self.reporter.id;
+                let Self { to, method, .. } = self;
                 tracing::debug!(%from, %to, %method, %error, "a stream to a peer broke");
             }
-            if self.reporter.clock.elapsed() - opened > LONGEST_PAUSE {
+            // A call that lasted a while was a success, so the backoff starts over.
+            if self.reporter.clock.elapsed() - opened > MAX_BACKOFF {
                 failures = 0;
             }
-            tokio::time::sleep(pause(failures, &mut chance)).await;
+            tokio::time::sleep(backoff(failures, &mut rng)).await;
             failures += 1;
             self.drop_waiting();
         }
@@ -185,9 +197,9 @@ impl SendQueue {
 
     /// Drops messages queued while the peer was unreachable, as a network would, so that they do not arrive in a burst later.
     fn drop_waiting(&mut self) {
-        let waiting =
-            std::iter::from_fn(|| self.first.take().or_else(|| self.waiting.try_recv().ok()));
-        let operations: Vec<_> = waiting.map(|message| message.operation()).collect();
+        let operations: Vec<_> = std::iter::from_fn(|| self.try_next_message())
+            .map(|message| message.operation())
+            .collect();
         for operation in operations {
             let reason = format!(
                 "a {} message to {} was dropped: its link is down",
@@ -197,53 +209,60 @@ impl SendQueue {
         }
     }
 
-    async fn has_message(&mut self) -> bool {
-        if self.first.is_none() {
-            self.first = self.waiting.recv().await;
-        }
-        self.first.is_some()
+    /// Takes the next message, if one is queued.
+    fn try_next_message(&mut self) -> Option<Message> {
+        self.peeked.take().or_else(|| self.waiting.try_recv().ok())
     }
 
-    /// Opens a call, and passes it messages until it is over.
+    /// Waits until there is a message to send. Returns `false` if the queue is closed and empty.
+    async fn wait_for_message(&mut self) -> bool {
+        if self.peeked.is_none() {
+            self.peeked = self.waiting.recv().await;
+        }
+        self.peeked.is_some()
+    }
+
+    /// Opens a streaming call to the peer, and sends messages on it until the call ends.
     async fn stream(&mut self, peer: &Peer) -> Result<(), Status> {
         let path = format!("/{SERVICE_NAME}/{}", self.method);
         let path = PathAndQuery::try_from(path).expect("method names are letters");
         let mut request = http2::request(peer.name.clone(), path);
-        let (headers, from) = (request.headers_mut(), self.reporter.id.to_string());
+        let from = self.reporter.id.to_string();
+        let headers = request.headers_mut();
         headers.insert(FROM, from.parse().expect("names are letters and digits"));
         headers.insert("tidemark-k", self.next_k.into());
-        let (response, stream) = peer.line.begin(&peer.target, request).await?;
+        let (response, stream) = peer.connection.begin(&peer.target, request).await?;
         let mut ended = pin!(http2::answer(response));
-        let mut outlet = BodySender::new(stream);
+        let mut body = BodySender::new(stream);
         tokio::select! {
             biased;
             ended = &mut ended => ended.map(drop),
-            () = self.pass_on(&mut outlet) => ended.await.map(drop),
+            () = self.send_messages(&mut body) => ended.await.map(drop),
         }
     }
 
     /// Sends messages until the queue is closed and empty, or the call takes no more.
-    async fn pass_on(&mut self, outlet: &mut BodySender) {
-        while self.has_message().await {
-            let mut piece = Vec::new();
-            while piece.len() < PIECE
-                && let Some(mut message) =
-                    self.first.take().or_else(|| self.waiting.try_recv().ok())
+    async fn send_messages(&mut self, body: &mut BodySender) {
+        while self.wait_for_message().await {
+            let mut chunk = Vec::new();
+            while chunk.len() < MAX_CHUNK_BYTES
+                && let Some(mut message) = self.try_next_message()
             {
-                self.number(&mut message);
-                http2::frame(&message.seal(), &mut piece);
+                self.record_sent(&mut message);
+                http2::frame(&message.seal(), &mut chunk);
             }
-            if !outlet.has_room(piece.len()).await
-                || outlet.stream.send_data(piece.into(), false).is_err()
+            if !body.has_room(chunk.len()).await
+                || body.stream.send_data(chunk.into(), false).is_err()
             {
                 return;
             }
         }
         // If the call has ended already, its response says why.
-        let _ = outlet.stream.send_data(Bytes::new(), true);
+        let _ = body.stream.send_data(Bytes::new(), true);
     }
 
-    fn number(&mut self, message: &mut Message) {
+    /// Gives a message the lane's next number, and records that it is sent, once for each operation that it serves.
+    fn record_sent(&mut self, message: &mut Message) {
         let k = self.next_k;
         self.next_k += 1;
         let at = self.reporter.clock.elapsed();
@@ -262,17 +281,18 @@ impl SendQueue {
 
 /// The backoff before the next call. The limit doubles with every failure, and the pause is a random 50–100% of it, so that lanes that
 /// broke together do not reconnect together.
-fn pause(failures: u32, chance: &mut impl Rng) -> Duration {
-    let longest = SHORTEST_PAUSE
+fn backoff(failures: u32, rng: &mut impl Rng) -> Duration {
+    let max_pause = MIN_BACKOFF
         .saturating_mul(1 << failures.min(16))
-        .min(LONGEST_PAUSE);
-    longest.mul_f64(0.5 + f64::from(chance.next_u32()) / 2f64.powi(33))
+        .min(MAX_BACKOFF);
+    // 32 random bits divided by 2^33 give a number from 0 to 0.5.
+    max_pause.mul_f64(0.5 + f64::from(rng.next_u32()) / 2f64.powi(33))
 }
 
 /// Messages that are queued together are sent together, up to this many bytes.
-const PIECE: usize = 32 << 10;
-const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
-const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+const MAX_CHUNK_BYTES: usize = 32 << 10;
+const MIN_BACKOFF: Duration = Duration::from_millis(10);
+const MAX_BACKOFF: Duration = Duration::from_millis(200);
 
 #[cfg(test)]
 mod tests {
@@ -280,12 +300,12 @@ mod tests {
 
     #[test]
     fn pauses_double_up_to_the_longest() {
-        let mut chance = random::stream(7, "test", NodeId::node(1));
-        for (failures, most_ms) in [(0, 10), (1, 20), (3, 80), (4, 160), (5, 200), (99, 200)] {
-            let most = Duration::from_millis(most_ms);
+        let mut rng = random::stream(7, "test", NodeId::node(1));
+        for (failures, max_ms) in [(0, 10), (1, 20), (3, 80), (4, 160), (5, 200), (99, 200)] {
+            let max = Duration::from_millis(max_ms);
             for _ in 0..100 {
-                let drawn = pause(failures, &mut chance);
-                assert!(most / 2 <= drawn && drawn <= most, "{failures}: {drawn:?}");
+                let drawn = backoff(failures, &mut rng);
+                assert!(max / 2 <= drawn && drawn <= max, "{failures}: {drawn:?}");
             }
         }
     }

@@ -22,11 +22,12 @@ pub(super) fn start(outbox: Arc<Queue<Delivery>>, links: PeerLinks, tasks: &mut 
     tasks.spawn(deliver(outbox, links));
 }
 
+/// Passes each reply to its caller and each message to its link. At the end, it waits until the links have sent everything.
 async fn deliver(outbox: Arc<Queue<Delivery>>, mut links: PeerLinks) {
     let mut batch = Vec::new();
     while outbox.take(usize::MAX, &mut batch) {
         if batch.is_empty() {
-            outbox.rung().await;
+            outbox.notified().await;
         }
         for delivery in batch.drain(..) {
             match delivery {

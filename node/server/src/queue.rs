@@ -1,15 +1,15 @@
-//! A bounded queue between the driver's thread and the tasks around it. Pushing does not wake the consumer. The producer rings a bell once
-//! per batch instead, because waking a thread costs more than handling most items.
+//! A bounded queue between the driver's thread and the tasks around it. Pushing does not wake the consumer. The producer calls
+//! [`Queue::notify`] once per batch instead, because waking a thread costs more than handling most items.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::error::TrySendError;
 
-/// A FIFO queue with a bell that wakes its consumer.
+/// A bounded FIFO queue whose consumer is woken explicitly.
 pub(super) struct Queue<T> {
     items: Mutex<Items<T>>,
-    bell: Notify,
+    wakeup: Notify,
     limit: usize,
 }
 
@@ -26,7 +26,7 @@ impl<T> Queue<T> {
         };
         Self {
             items: Mutex::new(items),
-            bell: Notify::new(),
+            wakeup: Notify::new(),
             limit: limit.max(1) as usize,
         }
     }
@@ -36,7 +36,7 @@ impl<T> Queue<T> {
         self.limit
     }
 
-    /// Puts an item in, unless the queue is full or closed.
+    /// Adds an item, unless the queue is full or closed. Does not wake the consumer.
     pub(super) fn push(&self, item: T) -> Result<(), TrySendError<T>> {
         let mut items = self.items();
         if items.is_closed {
@@ -49,18 +49,18 @@ impl<T> Queue<T> {
         Ok(())
     }
 
-    /// Moves up to `most` items to `taken`. Returns `false` if the queue is closed and was already empty.
-    pub(super) fn take(&self, most: usize, taken: &mut Vec<T>) -> bool {
+    /// Moves up to `max` items to `taken`. Returns `false` if the queue is closed and was already empty.
+    pub(super) fn take(&self, max: usize, taken: &mut Vec<T>) -> bool {
         let mut items = self.items();
-        let count = most.min(items.waiting.len());
+        let count = max.min(items.waiting.len());
         taken.extend(items.waiting.drain(..count));
         count > 0 || !items.is_closed
     }
 
-    /// Moves all items to `taken`, unless there are more than `most`. Returns whether it did.
-    pub(super) fn take_all(&self, most: usize, taken: &mut Vec<T>) -> bool {
+    /// Moves all items to `taken` and returns `true`. If there are more than `max`, it moves none and returns `false`.
+    pub(super) fn take_all_if_few(&self, max: usize, taken: &mut Vec<T>) -> bool {
         let mut items = self.items();
-        let are_few = items.waiting.len() <= most;
+        let are_few = items.waiting.len() <= max;
         if are_few {
             taken.extend(items.waiting.drain(..));
         }
@@ -81,13 +81,13 @@ impl<T> Queue<T> {
     }
 
     /// Wakes the consumer. If it is not waiting, its next wait returns immediately.
-    pub(super) fn ring(&self) {
-        self.bell.notify_one();
+    pub(super) fn notify(&self) {
+        self.wakeup.notify_one();
     }
 
-    /// Waits for the bell.
-    pub(super) async fn rung(&self) {
-        self.bell.notified().await;
+    /// Waits for a call of [`Self::notify`].
+    pub(super) async fn notified(&self) {
+        self.wakeup.notified().await;
     }
 
     fn items(&self) -> MutexGuard<'_, Items<T>> {

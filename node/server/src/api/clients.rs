@@ -1,9 +1,9 @@
 //! The client service: the methods of `Kv`.
 
 use super::manual::ValueForm;
-use super::messages::{RequestStream, answer, exhausted};
+use super::messages::{RequestStream, answer, exhausted_status};
 use super::sizes::ValueSizeCache;
-use super::{RequestGate, named_by_proxy};
+use super::{RequestGate, proxy_operation_id};
 use h2::RecvStream;
 use prost::Message;
 use std::fmt::Display;
@@ -13,18 +13,19 @@ use tidemark_core::message::Method;
 use tidemark_core::status::status;
 use tidemark_core::time::Timestamp;
 use tidemark_core::wire;
-use tidemark_replica::request::{Refusal, Reply, Request};
-use tidemark_replica::{datatype, request};
+use tidemark_replica::datatype;
+use tidemark_replica::request::{Refusal, Reply, Request, RequestKind};
 use tonic::body::Body;
 use tonic::codegen::http;
 use tonic::{Code, Status};
 
 /// Serves client calls.
 pub(super) struct KvService {
-    pub(super) reception: RequestGate,
+    pub(super) gate: RequestGate,
+    /// The known sizes of values, to reserve memory for a read before it begins.
     pub(super) sizes: Arc<ValueSizeCache>,
     /// The longest request in bytes.
-    pub(super) most: usize,
+    pub(super) max_request_bytes: usize,
 }
 
 impl KvService {
@@ -35,66 +36,83 @@ impl KvService {
         request: http::Request<RecvStream>,
     ) -> Result<http::Response<Body>, Status> {
         let (head, body) = request.into_parts();
-        let method = match head.uri.path().rsplit('/').next().unwrap_or_default() {
-            "Get" => Method::Get,
-            "Put" => Method::Put,
-            "Delete" => Method::Delete,
-            "Update" => Method::Update,
-            "Changes" => Method::Changes,
-            "Scan" => Method::Scan,
-            _ => {
-                return Err(Status::unimplemented(
-                    "choose one of: Get, Put, Delete, Update, Changes, Scan",
-                ));
-            }
-        };
-        let message = RequestStream::new(body, call.connection(), self.most)
-            .only()
+        let method = method_of(head.uri.path())?;
+        let message = RequestStream::new(body, call.connection(), self.max_request_bytes)
+            .single_message()
             .await?;
-        let request = Request::decode(method, message).map_err(refused)?;
+        let request = Request::decode(method, message).map_err(refusal_status)?;
         let key = request.key.clone();
+        // A read reserves the memory that it will probably need, so that it can be refused before the replicas send large values.
         match &request.call {
-            request::RequestKind::Get { .. } | request::RequestKind::Probe => {
-                call.expect(self.sizes.needed(&key)).map_err(exhausted)?;
+            RequestKind::Get { .. } | RequestKind::Probe => {
+                call.expect(self.sizes.memory_for_read(&key))
+                    .map_err(exhausted_status)?;
             }
-            request::RequestKind::Put { value, .. } => self.sizes.learn(&key, value.len()),
-            request::RequestKind::Delete { .. }
-            | request::RequestKind::Update { .. }
-            | request::RequestKind::Changes { .. }
-            | request::RequestKind::Scan(_)
-            | request::RequestKind::Watch(_) => {}
+            RequestKind::Put { value, .. } => self.sizes.record(&key, value.len()),
+            RequestKind::Delete { .. }
+            | RequestKind::Update { .. }
+            | RequestKind::Changes { .. }
+            | RequestKind::Scan(_)
+            | RequestKind::Watch(_) => {}
         }
-        let reply = match named_by_proxy(&head.headers) {
-            Some(operation) => self.reception.ask_as(operation, request, call.room()).await,
-            None => {
-                self.reception
-                    .ask(request, ValueForm::Raw, call.room())
-                    .await
-            }
+        let reply = match proxy_operation_id(&head.headers) {
+            Some(operation) => self.gate.ask_as(operation, request, call.room()).await,
+            None => self.gate.ask(request, ValueForm::Raw, call.room()).await,
         };
+        self.respond(call, &key, reply)
+    }
+
+    /// Encodes the reply to a request for `key`, or turns a refusal into a status.
+    fn respond(
+        &self,
+        call: &mut Call,
+        key: &[u8],
+        reply: Reply,
+    ) -> Result<http::Response<Body>, Status> {
         match reply {
             Reply::Got(got) => {
                 let mut got = wire::GetReply::from(got);
                 decode_values(&mut got);
-                self.sizes.learn(&key, got.encoded_len());
-                answer(call, &got).map_err(exhausted)
+                self.sizes.record(key, got.encoded_len());
+                answer(call, &got).map_err(exhausted_status)
             }
-            Reply::Written(written) => answer(call, &wire::PutReply::from(written)).map_err(unsent),
+            Reply::Written(written) => {
+                answer(call, &wire::PutReply::from(written)).map_err(unsent_write_status)
+            }
             Reply::Updated(updated) => {
                 let updated = wire::UpdateReply::from(*updated);
-                answer(call, &updated).map_err(unsent)
+                answer(call, &updated).map_err(unsent_write_status)
             }
             Reply::Changes(changes) => {
-                answer(call, &wire::ChangesReply::from(*changes)).map_err(exhausted)
+                answer(call, &wire::ChangesReply::from(*changes)).map_err(exhausted_status)
             }
             Reply::Scanned(page) => {
                 let mut page = wire::ScanReply::from(page);
-                (page.entries.iter_mut().flat_map(|entry| &mut entry.read)).for_each(decode_values);
-                answer(call, &page).map_err(exhausted)
+                for entry in &mut page.entries {
+                    if let Some(read) = &mut entry.read {
+                        decode_values(read);
+                    }
+                }
+                answer(call, &page).map_err(exhausted_status)
             }
             Reply::Watched(_) => Err(Status::internal("the reply is for another method")),
-            Reply::Refused(refusal) => Err(refused(refusal)),
+            Reply::Refused(refusal) => Err(refusal_status(refusal)),
         }
+    }
+}
+
+/// The method that the path of a call names.
+fn method_of(path: &str) -> Result<Method, Status> {
+    match path.rsplit('/').next().unwrap_or_default() {
+        "Get" => Ok(Method::Get),
+        "Put" => Ok(Method::Put),
+        "Delete" => Ok(Method::Delete),
+        "Update" => Ok(Method::Update),
+        "Changes" => Ok(Method::Changes),
+        "Scan" => Ok(Method::Scan),
+        _ => Err(Status::unimplemented(
+            "choose one of: Get, Put, Delete, Update, Changes, Scan",
+        )),
     }
 }
 
@@ -103,17 +121,17 @@ fn decode_values(got: &mut wire::GetReply) {
     let values = got.versions.iter().map(|version| &version.value);
     if values.clone().any(|value| datatype::is_encoded(value)) {
         // The coordinator has already dropped expired values.
-        let held = datatype::read_dated(values, Timestamp(0));
-        got.held = held.into_iter().map(Into::into).collect();
+        let decoded = datatype::read_dated(values, Timestamp(0));
+        got.held = decoded.into_iter().map(Into::into).collect();
     }
 }
 
 /// The status for a write whose answer cannot be sent. `RESOURCE_EXHAUSTED` would mean that nothing was written.
-fn unsent(reason: impl Display) -> Status {
+fn unsent_write_status(reason: impl Display) -> Status {
     Status::unavailable(format!("it was written, but {reason}"))
 }
 
 /// The status for a request that was not carried out.
-pub(super) fn refused(refusal: Refusal) -> Status {
+pub(super) fn refusal_status(refusal: Refusal) -> Status {
     status(Code::from_i32(refusal.code as i32), refusal.message)
 }

@@ -1,8 +1,8 @@
-//! The streams of the feed service. Each is a task that polls the core and forwards the changes.
+//! The streams of the feed service. Each is a task that polls the replica and forwards the changes.
 //!
 //! A stream polls again only when its client has taken the previous messages. Unread messages count towards the connection's limits.
 
-use super::clients::refused;
+use super::clients::refusal_status;
 use super::messages::{RequestStream, StreamSender, stream};
 use crate::driver::Inbox;
 use bytes::Bytes;
@@ -37,12 +37,19 @@ pub(super) struct FeedService {
     pub(super) clock: Clock,
     pub(super) limits: FeedLimits,
     /// The longest request in bytes.
-    pub(super) most: usize,
+    pub(super) max_request_bytes: usize,
 }
 
 enum FeedRequest {
     Watch(WatchRequest),
-    Subscribe(Bytes, StartPosition),
+    Subscribe { prefix: Bytes, start: StartPosition },
+}
+
+/// The changes of one message of a subscription.
+struct ChangeBatch {
+    changes: Vec<FeedChange>,
+    /// The position from which a client resumes after these changes.
+    position: String,
 }
 
 impl FeedService {
@@ -53,62 +60,70 @@ impl FeedService {
         request: http::Request<RecvStream>,
     ) -> Result<http::Response<Body>, Status> {
         let (head, body) = request.into_parts();
-        let incoming = RequestStream::new(body, call.connection(), self.most);
-        let asked = match head.uri.path().rsplit('/').next().unwrap_or_default() {
-            "Watch" => {
-                FeedRequest::Watch(Message::decode(incoming.only().await?).map_err(invalid)?)
-            }
+        let incoming = RequestStream::new(body, call.connection(), self.max_request_bytes);
+        let request = match head.uri.path().rsplit('/').next().unwrap_or_default() {
+            "Watch" => FeedRequest::Watch(
+                Message::decode(incoming.single_message().await?).map_err(invalid_status)?,
+            ),
             "Subscribe" => {
-                let asked = SubscribeRequest::decode(incoming.only().await?).map_err(invalid)?;
-                FeedRequest::Subscribe(asked.prefix.into(), asked.from.parse().map_err(invalid)?)
+                let request = SubscribeRequest::decode(incoming.single_message().await?)
+                    .map_err(invalid_status)?;
+                FeedRequest::Subscribe {
+                    prefix: request.prefix.into(),
+                    start: request.from.parse().map_err(invalid_status)?,
+                }
             }
             _ => return Err(Status::unimplemented("choose one of: Watch, Subscribe")),
         };
-        let (out, response) = stream(call.connection());
-        let (room, mut stopping) = (call.room(), self.stopping.clone());
+        let (sender, response) = stream(call.connection());
+        let permit = call.room();
+        let mut stopping = self.stopping.clone();
         tokio::spawn(async move {
             let feeding = async {
-                match asked {
-                    FeedRequest::Watch(asked) => self.watch(asked, &out).await,
-                    FeedRequest::Subscribe(prefix, start) => {
-                        self.subscribe(prefix, start, &out).await
+                match request {
+                    FeedRequest::Watch(request) => self.watch(request, &sender).await,
+                    FeedRequest::Subscribe { prefix, start } => {
+                        self.subscribe(prefix, start, &sender).await
                     }
                 }
             };
-            let ended = tokio::select! {
-                ended = feeding => ended,
+            let result = tokio::select! {
+                result = feeding => result,
                 _ = stopping.wait_for(|stop| *stop) => Err(Status::unavailable(super::SHUTTING_DOWN)),
-                () = out.closed() => Ok(()),
+                () = sender.closed() => Ok(()),
             };
-            if let Err(status) = ended {
-                out.end(&status).await;
+            if let Err(status) = result {
+                sender.end(&status).await;
             }
-            drop(room);
+            drop(permit);
         });
         Ok(response)
     }
 
-    async fn watch(&self, asked: WatchRequest, out: &StreamSender) -> Result<(), Status> {
-        let key = Bytes::from(asked.key);
-        let mut step = match asked.prefix {
-            true => Watch::Prefix,
-            false => Watch::Key,
+    /// Streams the changes of a key or a prefix to a client. The first request registers the watch, and each later one polls it.
+    async fn watch(&self, request: WatchRequest, sender: &StreamSender) -> Result<(), Status> {
+        let key = Bytes::from(request.key);
+        let mut step = if request.prefix {
+            Watch::Prefix
+        } else {
+            Watch::Key
         };
         for sequence in 1.. {
-            let watched = self.poll_watch(&key, step).await.map_err(refused)?;
+            let watched = self.poll_watch(&key, step).await.map_err(refusal_status)?;
             step = Watch::Poll(watched.watch);
             let message = WatchReply {
                 sequence,
                 changes: (watched.changes.into_iter())
-                    .map(|change| sent(&change.key, change.value, change.operation))
+                    .map(|change| wire_change(&change.key, change.value, change.operation))
                     .collect(),
                 dropped: watched.dropped,
             };
-            out.send(&message).await?;
+            sender.send(&message).await?;
         }
         Ok(())
     }
 
+    /// Registers or polls a watch on the replica, and returns its next changes.
     async fn poll_watch(&self, key: &Bytes, step: Watch) -> Result<WatchBatch, Refusal> {
         let request = Request {
             operation: OperationId::NONE,
@@ -124,95 +139,113 @@ impl FeedService {
         }
     }
 
+    /// Streams the changes of all keys with a prefix to a client, from `start` on. It polls each partition's log, and ends with an error
+    /// if one stays unreadable for longer than the lease.
     async fn subscribe(
         &self,
         prefix: Bytes,
         start: StartPosition,
-        out: &StreamSender,
+        sender: &StreamSender,
     ) -> Result<(), Status> {
-        let (mut cursor, mut polls) = (Cursor::new(start), JoinSet::new());
+        let mut cursor = Cursor::new(start);
+        let mut polls = JoinSet::new();
         // For each failing partition, when its polls began to fail.
-        let mut failing: BTreeMap<u64, Duration> = BTreeMap::new();
-        let (mut sequence, mut next_message) = (0, Duration::ZERO);
+        let mut failing_since: BTreeMap<u64, Duration> = BTreeMap::new();
+        let mut sequence = 0;
+        let mut next_heartbeat = Duration::ZERO;
         loop {
-            self.check(&cursor)?;
+            self.check_partition_count(&cursor)?;
             for poll in cursor.polls() {
-                let is_retry = failing.contains_key(&poll.partition);
+                let is_retry = failing_since.contains_key(&poll.partition);
                 let pause = is_retry.then(|| self.limits.patience());
                 let request = poll.request(&prefix, self.limits.page_keys);
-                polls.spawn(polled(self.inbox.clone(), poll, request, pause));
+                polls.spawn(send_poll(self.inbox.clone(), poll, request, pause));
             }
             let Some(Ok((poll, reply))) = polls.join_next().await else {
                 return Err(Status::unavailable(super::STOPPED));
             };
-            let (now, mut changes) = (self.clock.elapsed(), Vec::new());
+            let now = self.clock.elapsed();
+            let mut changes = Vec::new();
             match reply {
                 Ok(Reply::Changes(reply)) => {
-                    failing.remove(&poll.partition);
+                    failing_since.remove(&poll.partition);
                     cursor.answered(poll, *reply, |change, position| {
                         let position = position.to_string();
                         changes.push(FeedChange {
                             position,
-                            ..sent(&change.key, change.value, change.operation)
+                            ..wire_change(&change.key, change.value, change.operation)
                         });
                     });
                 }
                 Ok(_) => return Err(Status::unavailable(UNEXPECTED)),
                 Err(refusal) => {
-                    cursor.refused(poll, &refusal).map_err(refused)?;
-                    if now - *failing.entry(poll.partition).or_insert(now) > self.limits.lease() {
-                        return Err(unreachable(poll, &refusal));
+                    cursor.refused(poll, &refusal).map_err(refusal_status)?;
+                    let first_failure = *failing_since.entry(poll.partition).or_insert(now);
+                    if now - first_failure > self.limits.lease() {
+                        return Err(unreachable_status(poll, &refusal));
                     }
                 }
             }
             let Some(position) = cursor.position() else {
                 continue;
             };
-            if changes.is_empty() && now < next_message {
+            // Without changes, the client still gets its current position from time to time.
+            if changes.is_empty() && now < next_heartbeat {
                 continue;
             }
-            next_message = now + self.limits.patience();
-            for (changes, position) in self.batches(changes, position.to_string()) {
+            next_heartbeat = now + self.limits.patience();
+            for ChangeBatch { changes, position } in self.batches(changes, position.to_string()) {
                 sequence += 1;
                 let message = SubscribeReply {
                     sequence,
                     changes,
                     position,
                 };
-                out.send(&message).await?;
+                sender.send(&message).await?;
             }
         }
     }
 
-    fn check(&self, cursor: &Cursor) -> Result<(), Status> {
-        let most = self.limits.partitions;
+    /// Fails if a subscription follows more partitions than the limit allows.
+    fn check_partition_count(&self, cursor: &Cursor) -> Result<(), Status> {
+        let limit = self.limits.partitions;
         match cursor.position().map(|position| position.partitions()) {
-            Some(count) if count > most as usize => Err(Status::resource_exhausted(format!(
-                "the subscription follows {count} partitions, but limits.feed.partitions is {most}"
+            Some(count) if count > limit as usize => Err(Status::resource_exhausted(format!(
+                "the subscription follows {count} partitions, but limits.feed.partitions is {limit}"
             ))),
             Some(_) | None => Ok(()),
         }
     }
 
     /// Splits changes into messages of about one page, each with its resume position. `end` is the position after the last change.
-    fn batches(&self, changes: Vec<FeedChange>, end: String) -> Vec<(Vec<FeedChange>, String)> {
-        let (mut batches, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+    fn batches(&self, changes: Vec<FeedChange>, end: String) -> Vec<ChangeBatch> {
+        let mut batches = Vec::new();
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         for change in changes {
             bytes += change.encoded_len();
-            let is_full = bytes >= self.limits.page_bytes as usize;
-            let position = is_full.then(|| change.position.clone());
-            batch.push(change);
-            if let Some(position) = position {
-                batches.push((std::mem::take(&mut batch), position));
-                bytes = 0;
+            if bytes < self.limits.page_bytes as usize {
+                batch.push(change);
+                continue;
             }
+            let position = change.position.clone();
+            batch.push(change);
+            batches.push(ChangeBatch {
+                changes: std::mem::take(&mut batch),
+                position,
+            });
+            bytes = 0;
         }
-        batches.push((batch, end));
+        batches.push(ChangeBatch {
+            changes: batch,
+            position: end,
+        });
         batches
     }
 }
 
-async fn polled(
+/// Polls one partition, after an optional pause. Returns the poll with its reply.
+async fn send_poll(
     inbox: Inbox,
     poll: PartitionPoll,
     request: Request,
@@ -224,7 +257,7 @@ async fn polled(
     (poll, ask(&inbox, request).await)
 }
 
-/// Bypasses the reception: a poll is not an operation of the history, and must not delay a shutdown.
+/// Sends a poll to the driver. It bypasses the request gate: a poll is not an operation of the history, and must not delay a shutdown.
 async fn ask(inbox: &Inbox, request: Request) -> Result<Reply, Refusal> {
     match inbox.ask(request)?.await {
         Ok(Reply::Refused(refusal)) => Err(refusal),
@@ -234,7 +267,7 @@ async fn ask(inbox: &Inbox, request: Request) -> Result<Reply, Refusal> {
 }
 
 /// Builds the wire message for a change, without a position.
-fn sent(key: &[u8], value: Option<Bytes>, operation: OperationId) -> FeedChange {
+fn wire_change(key: &[u8], value: Option<Bytes>, operation: OperationId) -> FeedChange {
     let encoded = value.iter().filter(|value| datatype::is_encoded(value));
     FeedChange {
         key: String::from_utf8_lossy(key).into_owned(),
@@ -247,12 +280,13 @@ fn sent(key: &[u8], value: Option<Bytes>, operation: OperationId) -> FeedChange 
     }
 }
 
-fn invalid(error: impl ToString) -> Status {
+fn invalid_status(error: impl ToString) -> Status {
     status(tonic::Code::InvalidArgument, error.to_string())
 }
 
-fn unreachable(poll: PartitionPoll, refusal: &Refusal) -> Status {
-    let (partition, reason) = (poll.partition, &refusal.message);
+fn unreachable_status(poll: PartitionPoll, refusal: &Refusal) -> Status {
+    let partition = poll.partition;
+    let reason = &refusal.message;
     let message = format!("partition {partition:016x} cannot be read through this node: {reason}");
     status(tonic::Code::Unavailable, message)
 }

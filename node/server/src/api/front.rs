@@ -19,9 +19,9 @@ use tokio::sync::{OwnedRwLockReadGuard, oneshot};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::sleep;
 
-/// The node as its front ends see it.
+/// Everything that a front end needs of its node: a way to send requests, its clock, and its limits.
 pub(crate) struct FrontEndHandle {
-    pub(crate) reception: RequestGate,
+    pub(crate) gate: RequestGate,
     pub(crate) reporter: Reporter,
     pub(crate) conditions: SharedConditions,
     pub(crate) options: FrontOptions,
@@ -34,21 +34,25 @@ pub(crate) struct FrontEndHandle {
 /// A request in flight.
 pub(super) struct PendingReply {
     source: ReplySource,
-    /// Only if the proxy records the call.
+    /// The node's record of the call, for the fault proxy. `None` unless the proxy records the call.
     record: Option<Box<CallRecord>>,
 }
 
+/// Where the reply to a request comes from.
 enum ReplySource {
+    /// The request was refused before it reached the driver.
     Refused(Reply),
+    /// The driver has the request. The guard makes a shutdown wait for the reply.
     Asked(oneshot::Receiver<Reply>, OwnedRwLockReadGuard<()>),
+    /// A task records the request, and waits for its reply.
     Recorded(JoinHandle<Reply>),
 }
 
 impl FrontEndHandle {
-    /// Sends a request without waiting for the reply, so that a connection can have several in progress. It has an id only if the proxy
-    /// has given it one.
+    /// Sends a request without waiting for the reply, so that a connection can have several in progress. The request has an operation id
+    /// only if the fault proxy records it.
     pub(super) fn begin(&self, mut request: Request) -> PendingReply {
-        // The proxy replaces the times.
+        // The record's times are left at zero, because the proxy replaces them with its own.
         let record = (!request.operation.is_none()).then(|| {
             Box::new(CallRecord::begin(
                 &mut request,
@@ -64,26 +68,26 @@ impl FrontEndHandle {
         }
     }
 
-    /// Only a request that the node records needs a task of its own.
+    /// Passes a request to the driver. Only a request that the node itself records needs a task of its own.
     fn send(&self, mut request: Request) -> ReplySource {
-        let reception = &self.reception;
-        if request.operation.is_none() && reception.by_hand.is_heard() {
-            let reception = reception.clone();
+        let gate = &self.gate;
+        if request.operation.is_none() && gate.recorder.is_recording() {
+            let gate = gate.clone();
             return ReplySource::Recorded(tokio::spawn(async move {
-                reception.ask(request, ValueForm::Plain, None).await
+                gate.ask(request, ValueForm::Plain, None).await
             }));
         }
-        let Ok(inside) = Arc::clone(&reception.gate).try_read_owned() else {
+        let Ok(in_flight) = Arc::clone(&gate.in_flight).try_read_owned() else {
             return ReplySource::Refused(unavailable(SHUTTING_DOWN));
         };
         manual::unmark(&mut request);
-        match reception.inbox.ask(request) {
-            Ok(reply) => ReplySource::Asked(reply, inside),
+        match gate.inbox.ask(request) {
+            Ok(reply) => ReplySource::Asked(reply, in_flight),
             Err(refusal) => ReplySource::Refused(Reply::Refused(refusal)),
         }
     }
 
-    /// The node's wall clock, with its error.
+    /// The time on the node's wall clock, including any skew that a fault has set.
     pub(super) fn wall(&self) -> Timestamp {
         self.conditions.skew().apply(self.reporter.clock.now()).wall
     }
@@ -92,27 +96,27 @@ impl FrontEndHandle {
     pub(super) async fn accept<F>(
         &self,
         listener: TcpListener,
-        mut converse: impl FnMut(Socket, Arc<Connection>) -> F,
+        mut serve_connection: impl FnMut(Socket, Arc<Connection>) -> F,
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
-        let mut open = JoinSet::new();
+        let mut connection_tasks = JoinSet::new();
         loop {
-            let has_room = open.len() < self.options.connections as usize;
+            let has_room = connection_tasks.len() < self.options.connections as usize;
             tokio::select! {
                 accepted = listener.accept(), if has_room => match accepted {
                     Ok((stream, _)) => {
                         // This fails only if the client has already disconnected, which the first read will detect.
                         let _ = stream.set_nodelay(true);
                         let connection = self.connections.open();
-                        open.spawn(converse(Socket::new(stream, Arc::clone(&connection)), connection));
+                        connection_tasks.spawn(serve_connection(Socket::new(stream, Arc::clone(&connection)), connection));
                     }
                     Err(error) => {
                         tracing::warn!(%error, "a front end cannot accept a connection");
-                        sleep(RETRY).await;
+                        sleep(ACCEPT_RETRY).await;
                     }
                 },
-                Some(_) = open.join_next() => {}
+                Some(_) = connection_tasks.join_next() => {}
                 else => return,
             }
         }
@@ -124,7 +128,7 @@ impl PendingReply {
     pub(super) async fn reply(self) -> (Reply, Option<Operation>) {
         let reply = match self.source {
             ReplySource::Refused(reply) => Some(reply),
-            ReplySource::Asked(reply, _inside) => reply.await.ok(),
+            ReplySource::Asked(reply, _in_flight) => reply.await.ok(),
             ReplySource::Recorded(task) => task.await.ok(),
         };
         let mut reply = reply.unwrap_or_else(|| unavailable(STOPPED));
@@ -150,7 +154,8 @@ pub(super) fn request(key: Bytes, call: RequestKind) -> Request {
     }
 }
 
-/// The refusal for a reply that lacks the expected result. Only a faulty coordinator sends a reply of the wrong kind.
+/// The refusal in a reply that lacks the expected result. A reply of the wrong kind, which only a faulty coordinator sends, becomes
+/// `Unavailable`.
 pub(super) fn refusal(reply: Reply) -> Refusal {
     match reply {
         Reply::Refused(refusal) => refusal,
@@ -162,7 +167,7 @@ pub(super) fn refusal(reply: Reply) -> Refusal {
 }
 
 /// The byte that the text's first two characters stand for, if they are hexadecimal digits.
-pub(super) fn hexadecimal(text: &[u8]) -> Option<u8> {
+pub(super) fn parse_hex_byte(text: &[u8]) -> Option<u8> {
     let [high, low] = text
         .first_chunk()?
         .map(|digit| char::from(digit).to_digit(16));
@@ -170,4 +175,4 @@ pub(super) fn hexadecimal(text: &[u8]) -> Option<u8> {
 }
 
 /// The pause after a connection could not be accepted, for example because too many files are open.
-const RETRY: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);

@@ -1,8 +1,8 @@
 //! The gRPC server: the client service, peer streams, reflection and health checks, all on one listener.
 
-use super::clients::{KvService, refused};
+use super::clients::{KvService, refusal_status};
 use super::feed::FeedService;
-use super::messages::{exhausted, read_ahead};
+use super::messages::{exhausted_status, read_ahead};
 use super::peer::PeerService;
 use super::{RequestGate, http2};
 use crate::discovery::DiscoveryService;
@@ -30,30 +30,61 @@ use tonic_health::ServingStatus;
 use tonic_health::pb::health_server::{self, HealthServer};
 use tonic_health::server::{HealthReporter, HealthService};
 
-/// Serves until the peers' streams are told to stop and all connections are closed.
+/// Returns the future that serves all gRPC services, until `peers.stopping` is set and all connections are closed.
 ///
-/// The box makes this crate compile the future, and not its callers, which are optimized less.
+/// The future is boxed so that it is compiled in this crate, and not in the callers, which are optimized less.
 #[inline(never)]
 pub(crate) fn open<'a>(
     listener: TcpListener,
-    reception: &'a RequestGate,
+    gate: &'a RequestGate,
     peers: PeerService,
     discovery: DiscoveryService,
     health: &'a HealthReporter,
 ) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
-    Box::pin(serve(listener, reception, peers, discovery, health))
+    Box::pin(serve(listener, gate, peers, discovery, health))
 }
 
 async fn serve(
     listener: TcpListener,
-    reception: &RequestGate,
+    gate: &RequestGate,
     peers: PeerService,
     discovery: DiscoveryService,
     health: &HealthReporter,
 ) {
     set_health(health, ServingStatus::Serving).await;
     let stopping = peers.stopping.clone();
-    let health = HealthService::from_health_reporter(health.clone());
+    let other_services = generated_services(gate, discovery, health);
+    let connections = Connections::new(peers.limits.connections);
+    let services = ServiceRouter {
+        clients: Arc::new(KvService {
+            gate: gate.clone(),
+            sizes: Arc::clone(&peers.sizes),
+            max_request_bytes: max_client_request_bytes(&peers.limits),
+        }),
+        feeds: Arc::new(FeedService {
+            inbox: peers.inbox.clone(),
+            stopping: peers.stopping.clone(),
+            clock: peers.reporter.clock,
+            limits: peers.limits.feed.clone(),
+            max_request_bytes: peers.limits.key_bytes as usize + CONTEXT_BYTES,
+        }),
+        peers: Arc::new(peers),
+        other_services,
+    };
+    let services = Arc::new(services);
+    let answer = Arc::new(move |connection: &_, request| services.answer(connection, request));
+    tokio::select! {
+        () = http2::serve(listener, &connections, answer, stopping) => {}
+        never = close_stalled_connections(&connections) => match never {},
+    }
+}
+
+/// The services that are rarely called, and so use tonic's generated code: health, discovery, membership and reflection.
+fn generated_services(
+    gate: &RequestGate,
+    discovery: DiscoveryService,
+    health: &HealthReporter,
+) -> Routes {
     let reflection = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(wire::DESCRIPTORS)
@@ -64,49 +95,18 @@ async fn serve(
             .with_service_name(peer_server::SERVICE_NAME)
             .with_service_name(health_server::SERVICE_NAME)
     };
-    // tonic reserves memory for the announced length of a message.
-    let rest = Routes::default()
-        .with(HealthServer::new(health).max_decoding_message_size(SHORT))
-        .with(DiscoveryServer::new(discovery).max_decoding_message_size(SHORT))
-        .with(
-            MembershipServer::new(MembershipService(reception.clone()))
-                .max_decoding_message_size(SHORT),
-        )
-        .with(
-            reflection()
-                .build_v1()
-                .expect(COMPILED)
-                .max_decoding_message_size(SHORT),
-        )
-        .with(
-            reflection()
-                .build_v1alpha()
-                .expect(COMPILED)
-                .max_decoding_message_size(SHORT),
-        );
-    let connections = Connections::new(peers.limits.connections);
-    let services = ServiceRouter {
-        clients: Arc::new(KvService {
-            reception: reception.clone(),
-            sizes: Arc::clone(&peers.sizes),
-            most: request_bytes(&peers.limits),
-        }),
-        streams: Arc::new(FeedService {
-            inbox: peers.inbox.clone(),
-            stopping: peers.stopping.clone(),
-            clock: peers.reporter.clock,
-            limits: peers.limits.feed.clone(),
-            most: peers.limits.key_bytes as usize + CONTEXT_BYTES,
-        }),
-        peers: Arc::new(peers),
-        rest,
-    };
-    let services = Arc::new(services);
-    let answer = Arc::new(move |connection: &_, request| services.answer(connection, request));
-    tokio::select! {
-        () = http2::serve(listener, &connections, answer, stopping) => {}
-        never = look_after(&connections) => match never {},
-    }
+    let health = HealthServer::new(HealthService::from_health_reporter(health.clone()));
+    let discovery = DiscoveryServer::new(discovery);
+    let membership = MembershipServer::new(MembershipService { gate: gate.clone() });
+    let reflection_v1 = reflection().build_v1().expect(DESCRIPTORS_ARE_VALID);
+    let reflection_v1alpha = reflection().build_v1alpha().expect(DESCRIPTORS_ARE_VALID);
+    // tonic reserves memory for the announced length of a message, so every service needs a small limit.
+    Routes::default()
+        .with(health.max_decoding_message_size(MAX_SHORT_REQUEST_BYTES))
+        .with(discovery.max_decoding_message_size(MAX_SHORT_REQUEST_BYTES))
+        .with(membership.max_decoding_message_size(MAX_SHORT_REQUEST_BYTES))
+        .with(reflection_v1.max_decoding_message_size(MAX_SHORT_REQUEST_BYTES))
+        .with(reflection_v1alpha.max_decoding_message_size(MAX_SHORT_REQUEST_BYTES))
 }
 
 /// Sets the health status of the node and of its client service.
@@ -116,8 +116,8 @@ pub(crate) async fn set_health(health: &HealthReporter, status: ServingStatus) {
     }
 }
 
-/// Closes stalled connections, for ever.
-pub(crate) async fn look_after(connections: &Connections) -> Infallible {
+/// Periodically closes the connections that have stalled. Never returns.
+pub(crate) async fn close_stalled_connections(connections: &Connections) -> Infallible {
     loop {
         sleep(LOOK).await;
         connections.look();
@@ -127,23 +127,24 @@ pub(crate) async fn look_after(connections: &Connections) -> Infallible {
 /// Routes calls to services. Client and peer calls bypass the generated services, which would box each call and its body again.
 struct ServiceRouter {
     clients: Arc<KvService>,
-    streams: Arc<FeedService>,
+    feeds: Arc<FeedService>,
     peers: Arc<PeerService>,
-    rest: Routes,
+    other_services: Routes,
 }
 
 impl ServiceRouter {
+    /// Begins a call on a connection, and passes it to the service that its path names.
     fn answer(
         &self,
         connection: &Arc<Connection>,
         request: http::Request<RecvStream>,
     ) -> http2::ResponseFuture {
         if !is_grpc(request.headers()) {
-            return Box::pin(async { unsupported() });
+            return Box::pin(async { not_grpc_response() });
         }
         let mut call = match connection.begin() {
             Ok(call) => call,
-            Err(full) => return Box::pin(async move { exhausted(full).into_http() }),
+            Err(full) => return Box::pin(async move { exhausted_status(full).into_http() }),
         };
         let service = request.uri().path().split('/').nth(1);
         match service.unwrap_or_default() {
@@ -151,56 +152,63 @@ impl ServiceRouter {
                 let clients = Arc::clone(&self.clients);
                 Box::pin(async move {
                     let answer = clients.answer(&mut call, request).await;
-                    answered(call, answer)
+                    finish_call(call, answer)
                 })
             }
             feed_server::SERVICE_NAME => {
-                let streams = FeedService::clone(&self.streams);
+                let feeds = FeedService::clone(&self.feeds);
                 Box::pin(async move {
-                    let answer = streams.answer(&call, request).await;
-                    answered(call, answer)
+                    let answer = feeds.answer(&call, request).await;
+                    finish_call(call, answer)
                 })
             }
             peer_server::SERVICE_NAME => {
                 let peers = PeerService::clone(&self.peers);
                 Box::pin(async move {
                     let answer = peers.answer(&mut call, request).await;
-                    answered(call, answer)
+                    finish_call(call, answer)
                 })
             }
             _ => {
                 let connection = Arc::clone(call.connection());
                 let request = request.map(|body| read_ahead(body, connection));
-                let answer = self.rest.clone().call(request);
+                let answer = self.other_services.clone().call(request);
                 Box::pin(async move {
                     let Ok(answer) = answer.await;
-                    answered(call, Ok(answer))
+                    finish_call(call, Ok(answer))
                 })
             }
         }
     }
 }
 
-fn answered(mut call: Call, answer: Result<http::Response<Body>, Status>) -> http::Response<Body> {
+/// Marks a call as answered, and turns an error status into its HTTP response.
+fn finish_call(
+    mut call: Call,
+    answer: Result<http::Response<Body>, Status>,
+) -> http::Response<Body> {
     // A status needs no memory reservation.
     drop(call.answer(0));
     answer.unwrap_or_else(Status::into_http)
 }
 
-/// Whether the request has the content type that gRPC requires.
+/// True if the request has the content type that gRPC requires.
 fn is_grpc(headers: &http::HeaderMap) -> bool {
     let kind = headers.get(http::header::CONTENT_TYPE);
     kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// The response to a request that is not gRPC, as the gRPC over HTTP/2 specification recommends.
-fn unsupported() -> http::Response<Body> {
+fn not_grpc_response() -> http::Response<Body> {
     let mut response = http::Response::new(Body::new(NOT_GRPC.to_owned()));
     *response.status_mut() = http::StatusCode::UNSUPPORTED_MEDIA_TYPE;
     response
 }
 
-struct MembershipService(RequestGate);
+/// The gRPC service with which an operator reads and changes the membership.
+struct MembershipService {
+    gate: RequestGate,
+}
 
 #[tonic::async_trait]
 impl Membership for MembershipService {
@@ -209,7 +217,7 @@ impl Membership for MembershipService {
         request: Request<wire::JoinRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
         let request = request.get_ref();
-        let change = MembershipChange::Join(node("node", &request.node)?);
+        let change = MembershipChange::Join(parse_node("node", &request.node)?);
         self.order(OrderAction::Begin(change), &request.without)
             .await
     }
@@ -219,7 +227,7 @@ impl Membership for MembershipService {
         request: Request<wire::LeaveRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
         let request = request.get_ref();
-        let change = MembershipChange::Leave(node("node", &request.node)?);
+        let change = MembershipChange::Leave(parse_node("node", &request.node)?);
         self.order(OrderAction::Begin(change), &request.without)
             .await
     }
@@ -229,7 +237,8 @@ impl Membership for MembershipService {
         request: Request<wire::ReplaceRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
         let wire::ReplaceRequest { old, new, without } = request.get_ref();
-        let (old, new) = (node("old", old)?, node("new", new)?);
+        let old = parse_node("old", old)?;
+        let new = parse_node("new", new)?;
         let change = MembershipChange::Replace { old, new };
         self.order(OrderAction::Begin(change), without).await
     }
@@ -259,42 +268,45 @@ impl Membership for MembershipService {
 }
 
 impl MembershipService {
+    /// Sends the node a membership order. `without` names the nodes that the order does not wait for.
     async fn order(
         &self,
         action: OrderAction,
         without: &[String],
     ) -> Result<Response<wire::RollReply>, Status> {
-        let without = without.iter().map(|name| node("without", name));
+        let without = without.iter().map(|name| parse_node("without", name));
         let without = without.collect::<Result<_, _>>()?;
         self.request_members(Some(MembershipOrder { action, without }))
             .await
     }
 
+    /// Sends the node an order, if there is one, and returns its membership configuration.
     async fn request_members(
         &self,
         order: Option<MembershipOrder>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        match self.0.request_members(order).await {
-            Ok(enrolled) => Ok(Response::new(*enrolled)),
-            Err(refusal) => Err(refused(refusal)),
+        match self.gate.request_members(order).await {
+            Ok(configuration) => Ok(Response::new(*configuration)),
+            Err(refusal) => Err(refusal_status(refusal)),
         }
     }
 }
 
-fn node(field: &str, name: &str) -> Result<NodeId, Status> {
+/// Parses the name of a node. An error names the request's `field`.
+fn parse_node(field: &str, name: &str) -> Result<NodeId, Status> {
     name.parse::<NodeId>()
         .map_err(|error| status(Code::InvalidArgument, format!("{field}: {error}")))
 }
 
 /// The size limit for a client request. It has headroom so that the node itself can refuse an oversized request and say by how much.
-fn request_bytes(limits: &Limits) -> usize {
+fn max_client_request_bytes(limits: &Limits) -> usize {
     2 * (limits.value_bytes as usize + limits.key_bytes as usize) + CONTEXT_BYTES
 }
 
 /// Bytes allowed for a request's context: enough for far more actors than a run has.
 const CONTEXT_BYTES: usize = 1 << 20;
-/// The longest request to the other services in bytes: such requests hold only names.
-const SHORT: usize = 16 << 10;
+/// The size limit in bytes for requests to the health, discovery, membership and reflection services. They hold only names.
+const MAX_SHORT_REQUEST_BYTES: usize = 16 << 10;
 const NOT_GRPC: &str =
     "this is a gRPC service: the content type must begin with application/grpc\n";
-const COMPILED: &str = "the built-in descriptors are valid";
+const DESCRIPTORS_ARE_VALID: &str = "the built-in descriptors are valid";

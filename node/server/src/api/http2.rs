@@ -21,40 +21,47 @@ use tonic::codegen::http::{Request, Response};
 
 /// The response to a call.
 pub(super) type ResponseFuture = Pin<Box<dyn Future<Output = Response<Body>> + Send>>;
-/// Begins to answer a call that came on a connection.
+/// Takes a call and the connection on which it came, and returns the future of its response.
 type Service = Arc<dyn Fn(&Arc<Connection>, Request<RecvStream>) -> ResponseFuture + Send + Sync>;
 
-/// Serves until it is told to stop and all connections are closed.
+/// Accepts connections until `stopping` is set, and then waits until all of them are closed.
 pub(super) async fn serve(
     listener: TcpListener,
     connections: &Arc<Connections>,
     service: Service,
     mut stopping: watch::Receiver<bool>,
 ) {
-    let mut open = JoinSet::new();
-    let told = stopping.clone();
+    let mut connection_tasks = JoinSet::new();
+    let stop_signal = stopping.clone();
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
-            Some(_) = open.join_next() => continue,
+            Some(_) = connection_tasks.join_next() => continue,
             _ = stopping.wait_for(|stop| *stop) => break,
         };
         match accepted {
             Ok((stream, _)) => {
-                let (connections, service) = (Arc::clone(connections), Arc::clone(&service));
-                open.spawn(converse(stream, connections, service, told.clone()));
+                let connections = Arc::clone(connections);
+                let service = Arc::clone(&service);
+                connection_tasks.spawn(serve_connection(
+                    stream,
+                    connections,
+                    service,
+                    stop_signal.clone(),
+                ));
             }
             Err(error) => {
                 tracing::debug!(%error, "a connection could not be accepted");
-                sleep(RETRY).await;
+                sleep(ACCEPT_RETRY).await;
             }
         }
     }
     drop(listener);
-    while open.join_next().await.is_some() {}
+    while connection_tasks.join_next().await.is_some() {}
 }
 
-async fn converse(
+/// Serves one connection, with a task for each call. Once `stopping` is set, it accepts no new calls, and finishes the open ones.
+async fn serve_connection(
     stream: TcpStream,
     connections: Arc<Connections>,
     service: Service,
@@ -63,7 +70,8 @@ async fn converse(
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "a connection could not disable Nagle's algorithm");
     }
-    let (limits, caller) = (connections.limits(), connections.open());
+    let limits = connections.limits();
+    let caller = connections.open();
     let handshake = Builder::new()
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
@@ -84,8 +92,8 @@ async fn converse(
             accepted = connection.accept() => {
                 let Some(accepted) = accepted else { return Ok(()) };
                 let (request, reply) = accepted?;
-                let within = patience(request.headers());
-                tokio::spawn(respond(service(&caller, request), within, reply));
+                let time_limit = patience(request.headers());
+                tokio::spawn(respond(service(&caller, request), time_limit, reply));
             }
             () = &mut stop, if !is_stopping => {
                 is_stopping = true;
@@ -95,14 +103,18 @@ async fn converse(
     }
 }
 
-/// Sends the response to a call, unless the caller gives up first.
-async fn respond(answer: ResponseFuture, within: Option<Duration>, mut reply: SendResponse<Bytes>) {
+/// Sends the response to a call, unless the caller cancels first. After `time_limit`, it sends a timeout status instead.
+async fn respond(
+    answer: ResponseFuture,
+    time_limit: Option<Duration>,
+    mut reply: SendResponse<Bytes>,
+) {
     let answer = async {
-        match within {
+        match time_limit {
             None => answer.await,
-            Some(within) => {
-                (timeout(within, answer).await).unwrap_or_else(|_| expired().into_http())
-            }
+            Some(time_limit) => timeout(time_limit, answer)
+                .await
+                .unwrap_or_else(|_| expired().into_http()),
         }
     };
     let (head, body) = tokio::select! {
@@ -110,20 +122,22 @@ async fn respond(answer: ResponseFuture, within: Option<Duration>, mut reply: Se
         response = answer => response.into_parts(),
         _ = poll_fn(|context| reply.poll_reset(context)) => return,
     };
-    let is_whole = body.is_end_stream();
-    if let Ok(stream) = reply.send_response(Response::from_parts(head, ()), is_whole)
-        && !is_whole
+    let has_no_body = body.is_end_stream();
+    if let Ok(stream) = reply.send_response(Response::from_parts(head, ()), has_no_body)
+        && !has_no_body
     {
         // It fails only if the caller has gone away.
-        let _ = send(body, BodySender::new(stream)).await;
+        let _ = send_body(body, BodySender::new(stream)).await;
     }
 }
 
-async fn send(mut body: Body, mut outlet: BodySender) -> Result<(), h2::Error> {
+/// Sends a response's body and trailers, as fast as the caller's flow control allows.
+async fn send_body(mut body: Body, mut sender: BodySender) -> Result<(), h2::Error> {
     loop {
+        // A stream may have nothing to send for a long time, so a cancellation by the caller must also end the wait.
         let frame = poll_fn(|context| match Pin::new(&mut body).poll_frame(context) {
             Poll::Ready(frame) => Poll::Ready(Ok(frame)),
-            Poll::Pending => outlet
+            Poll::Pending => sender
                 .stream
                 .poll_reset(context)
                 .map(|_| Err(Reason::CANCEL)),
@@ -131,27 +145,32 @@ async fn send(mut body: Body, mut outlet: BodySender) -> Result<(), h2::Error> {
         let frame = match frame.await? {
             Some(Ok(frame)) => frame,
             Some(Err(_)) => {
-                outlet.stream.send_reset(Reason::INTERNAL_ERROR);
+                sender.stream.send_reset(Reason::INTERNAL_ERROR);
                 return Ok(());
             }
-            None => return outlet.stream.send_data(Bytes::new(), true),
+            None => return sender.stream.send_data(Bytes::new(), true),
         };
         match frame.into_data() {
-            Ok(data) => match outlet.has_room(data.len()).await {
-                true => outlet.stream.send_data(data, false)?,
-                false => return Err(Reason::CANCEL.into()),
-            },
-            Err(last) => {
-                return (outlet.stream).send_trailers(last.into_trailers().unwrap_or_default());
+            Ok(data) => {
+                if !sender.has_room(data.len()).await {
+                    return Err(Reason::CANCEL.into());
+                }
+                sender.stream.send_data(data, false)?;
+            }
+            Err(other_frame) => {
+                let trailers = other_frame.into_trailers().unwrap_or_default();
+                return sender.stream.send_trailers(trailers);
             }
         }
     }
 }
 
-/// Bytes a sender may have in flight: many times what a busy link carries in 100 ms.
+/// The bytes that a sender may have in flight on one stream: many times what a busy link carries in 100 ms.
 const STREAM_WINDOW: u32 = 8 << 20;
+/// The bytes that a sender may have in flight on all streams of a connection.
 const CONNECTION_WINDOW: u32 = 64 << 20;
-const RETRY: Duration = Duration::from_millis(50);
+/// The pause after a connection could not be accepted.
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 #[cfg(test)]
 mod tests {

@@ -4,20 +4,22 @@
 use bytes::Bytes;
 
 /// The store's key for a client's key. Different keys stay different.
-pub(super) fn stored(key: &[u8]) -> Bytes {
+pub(super) fn to_store_key(key: &[u8]) -> Bytes {
     if key.is_empty() {
-        return EMPTY.to_string().into();
+        return EMPTY_KEY.to_string().into();
     }
     if key.is_ascii() {
         return Bytes::copy_from_slice(key);
     }
-    let escape = |byte: &u8| char::from_u32(BYTES + u32::from(*byte));
+    let escape = |byte: &u8| char::from_u32(FIRST_BYTE_ESCAPE + u32::from(*byte));
     let mut text = String::new();
     for chunk in key.utf8_chunks() {
-        for letter in chunk.valid().chars() {
-            match letter < EMPTY {
-                true => text.push(letter),
-                false => text.extend(letter.to_string().as_bytes().iter().filter_map(escape)),
+        for character in chunk.valid().chars() {
+            if character < EMPTY_KEY {
+                text.push(character);
+            } else {
+                // A character that is reserved for escapes is itself escaped, byte by byte. Otherwise two keys could collide.
+                text.extend(character.to_string().as_bytes().iter().filter_map(escape));
             }
         }
         text.extend(chunk.invalid().iter().filter_map(escape));
@@ -26,24 +28,25 @@ pub(super) fn stored(key: &[u8]) -> Bytes {
 }
 
 /// The client's key for a key of the store.
-pub(super) fn shown(key: Bytes) -> Bytes {
+pub(super) fn to_client_key(key: Bytes) -> Bytes {
     if key.is_ascii() {
         return key;
     }
     let text = String::from_utf8_lossy(&key);
     let mut bytes = Vec::new();
-    for letter in text.chars().filter(|letter| *letter != EMPTY) {
-        match u32::from(letter).checked_sub(BYTES) {
+    for character in text.chars().filter(|character| *character != EMPTY_KEY) {
+        match u32::from(character).checked_sub(FIRST_BYTE_ESCAPE) {
             Some(byte) => bytes.push(byte as u8),
-            None => bytes.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes()),
+            None => bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
     bytes.into()
 }
 
-/// Stands for the empty key. The 256 characters after it stand for bytes.
-const EMPTY: char = '\u{10FEFF}';
-const BYTES: u32 = EMPTY as u32 + 1;
+/// The character that stands for the empty key.
+const EMPTY_KEY: char = '\u{10FEFF}';
+/// The first of the 256 characters that stand for single bytes.
+const FIRST_BYTE_ESCAPE: u32 = EMPTY_KEY as u32 + 1;
 
 #[cfg(test)]
 mod tests {
@@ -61,9 +64,9 @@ mod tests {
             ], 0..4),
         ) {
             let key = parts.concat();
-            let text = stored(&key);
+            let text = to_store_key(&key);
             prop_assert!(!text.is_empty() && str::from_utf8(&text).is_ok());
-            prop_assert_eq!(shown(text), key);
+            prop_assert_eq!(to_client_key(text), key);
         }
     }
 }

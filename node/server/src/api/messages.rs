@@ -16,16 +16,16 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Response, header};
 
-/// The messages of a request.
+/// Splits the body of a request into its gRPC messages.
 pub(super) struct RequestStream {
     body: RecvStream,
     frames: FrameDecoder,
 }
 
 impl RequestStream {
-    /// Takes messages of at most `most` bytes.
-    pub(super) fn new(body: RecvStream, connection: &Arc<Connection>, most: usize) -> Self {
-        let frames = FrameDecoder::new(Arc::clone(connection), most);
+    /// Reads messages from `body`, and refuses any that is longer than `max_bytes`.
+    pub(super) fn new(body: RecvStream, connection: &Arc<Connection>, max_bytes: usize) -> Self {
+        let frames = FrameDecoder::new(Arc::clone(connection), max_bytes);
         Self { body, frames }
     }
 
@@ -34,24 +34,24 @@ impl RequestStream {
         loop {
             match self.frames.cut() {
                 Ok(Some(frame)) if frame.is_packed() => {
-                    return Err(Status::unimplemented(PACKED));
+                    return Err(Status::unimplemented(COMPRESSED));
                 }
                 Ok(Some(frame)) => return Ok(Some(frame.into_message())),
                 Ok(None) => {}
-                Err(refused) => return Err(exhausted(refused)),
+                Err(error) => return Err(exhausted_status(error)),
             }
-            let Some(piece) = piece(&mut self.body).await else {
-                return match self.frames.is_within_message() {
-                    true => Err(Status::invalid_argument(CUT_SHORT)),
-                    false => Ok(None),
-                };
+            let Some(chunk) = next_chunk(&mut self.body).await else {
+                if self.frames.is_within_message() {
+                    return Err(Status::invalid_argument(CUT_SHORT));
+                }
+                return Ok(None);
             };
-            self.frames.arrive(piece?);
+            self.frames.arrive(chunk?);
         }
     }
 
-    /// The message of a unary request.
-    pub(super) async fn only(mut self) -> Result<Bytes, Status> {
+    /// The message of a unary request. Fails unless the request has exactly one.
+    pub(super) async fn single_message(mut self) -> Result<Bytes, Status> {
         let message = self.next().await?;
         let message = message.ok_or_else(|| Status::invalid_argument("the request is empty"))?;
         match self.next().await? {
@@ -61,33 +61,38 @@ impl RequestStream {
     }
 }
 
-/// The next piece of a request. Its trailers are of no use.
-async fn piece(body: &mut RecvStream) -> Option<Result<Bytes, Status>> {
+/// The next chunk of a request's body; `None` at its end. A reset without an error counts as the end, and trailers are ignored.
+async fn next_chunk(body: &mut RecvStream) -> Option<Result<Bytes, Status>> {
     match http2::piece(body).await? {
         Err(error) if error.reason() == Some(Reason::NO_ERROR) => None,
-        piece => Some(piece.map_err(Status::from)),
+        chunk => Some(chunk.map_err(Status::from)),
     }
 }
 
-/// Reads a request ahead of a service that may stop reading. Buffered data counts towards the connection's limits.
+/// Reads a request's body in a task of its own, for a service that may stop reading. The buffered data then counts towards the
+/// connection's limits.
 pub(super) fn read_ahead(mut body: RecvStream, connection: Arc<Connection>) -> Body {
-    let (sender, waiting) = mpsc::unbounded_channel();
+    let (sender, receiver) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         loop {
-            let piece = tokio::select! {
-                piece = piece(&mut body) => piece,
+            let chunk = tokio::select! {
+                chunk = next_chunk(&mut body) => chunk,
                 () = sender.closed() => return,
             };
-            let Some(piece) = piece else { return };
-            let counted =
-                piece.and_then(|piece| connection.keep(piece).map(Frame::data).map_err(exhausted));
+            let Some(chunk) = chunk else { return };
+            let counted = chunk.and_then(|chunk| {
+                connection
+                    .keep(chunk)
+                    .map(Frame::data)
+                    .map_err(exhausted_status)
+            });
             let is_last = counted.is_err();
             if sender.send(counted).is_err() || is_last {
                 return;
             }
         }
     });
-    Body::new(UnreadBody(waiting))
+    Body::new(UnreadBody(receiver))
 }
 
 /// The part of a request that a service has yet to read.
@@ -110,17 +115,17 @@ pub(super) fn answer(
     call: &mut Call,
     message: &impl Message,
 ) -> Result<Response<Body>, FrameError> {
-    let frame = framed(message, |length| call.answer(length))?;
+    let frame = encode_frame(message, |length| call.answer(length))?;
     Ok(response(Body::new(ResponseBody::Message(frame))))
 }
 
-/// Answers a call with a stream of messages.
+/// Answers a call with a stream of messages. Returns the sender of the messages, and the response that carries them.
 pub(super) fn stream(connection: &Arc<Connection>) -> (StreamSender, Response<Body>) {
-    let (frames, waiting) = mpsc::channel(1);
+    let (frames, receiver) = mpsc::channel(1);
     let connection = Arc::clone(connection);
     (
         StreamSender { connection, frames },
-        response(Body::new(StreamReceiver(waiting))),
+        response(Body::new(StreamReceiver(receiver))),
     )
 }
 
@@ -133,8 +138,10 @@ pub(super) struct StreamSender {
 impl StreamSender {
     /// Sends a message once the client has taken the previous one. Fails if the connection has no room for it.
     pub(super) async fn send(&self, message: &impl Message) -> Result<(), Status> {
-        let frame = framed(message, |length| self.connection.owe(length + PIECE_BYTES));
-        let sent = self.frames.send(Frame::data(frame.map_err(exhausted)?));
+        let frame = encode_frame(message, |length| self.connection.owe(length + PIECE_BYTES));
+        let sent = self
+            .frames
+            .send(Frame::data(frame.map_err(exhausted_status)?));
         sent.await
             .map_err(|_| Status::cancelled("the client has gone away"))
     }
@@ -169,21 +176,26 @@ impl http_body::Body for StreamReceiver {
     }
 }
 
-/// Encodes a message with its prefix, in memory that `reserve` has granted.
-fn framed(
+/// Encodes a message with its gRPC prefix. `reserve` must first grant the memory, which stays reserved until the bytes are dropped.
+fn encode_frame(
     message: &impl Message,
     reserve: impl FnOnce(usize) -> Result<MessagePermit, CapacityError>,
 ) -> Result<Bytes, FrameError> {
-    let (length, most) = (message.encoded_len(), u32::MAX as usize);
-    let announced = u32::try_from(length).map_err(|_| FrameError::TooLong { length, most })?;
-    let room = reserve(length)?;
+    let length = message.encoded_len();
+    let announced = u32::try_from(length).map_err(|_| FrameError::TooLong {
+        length,
+        most: u32::MAX as usize,
+    })?;
+    let permit = reserve(length)?;
     let mut bytes = Vec::with_capacity(PREFIX + length);
+    // The prefix is a flag that says "not compressed", and the length.
     bytes.put_u8(0);
     bytes.put_u32(announced);
     message.encode_raw(&mut bytes);
-    Ok(room.keep(bytes.into()))
+    Ok(permit.keep(bytes.into()))
 }
 
+/// A response with gRPC's content type.
 fn response(body: Body) -> Response<Body> {
     let mut response = Response::new(body);
     let kind = HeaderValue::from_static("application/grpc");
@@ -191,7 +203,7 @@ fn response(body: Body) -> Response<Body> {
     response
 }
 
-/// The part of an answer that is still to be sent.
+/// The part of a unary response that is still to be sent: first the message, then the status in the trailers.
 enum ResponseBody {
     Message(Bytes),
     Status,
@@ -225,10 +237,11 @@ impl http_body::Body for ResponseBody {
 }
 
 /// The status for a message or a call that exceeds a limit.
-pub(super) fn exhausted(refused: impl Into<FrameError>) -> Status {
-    let refused = refused.into();
-    Status::resource_exhausted(refused.to_string())
+pub(super) fn exhausted_status(error: impl Into<FrameError>) -> Status {
+    let error = error.into();
+    Status::resource_exhausted(error.to_string())
 }
 
-const PACKED: &str = "the message's first byte says that it is compressed; send it uncompressed";
+const COMPRESSED: &str =
+    "the message's first byte says that it is compressed; send it uncompressed";
 const CUT_SHORT: &str = "the request is cut off mid-message";

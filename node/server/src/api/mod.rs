@@ -32,13 +32,14 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockWriteGuard, RwLock, oneshot};
 use tonic::codegen::http::HeaderMap;
 
-/// Admits client requests until it is closed.
+/// Passes client requests to the driver, and records manual ones. Closing it refuses new requests, and waits for those in flight.
 #[derive(Clone)]
 pub(super) struct RequestGate {
     inbox: Inbox,
-    by_hand: Arc<NodeRecorder>,
+    /// Records the manual requests that the fault proxy does not record.
+    recorder: Arc<NodeRecorder>,
     /// Requests in flight hold read locks. A pending write lock keeps new requests out.
-    gate: Arc<RwLock<()>>,
+    in_flight: Arc<RwLock<()>>,
 }
 
 impl RequestGate {
@@ -46,67 +47,74 @@ impl RequestGate {
         inbox: Inbox,
         reporter: Reporter,
         life: u32,
-        reserved: u32,
+        reserved_operations: u32,
         limits: Limits,
     ) -> Self {
         Self {
             inbox,
-            by_hand: Arc::new(NodeRecorder::new(reporter, life, reserved, limits)),
-            gate: Arc::default(),
+            recorder: Arc::new(NodeRecorder::new(
+                reporter,
+                life,
+                reserved_operations,
+                limits,
+            )),
+            in_flight: Arc::default(),
         }
     }
 
     /// Sends a request to the node and waits for the reply. A request without an operation id is a manual one: if events are being
-    /// recorded, it gets its id and is recorded here.
-    async fn ask(&self, mut request: Request, form: ValueForm, room: Option<CallPermit>) -> Reply {
-        if is_manual_scan(&request) && self.by_hand.is_heard() {
-            let began = self.by_hand.now();
-            let mut reply = self.pass(request, room).await;
+    /// recorded, it gets its id and is recorded here. `permit` is the memory reserved for the call.
+    async fn ask(
+        &self,
+        mut request: Request,
+        form: ValueForm,
+        permit: Option<CallPermit>,
+    ) -> Reply {
+        if is_manual_scan(&request) && self.recorder.is_recording() {
+            let began = self.recorder.now();
+            let mut reply = self.forward(request, permit).await;
             if let Reply::Scanned(page) = &mut reply {
-                self.by_hand.record_scan(began, page).await;
+                self.recorder.record_scan(began, page).await;
             }
             return reply;
         }
-        if !is_manual(&request) {
-            // A client that names its own operations may still have a context from a recorded one.
+        if !is_manual(&request) || !self.recorder.is_recording() {
+            // This request is not recorded here, but its context may come from an answer that was, and so carry a mark.
             manual::unmark(&mut request);
-            return self.pass(request, room).await;
+            return self.forward(request, permit).await;
         }
-        if !self.by_hand.is_heard() {
-            manual::unmark(&mut request);
-            return self.pass(request, room).await;
-        }
-        let reception = self.clone();
+        let gate = self.clone();
         // A separate task, so that the outcome is recorded even if the caller cancels.
-        let asked = tokio::spawn(async move {
-            let record = reception.by_hand.begin(&mut request, form).await;
-            let mut reply = reception.pass(request, room).await;
-            reception.by_hand.end(record, &mut reply).await;
+        let task = tokio::spawn(async move {
+            let record = gate.recorder.begin(&mut request, form).await;
+            let mut reply = gate.forward(request, permit).await;
+            gate.recorder.end(record, &mut reply).await;
             reply
         });
-        asked.await.unwrap_or_else(|_| unavailable(STOPPED))
+        task.await.unwrap_or_else(|_| unavailable(STOPPED))
     }
 
-    /// Like `ask`, for a manual call that the proxy records as this operation.
+    /// Sends a manual request that the proxy records as `operation`, and waits for the reply. The reply's context is marked with that id.
     async fn ask_as(
         &self,
         operation: OperationId,
         mut request: Request,
-        room: Option<CallPermit>,
+        permit: Option<CallPermit>,
     ) -> Reply {
         request.operation = operation;
         manual::unmark(&mut request);
-        let mut reply = self.pass(request, room).await;
+        let mut reply = self.forward(request, permit).await;
         manual::mark_reply(&mut reply, operation);
         reply
     }
 
-    async fn pass(&self, request: Request, room: Option<CallPermit>) -> Reply {
-        let Ok(_inside) = self.gate.try_read() else {
+    /// Queues a request for the driver and waits for the reply, unless the node is shutting down.
+    async fn forward(&self, request: Request, permit: Option<CallPermit>) -> Reply {
+        let Ok(_in_flight) = self.in_flight.try_read() else {
             return unavailable(SHUTTING_DOWN);
         };
         match self.inbox.ask(request) {
-            Ok(reply) => PendingCall { reply, room }.reply().await,
+            Ok(reply) => PendingCall { reply, permit }.reply().await,
             Err(refusal) => Reply::Refused(refusal),
         }
     }
@@ -116,59 +124,61 @@ impl RequestGate {
         &self,
         order: Option<MembershipOrder>,
     ) -> Result<Box<RollReply>, Refusal> {
-        let Ok(_inside) = self.gate.try_read() else {
+        let Ok(_in_flight) = self.in_flight.try_read() else {
             return Err(Refusal::new(StatusCode::Unavailable, SHUTTING_DOWN));
         };
-        let told = self.inbox.request_members(order)?.await;
-        told.unwrap_or_else(|_| Err(Refusal::new(StatusCode::Unavailable, STOPPED)))
+        let answer = self.inbox.request_members(order)?.await;
+        answer.unwrap_or_else(|_| Err(Refusal::new(StatusCode::Unavailable, STOPPED)))
     }
 
-    /// Stops admitting requests and waits for those in flight. The reception stays closed while the guard lives.
+    /// Stops admitting requests and waits for those in flight. The gate stays closed while the guard lives.
     pub(super) async fn close(&self) -> OwnedRwLockWriteGuard<()> {
-        Arc::clone(&self.gate).write_owned().await
+        Arc::clone(&self.in_flight).write_owned().await
     }
 }
 
 /// A request in progress. If the caller cancels, the work continues, so its memory stays reserved.
 struct PendingCall {
     reply: oneshot::Receiver<Reply>,
-    room: Option<CallPermit>,
+    permit: Option<CallPermit>,
 }
 
 impl PendingCall {
     async fn reply(mut self) -> Reply {
         let reply = (&mut self.reply).await;
-        self.room = None;
+        self.permit = None;
         reply.unwrap_or_else(|_| unavailable(STOPPED))
     }
 }
 
 impl Drop for PendingCall {
     fn drop(&mut self) {
-        if let Some(room) = self.room.take()
+        if let Some(permit) = self.permit.take()
             && let Ok(runtime) = Handle::try_current()
         {
-            let reply = std::mem::replace(&mut self.reply, oneshot::channel().1);
+            // The caller has cancelled. A task takes over the wait, and frees the memory once the node has replied.
+            let (_, placeholder) = oneshot::channel();
+            let reply = std::mem::replace(&mut self.reply, placeholder);
             runtime.spawn(async move {
                 let _ = reply.await;
-                drop(room);
+                drop(permit);
             });
         }
     }
 }
 
-/// Whether the testbed has to name and record a request.
+/// True if a request has no operation id, so that the testbed has to name and record it. Scans and polls for changes are exempt.
 fn is_manual(request: &Request) -> bool {
     request.operation.is_none() && !matches!(request.method(), Method::Changes | Method::Scan)
 }
 
-/// Whether the request is a scan that no client of the run made. Its keys are known only from its reply, so the node records it, not the proxy.
+/// True for a scan that no client of the run made. Its keys are known only from its reply, so the node records it, not the proxy.
 fn is_manual_scan(request: &Request) -> bool {
     request.operation.is_none() && request.method() == Method::Scan
 }
 
-/// The id of a call that the proxy records.
-fn named_by_proxy(headers: &HeaderMap) -> Option<OperationId> {
+/// The operation id that the fault proxy has put in a call's headers; `None` if the proxy does not record the call.
+fn proxy_operation_id(headers: &HeaderMap) -> Option<OperationId> {
     let bits = headers.get(OPERATION_HEADER)?.to_str().ok()?.parse().ok()?;
     Some(OperationId::from_bits(bits)).filter(|id| id.is_known() && !id.is_none())
 }

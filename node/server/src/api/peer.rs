@@ -1,6 +1,6 @@
 //! Incoming peer streams. Each carries envelopes of one method; an invalid message is refused and recorded, and the stream continues.
 
-use super::messages::{RequestStream, answer, exhausted};
+use super::messages::{RequestStream, answer, exhausted_status};
 use super::sizes::ValueSizeCache;
 use crate::discovery::AddressBook;
 use crate::driver::Inbox;
@@ -25,8 +25,9 @@ use tonic::{Code, Status};
 /// Accepts streams from other nodes.
 #[derive(Clone)]
 pub(crate) struct PeerService {
+    /// The peers to which this node was given a link at its start.
     pub(crate) known: BTreeSet<NodeId>,
-    /// The nodes that have introduced themselves.
+    /// The peers that discovery has found.
     pub(crate) addresses: watch::Receiver<AddressBook>,
     pub(crate) inbox: Inbox,
     pub(crate) stopping: watch::Receiver<bool>,
@@ -36,7 +37,8 @@ pub(crate) struct PeerService {
 }
 
 impl PeerService {
-    /// Takes the messages of a stream until it ends. The generated service would end it at the first corrupt message.
+    /// Receives the messages of a peer's stream until it ends. This replaces the generated service, which would end the stream at the
+    /// first corrupt message.
     pub(super) async fn answer(
         self,
         call: &mut Call,
@@ -45,28 +47,37 @@ impl PeerService {
         let (head, body) = request.into_parts();
         let name = head.uri.path().rsplit('/').next().unwrap_or_default();
         let from = self.sender(&head.headers);
-        let built_in = Method::PEER.iter().copied().find(|it| it.name() == name);
-        // Only a peer may use up the names of custom methods.
-        let custom = || from.is_ok().then(|| Method::named(name))?;
-        let method = built_in.or_else(custom).filter(|method| method.is_peer());
+        let built_in = Method::PEER
+            .iter()
+            .copied()
+            .find(|method| method.name() == name);
+        let method = match built_in {
+            Some(method) => Some(method),
+            // Looking up a custom method uses up one of a limited number of names, so only a known peer may do that.
+            None if from.is_ok() => Method::named(name),
+            None => None,
+        };
+        let method = method.filter(|method| method.is_peer());
         let method =
             method.ok_or_else(|| Status::unimplemented("there is no such method between nodes"))?;
         let from = from?;
-        let stream = RequestStream::new(body, call.connection(), envelope_bytes(&self.limits));
+        let stream = RequestStream::new(body, call.connection(), max_envelope_bytes(&self.limits));
         self.receive(from, method, stream).await?;
-        answer(call, &Closed {}).map_err(exhausted)
+        answer(call, &Closed {}).map_err(exhausted_status)
     }
 
+    /// The peer that a stream's headers name as its sender. Fails if that is not a known peer.
     fn sender(&self, headers: &http::HeaderMap) -> Result<NodeId, Status> {
         let name = headers.get(link::FROM).and_then(|name| name.to_str().ok());
         let name = name.unwrap_or_default();
         let mut known = self.known.clone();
-        known.extend(self.addresses.borrow().0.keys());
+        known.extend(self.addresses.borrow().locations.keys());
         known.remove(&self.reporter.id);
         let sender = name.parse().ok().filter(|id| known.contains(id));
         sender.ok_or_else(|| {
             let known: Vec<_> = known.iter().map(NodeId::to_string).collect();
-            let (field, known) = (link::FROM, known.join(", "));
+            let known = known.join(", ");
+            let field = link::FROM;
             let message = format!(
                 "{field} is {name:?}, which is not a peer of this node; choose one of: {known}"
             );
@@ -92,16 +103,16 @@ impl PeerService {
             let Some(frame) = frame else {
                 return Ok(());
             };
-            match open(method, frame) {
+            match decode_message(method, frame) {
                 Ok(message) => {
                     if let Message::Store(store) = &message {
                         let values = store.versions.iter().flat_map(|version| &version.value);
-                        self.sizes.learn(&store.key, values.map(Bytes::len).sum());
+                        self.sizes.record(&store.key, values.map(Bytes::len).sum());
                     }
                     self.inbox.on_message(from, message);
                 }
-                Err(refused) => {
-                    let reason = format!("from {from}: {refused}");
+                Err(refusal) => {
+                    let reason = format!("from {from}: {refusal}");
                     self.reporter.refuse(OperationId::NONE, reason);
                 }
             }
@@ -109,9 +120,10 @@ impl PeerService {
     }
 }
 
-fn open(method: Method, frame: Bytes) -> Result<Message, MessageRefusal> {
+/// Decodes a peer's message. Refuses it if it is corrupt, or names an invalid operation.
+fn decode_message(method: Method, frame: Bytes) -> Result<Message, MessageRefusal> {
     let message = Message::read(method, frame)?;
-    match unknown(&message) {
+    match find_invalid_operation(&message) {
         None => Ok(message),
         Some(operation) => Err(MessageRefusal::Operation(method, operation)),
     }
@@ -126,28 +138,30 @@ enum MessageRefusal {
     Operation(Method, u64),
 }
 
-/// The first operation in a message whose issuer does not exist. Events that name it could not be parsed.
-fn unknown(message: &Message) -> Option<u64> {
-    let is_unknown = |operation: &u64| !OperationId::from_bits(*operation).is_known();
-    let stored = |versions: &[StoredVersion]| {
+/// The first operation id in a message whose issuer cannot exist. An event with such an id could not be read back from the history.
+fn find_invalid_operation(message: &Message) -> Option<u64> {
+    let is_invalid = |operation: &u64| !OperationId::from_bits(*operation).is_known();
+    let in_stored = |versions: &[StoredVersion]| {
         let mut operations = versions.iter().map(|version| version.operation);
-        operations.find(is_unknown)
+        operations.find(is_invalid)
     };
-    let answered = |versions: &[wire::Version]| {
+    let in_answered = |versions: &[wire::Version]| {
         let mut operations = versions.iter().map(|version| version.operation);
-        operations.find(is_unknown)
+        operations.find(is_invalid)
     };
-    let within = match message {
-        Message::Store(body) => stored(&body.versions),
-        Message::FetchReply(body) => stored(&body.versions),
-        Message::Repair(body) => stored(&body.versions),
-        Message::Handoff(body) => stored(&body.versions),
-        Message::BulkReply(body) => body.keys.iter().find_map(|key| stored(&key.versions)),
-        Message::Move(body) => body.keys.iter().find_map(|key| stored(&key.versions)),
-        Message::RangeReply(body) => body.keys.iter().find_map(|key| stored(&key.versions)),
-        Message::Notice(body) => stored(&body.versions).or(Some(body.operation).filter(is_unknown)),
+    let in_body = match message {
+        Message::Store(body) => in_stored(&body.versions),
+        Message::FetchReply(body) => in_stored(&body.versions),
+        Message::Repair(body) => in_stored(&body.versions),
+        Message::Handoff(body) => in_stored(&body.versions),
+        Message::BulkReply(body) => body.keys.iter().find_map(|key| in_stored(&key.versions)),
+        Message::Move(body) => body.keys.iter().find_map(|key| in_stored(&key.versions)),
+        Message::RangeReply(body) => body.keys.iter().find_map(|key| in_stored(&key.versions)),
+        Message::Notice(body) => {
+            in_stored(&body.versions).or(Some(body.operation).filter(is_invalid))
+        }
         Message::Sweep(body) => match &body.body {
-            Some(sweep::Body::Value(value)) => stored(&value.versions),
+            Some(sweep::Body::Value(value)) => in_stored(&value.versions),
             Some(
                 sweep::Body::Hashes(_)
                 | sweep::Body::Differing(_)
@@ -157,16 +171,15 @@ fn unknown(message: &Message) -> Option<u64> {
             | None => None,
         },
         Message::ForwardReply(body) => match &body.result {
-            Some(forward_reply::Result::Get(reply)) => {
-                answered(&reply.versions).or_else(|| reply.lapsed.iter().copied().find(is_unknown))
-            }
-            Some(forward_reply::Result::Put(reply)) => answered(&reply.siblings),
+            Some(forward_reply::Result::Get(reply)) => in_answered(&reply.versions)
+                .or_else(|| reply.lapsed.iter().copied().find(is_invalid)),
+            Some(forward_reply::Result::Put(reply)) => in_answered(&reply.siblings),
             Some(forward_reply::Result::Update(reply)) => {
-                reply.read.iter().copied().find(is_unknown)
+                reply.read.iter().copied().find(is_invalid)
             }
             Some(forward_reply::Result::Changes(reply)) => {
                 let mut operations = reply.changes.iter().map(|change| change.operation);
-                operations.find(is_unknown)
+                operations.find(is_invalid)
             }
             Some(forward_reply::Result::Scan(_) | forward_reply::Result::Refusal(_)) | None => None,
         },
@@ -192,20 +205,20 @@ fn unknown(message: &Message) -> Option<u64> {
         | Message::Leader(_) => None,
     };
     Some(message.operation().bits())
-        .filter(is_unknown)
-        .or(within)
+        .filter(is_invalid)
+        .or(in_body)
 }
 
-/// The size limit for a peer message: all siblings of a key, each with a clock up to the maximum value size, or a stretch of
-/// a stream.
-fn envelope_bytes(limits: &Limits) -> usize {
-    let version = 2 * limits.value_bytes as usize + ROOM;
+/// The size limit in bytes for a peer's message. It must fit all siblings of a key, each with a clock as large as the largest value, or
+/// one batch of a replication stream.
+fn max_envelope_bytes(limits: &Limits) -> usize {
+    let version = 2 * limits.value_bytes as usize + VERSION_OVERHEAD_BYTES;
     let siblings = version.saturating_mul(limits.siblings.max(1) as usize);
     limits.key_bytes as usize + siblings.max(version + STRETCH_BYTES)
 }
 
-/// Bytes allowed for a small clock and all other fields.
-const ROOM: usize = 1 << 16;
+/// The bytes allowed for each version, for a small clock and all other fields.
+const VERSION_OVERHEAD_BYTES: usize = 1 << 16;
 
 #[cfg(test)]
 mod tests {
@@ -221,11 +234,14 @@ mod tests {
             refusal: None,
         });
         let frame = message.seal().encode_to_vec();
-        assert_eq!(open(Method::StoreReply, frame.clone().into()), Ok(message));
+        assert_eq!(
+            decode_message(Method::StoreReply, frame.clone().into()),
+            Ok(message)
+        );
         for bit in 0..frame.len() * 8 {
             let mut flipped = frame.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            let opened = open(Method::StoreReply, flipped.into());
+            let opened = decode_message(Method::StoreReply, flipped.into());
             assert!(opened.is_err(), "bit {bit}: {opened:?}");
         }
     }

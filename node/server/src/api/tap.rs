@@ -16,7 +16,7 @@ impl ClientTap for ProxyRecorder {
     }
 
     fn on_link(&self, (client, node): (NodeId, NodeId)) {
-        // A run opens the links of all its clients each time that it starts a node.
+        // A run opens the links of all its clients each time that it starts a node. So a link of the first client means a new life.
         if client == NodeId::client(1) {
             self.begin_life(node);
         }
@@ -24,13 +24,18 @@ impl ClientTap for ProxyRecorder {
 
     fn on_call(
         self: Arc<Self>,
-        ends: (NodeId, NodeId),
+        (client, node): (NodeId, NodeId),
         method: &str,
         k: u64,
         request: &[u8],
     ) -> Option<Box<dyn CallTap>> {
-        let request = Request::decode(Method::named(method)?, Bytes::copy_from_slice(request));
-        Some(self.begin_grpc(ends, k, request.ok().filter(super::is_manual)?))
+        let request =
+            Request::decode(Method::named(method)?, Bytes::copy_from_slice(request)).ok()?;
+        // The clients of a run record their own operations.
+        if !super::is_manual(&request) {
+            return None;
+        }
+        Some(self.begin_grpc(client, node, k, request))
     }
 
     fn on_connection(
@@ -38,15 +43,15 @@ impl ClientTap for ProxyRecorder {
         node: NodeId,
         service: &str,
     ) -> Option<Box<dyn ConnectionTap>> {
-        let (mut protocols, limits) = (self.settings.protocols.iter(), &self.settings.limits);
-        Some(
-            match protocols.find(|protocol| protocol.name() == service)? {
-                Protocol::Redis => {
-                    Box::new(FrontTap::new(redis::RedisCodec::new(limits), self, node))
-                }
-                Protocol::Rest => Box::new(FrontTap::new(rest::RestCodec::new(limits), self, node)),
-            },
-        )
+        let limits = &self.settings.limits;
+        let mut protocols = self.settings.protocols.iter();
+        let tap: Box<dyn ConnectionTap> = match protocols
+            .find(|protocol| protocol.name() == service)?
+        {
+            Protocol::Redis => Box::new(FrontTap::new(redis::RedisCodec::new(limits), self, node)),
+            Protocol::Rest => Box::new(FrontTap::new(rest::RestCodec::new(limits), self, node)),
+        };
+        Some(tap)
     }
 }
 
@@ -57,7 +62,8 @@ mod tests {
     use std::sync::mpsc::channel;
     use tidemark_core::event::{Direction, Event};
 
-    /// What the node and the client get, and what is recorded, if bytes arrive in pieces of this length.
+    /// Passes a request stream and a response stream through a tap, in pieces of `piece` bytes. Returns the two forwarded streams, and the
+    /// recorded calls.
     fn tapped(protocol: Protocol, streams: [&str; 2], piece: usize) -> ([String; 2], Vec<String>) {
         let settings = RecorderSettings {
             limits: Default::default(),
@@ -73,14 +79,20 @@ mod tests {
             .unwrap();
         let forwarded = [Direction::Request, Direction::Response].map(|direction| {
             let pieces = streams[direction as usize].as_bytes().chunks(piece);
-            let bytes: Vec<u8> = pieces.flat_map(|it| tap.rewrite(direction, it)).collect();
+            let bytes: Vec<u8> = pieces
+                .flat_map(|piece| tap.rewrite(direction, piece))
+                .collect();
             String::from_utf8_lossy(&bytes).into_owned()
         });
         // The last reply does not arrive whole.
         tap.on_delivery(forwarded[1].len() - 1);
         tap.on_close(Direction::Request);
         let calls = events.try_iter().filter_map(|event| match event {
-            Event::Returned(it) => Some(format!("{} {:?}", it.status, it.values()[0].bytes)),
+            Event::Returned(operation) => Some(format!(
+                "{} {:?}",
+                operation.status,
+                operation.values()[0].bytes
+            )),
             _ => None,
         });
         (forwarded, calls.collect())
@@ -104,9 +116,10 @@ mod tests {
             (Protocol::Rest, rest, "Tidemark-Record: \r\n"),
         ] {
             let whole = tapped(protocol, streams, usize::MAX);
-            assert_eq!(whole.0[1], streams[1].replace(added, ""));
+            let ([_, to_client], calls) = &whole;
+            assert_eq!(*to_client, streams[1].replace(added, ""));
             assert_eq!(
-                whole.1,
+                *calls,
                 [r#"INVALID_ARGUMENT b"x y""#, r#"CANCELLED b"\r\n""#]
             );
             for piece in 1..60 {

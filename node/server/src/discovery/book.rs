@@ -13,40 +13,46 @@ use tidemark_replica::config::Config;
 
 /// The latest address of every node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AddressBook(pub(crate) BTreeMap<NodeId, Location>);
+#[serde(transparent)]
+pub(crate) struct AddressBook {
+    pub(crate) locations: BTreeMap<NodeId, Location>,
+}
 
-/// Where a node listens. The greater of two counts.
+/// Where a node listens. Of two locations for one node, the greater is the current one: a later life wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Location {
-    /// 0 if the address was given to another node.
+    /// The life in which the node announced this address; 0 if another node was told the address on its command line.
     pub(crate) life: u32,
     pub(crate) address: SocketAddr,
 }
 
 impl AddressBook {
-    /// Reads a peer's addresses. Returns why if one of them is not that of a node on loopback.
+    /// Parses the addresses that a peer sent. Fails with the reason if a name is not that of a node, or an address is not on loopback.
     pub(super) fn read(addresses: &[NodeAddress]) -> Result<Self, String> {
-        let entry = |NodeAddress {
-                         node,
-                         address,
-                         life,
-                     }: &NodeAddress| {
-            let id = node
-                .parse()
-                .ok()
-                .filter(|id: &NodeId| id.role() != Role::Client);
-            let id = id.ok_or_else(|| format!("{node:?} is not the name of a node"))?;
-            let parsed = address.parse().ok();
-            let address = (parsed.filter(|it: &SocketAddr| it.ip().is_loopback()))
-                .ok_or_else(|| format!("{address:?} is not an address on loopback"))?;
-            let life = *life;
-            Ok((id, Location { life, address }))
-        };
-        addresses
-            .iter()
-            .map(entry)
-            .collect::<Result<_, _>>()
-            .map(Self)
+        let mut locations = BTreeMap::new();
+        for NodeAddress {
+            node,
+            address,
+            life,
+        } in addresses
+        {
+            let id = match node.parse::<NodeId>() {
+                Ok(id) if id.role() != Role::Client => id,
+                _ => return Err(format!("{node:?} is not the name of a node")),
+            };
+            let address = match address.parse::<SocketAddr>() {
+                Ok(parsed) if parsed.ip().is_loopback() => parsed,
+                _ => return Err(format!("{address:?} is not an address on loopback")),
+            };
+            locations.insert(
+                id,
+                Location {
+                    life: *life,
+                    address,
+                },
+            );
+        }
+        Ok(Self { locations })
     }
 
     pub(super) fn to_wire(&self) -> Vec<NodeAddress> {
@@ -55,20 +61,20 @@ impl AddressBook {
             address: location.address.to_string(),
             life: location.life,
         };
-        self.0.iter().map(entry).collect()
+        self.locations.iter().map(entry).collect()
     }
 
-    /// Both books together, in either order.
+    /// The union of two books, with the greater location for each node. The order of the books does not matter.
     pub(super) fn merge(mut self, other: &Self) -> Self {
-        for (node, location) in &other.0 {
-            let known = self.0.entry(*node).or_insert(*location);
+        for (node, location) in &other.locations {
+            let known = self.locations.entry(*node).or_insert(*location);
             *known = (*known).max(*location);
         }
         self
     }
 }
 
-/// How a cluster began. This never changes.
+/// The identity and the first members of a cluster. They never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ClusterOrigin {
     /// A hash of the first settings, and of the founder's address. Nodes ignore the addresses of another cluster.
@@ -86,12 +92,20 @@ pub(super) struct SharedSettings {
     strategies: Map<String, Value>,
 }
 
+/// A key of a plan that has different values in two settings. A missing value is `null`.
+pub(super) struct SettingDifference {
+    pub(super) key: String,
+    pub(super) mine: Value,
+    pub(super) theirs: Value,
+}
+
 impl SharedSettings {
+    /// Extracts the shared settings from a configuration. `founder` is the address of the node that founds the cluster, if one does.
     pub(super) fn of(config: &Config, founder: Option<SocketAddr>) -> Self {
-        let all = serde_json::to_value(config).expect("its maps have text as keys");
-        let shared = SHARED
+        let config_json = serde_json::to_value(config).expect("its maps have text as keys");
+        let shared = SHARED_KEYS
             .iter()
-            .map(|key| ((*key).to_owned(), all[key].clone()));
+            .map(|key| ((*key).to_owned(), config_json[key].clone()));
         let strategies: Map<_, _> = shared.collect();
         let text = json!([strategies, config.nodes, config.gateways, founder]).to_string();
         let origin = ClusterOrigin {
@@ -103,9 +117,10 @@ impl SharedSettings {
         Self { origin, strategies }
     }
 
-    /// The keys of a plan that differ, each with its value here and there.
-    pub(super) fn differences(&self, other: &Self) -> Vec<(String, Value, Value)> {
-        let [mine, theirs] = [self, other].map(|it| Value::Object(it.strategies.clone()));
+    /// The keys of a plan on which two settings differ.
+    pub(super) fn differences(&self, other: &Self) -> Vec<SettingDifference> {
+        let [mine, theirs] =
+            [self, other].map(|settings| Value::Object(settings.strategies.clone()));
         differences("", &mine, &theirs)
     }
 
@@ -114,7 +129,9 @@ impl SharedSettings {
     }
 }
 
-/// The content of `peers.json` in a data folder. An option that it lacks is not set, so a new option with a default needs a new format.
+/// The content of `peers.json` in a node's data folder.
+///
+/// An option that the file lacks is compared as "not set". So adding an option with a default needs a new `format`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct PeersFile {
     format: u32,
@@ -125,19 +142,24 @@ pub(super) struct PeersFile {
 impl PeersFile {
     pub(super) const NAME: &str = "peers.json";
 
-    /// Returns `None` if there is no such file.
+    /// Reads and validates the file. Returns `None` if it does not exist.
     pub(super) fn read(file: &Path) -> io::Result<Option<Self>> {
         let text = match fs::read_to_string(file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             text => text?,
         };
-        let all: Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
-        if let Some(format) = all["format"].as_u64().filter(|it| *it > FORMAT.into()) {
+        // A byte order mark at the start is ignored.
+        let content: Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+        if let Some(format) = content["format"]
+            .as_u64()
+            .filter(|format| *format > FORMAT.into())
+        {
             return Err(io::Error::other(format!(
                 "it has format {format}, but this version reads formats up to {FORMAT}"
             )));
         }
-        let stored: Self = serde_json::from_value(all)?;
+        let stored: Self = serde_json::from_value(content)?;
+        // Stored addresses must pass the same checks as those from a peer.
         AddressBook::read(&stored.addresses.to_wire()).map_err(io::Error::other)?;
         Ok(Some(stored))
     }
@@ -153,16 +175,18 @@ impl PeersFile {
             settings: settings.clone(),
             addresses: book.clone(),
         };
-        let new = file.with_extension("new");
-        let mut written = File::create(&new)?;
-        written.write_all(&serde_json::to_vec_pretty(&content)?)?;
-        written.sync_all()?;
-        fs::rename(new, file)?;
+        let temporary_path = file.with_extension("new");
+        let mut temporary = File::create(&temporary_path)?;
+        temporary.write_all(&serde_json::to_vec_pretty(&content)?)?;
+        temporary.sync_all()?;
+        fs::rename(temporary_path, file)?;
+        // The rename is durable only once the folder is synced.
         File::open(file.with_file_name("."))?.sync_all()
     }
 }
 
-fn differences(path: &str, mine: &Value, theirs: &Value) -> Vec<(String, Value, Value)> {
+/// Compares two JSON values recursively. `path` is their key in the plan, with a leading dot.
+fn differences(path: &str, mine: &Value, theirs: &Value) -> Vec<SettingDifference> {
     let below = |step: String, mine, theirs| differences(&format!("{path}{step}"), mine, theirs);
     match (mine, theirs) {
         (Value::Object(left), Value::Object(right)) => (left.keys().chain(right.keys()))
@@ -172,11 +196,16 @@ fn differences(path: &str, mine: &Value, theirs: &Value) -> Vec<(String, Value, 
             .flat_map(|index| below(format!("[{index}]"), &mine[index], &theirs[index]))
             .collect(),
         _ if mine == theirs => Vec::new(),
-        _ => vec![(path[1..].to_owned(), mine.clone(), theirs.clone())],
+        _ => vec![SettingDifference {
+            key: path[1..].to_owned(),
+            mine: mine.clone(),
+            theirs: theirs.clone(),
+        }],
     }
 }
 
-const SHARED: [&str; 8] = [
+/// The keys of a configuration on which all nodes of a cluster must agree.
+const SHARED_KEYS: [&str; 8] = [
     "seed",
     "replication",
     "partitioner",
@@ -186,6 +215,7 @@ const SHARED: [&str; 8] = [
     "repair",
     "deletion",
 ];
+/// The version of the format of `peers.json` that this program writes. It also reads earlier ones.
 const FORMAT: u32 = 1;
 
 #[cfg(test)]
@@ -202,7 +232,10 @@ mod tests {
         fs::write(&file, text).unwrap();
         let stored = PeersFile::read(&file).unwrap().unwrap();
         assert_eq!(stored.settings.origin.nodes, [NodeId::node(1)]);
-        assert_eq!(stored.addresses.0[&NodeId::node(1)].address.port(), 7001);
+        assert_eq!(
+            stored.addresses.locations[&NodeId::node(1)].address.port(),
+            7001
+        );
         PeersFile::write(&file, &stored.settings, &stored.addresses).unwrap();
         let json = |text: &str| serde_json::from_str::<Value>(text).unwrap();
         assert_eq!(json(&fs::read_to_string(&file).unwrap()), json(text));

@@ -28,46 +28,38 @@ use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status};
 
-/// The addresses that one node knows.
+/// One node's knowledge of where the other nodes listen, which it spreads and extends by gossip.
 pub struct Discovery {
     id: NodeId,
-    own: Location,
+    own_location: Location,
     settings: SharedSettings,
     book: watch::Sender<AddressBook>,
-    /// The nodes that the plan lists, if this node was given all their addresses. While there are no others, it exchanges nothing.
+    /// The nodes that the plan lists, if this node was given all their addresses. It does not gossip until it knows of another node.
     listed: BTreeSet<NodeId>,
     introducer: Option<SocketAddr>,
+    /// The file in which the addresses are stored; `None` without a data folder.
     file: Option<PathBuf>,
-    /// Why no node can join this cluster.
+    /// Why no node can join this cluster; `None` if nodes can.
     obstacle: Option<String>,
 }
 
 impl Discovery {
-    /// Exchanges addresses with the peers: with all that may lack some, and else with one after another. Ends if another process has
-    /// taken this node's name. `warn` is told once if the introducer turns out to belong to another cluster.
+    /// Exchanges addresses with the peers, round after round. Each round contacts every peer that may lack an address, and one more in
+    /// rotation.
+    ///
+    /// Returns only if another process has taken this node's name. `warn` is called once if the introducer turns out to belong to another
+    /// cluster.
     pub async fn gossip(&self, warn: impl FnOnce(DiscoveryError)) -> DiscoveryError {
         let mut warn = Some(warn);
-        let mut informed: BTreeMap<SocketAddr, AddressBook> = BTreeMap::new();
+        // The address book that each peer returned in the last successful exchange.
+        let mut peer_books: BTreeMap<SocketAddr, AddressBook> = BTreeMap::new();
         for round in (0..usize::MAX).cycle() {
             let book = self.book.borrow().clone();
-            let address = book.0[&self.id].address;
-            if address != self.own.address {
+            let address = book.locations[&self.id].address;
+            if address != self.own_location.address {
                 return DiscoveryError::NameTaken(self.id, address);
             }
-            let peers = book.0.values().map(|it| it.address).chain(self.introducer);
-            let peers: BTreeSet<_> = peers.filter(|it| *it != address).collect();
-            let mut calls = JoinSet::new();
-            for (index, &peer) in peers.iter().enumerate() {
-                let is_due = informed.get(&peer) != Some(&book) || index == round % peers.len();
-                if is_due && self.has_unlisted(&book) {
-                    let request = ExchangeRequest {
-                        addresses: book.to_wire(),
-                        cluster: self.settings.origin.id,
-                    };
-                    informed.remove(&peer);
-                    calls.spawn(async move { (peer, exchange(peer, request).await) });
-                }
-            }
+            let mut calls = self.start_exchanges(&book, round, &mut peer_books);
             while let Some(Ok((peer, reply))) = calls.join_next().await {
                 // The introducer may have started after this node, which could then not check it.
                 if reply.is_err()
@@ -78,61 +70,90 @@ impl Discovery {
                 {
                     warn(error);
                 }
-                if let Ok(Ok(theirs)) = reply.map(|it| AddressBook::read(&it.addresses))
+                if let Ok(reply) = reply
+                    && let Ok(theirs) = AddressBook::read(&reply.addresses)
                     && self.learn(&theirs).is_ok()
                 {
-                    informed.insert(peer, theirs);
+                    peer_books.insert(peer, theirs);
                 }
             }
-            sleep(PERIOD).await;
+            sleep(GOSSIP_PERIOD).await;
         }
         unreachable!("the rounds repeat")
     }
 
+    /// Sends `book` to the peers whose turn it is in this round. Each task returns its peer and the peer's reply.
+    fn start_exchanges(
+        &self,
+        book: &AddressBook,
+        round: usize,
+        peer_books: &mut BTreeMap<SocketAddr, AddressBook>,
+    ) -> JoinSet<(SocketAddr, Result<ExchangeReply, Status>)> {
+        let mut calls = JoinSet::new();
+        if !self.has_unlisted(book) {
+            return calls;
+        }
+        let known_addresses = book.locations.values().map(|location| location.address);
+        let mut peers: BTreeSet<_> = known_addresses.chain(self.introducer).collect();
+        peers.remove(&self.own_location.address);
+        for (index, &peer) in peers.iter().enumerate() {
+            let may_lack_addresses = peer_books.get(&peer) != Some(book);
+            let is_its_turn = index == round % peers.len();
+            if may_lack_addresses || is_its_turn {
+                let request = ExchangeRequest {
+                    addresses: book.to_wire(),
+                    cluster: self.settings.origin.id,
+                };
+                // If this exchange fails, the peer is contacted again in the next round.
+                peer_books.remove(&peer);
+                calls.spawn(async move { (peer, exchange(peer, request).await) });
+            }
+        }
+        calls
+    }
+
     /// Asks the registrar to let this node join, until it is a member. Returns the members, or `None` if an operator has cancelled the
-    /// join. `waits` is told each new reason for a delay.
-    pub async fn join(&self, mut waits: impl FnMut(&str)) -> Option<Vec<String>> {
-        let (mut last, mut tries) = (String::new(), 0_u32);
+    /// join. `report_delay` is called with each new reason for a delay.
+    pub async fn join(&self, mut report_delay: impl FnMut(&str)) -> Option<Vec<String>> {
+        let mut last_reason = String::new();
+        let mut tries = 0_u32;
         let mut begun_at = None;
         loop {
             match self.ask_to_join(&mut begun_at).await {
                 Ok(members) => return members,
-                Err(reason) if tries >= SILENT_TRIES && reason != last => {
-                    waits(&reason);
-                    last = reason;
+                Err(reason) if tries >= SILENT_TRIES && reason != last_reason => {
+                    report_delay(&reason);
+                    last_reason = reason;
                 }
                 Err(_) => tries = tries.saturating_add(1),
             }
-            sleep(PERIOD / 5).await;
+            sleep(RETRY_PERIOD).await;
         }
     }
 
-    /// Returns what [`Self::join`] does if the join has ended, and else why it has not. `begun_at` keeps the number of a configuration in
-    /// which the join was under way.
+    /// Makes one attempt to advance this node's join. Returns the members once it has joined, `None` if the join was cancelled, and
+    /// otherwise an error that says what it waits for.
+    ///
+    /// `begun_at` remembers the number of a configuration in which the join was under way. It tells a cancellation of this join from that
+    /// of an earlier one.
     async fn ask_to_join(&self, begun_at: &mut Option<u64>) -> Result<Option<Vec<String>>, String> {
         let node = self.id.to_string();
-        let nodes: Vec<_> = self.book.borrow().0.keys().copied().collect();
-        let mut rolls = Vec::new();
-        for node in nodes {
-            rolls.extend(self.roll(node).await);
-        }
-        // This node's own list may be out of date.
-        let newest = rolls.into_iter().max_by_key(|roll| roll.number);
-        let newest = newest.ok_or("no node answers")?;
-        let own = self
-            .roll(self.id)
-            .await
-            .filter(|own| own.number >= newest.number);
+        let newest = self.newest_configuration().await.ok_or("no node answers")?;
+        let own = self.configuration_of(self.id).await;
         if newest.members.contains(&node) {
-            let behind = "it has not heard of the latest change".to_owned();
-            return own.map(|own| Some(own.members)).ok_or(behind);
+            // The join is complete only once this node has the newest configuration itself.
+            return match own {
+                Some(own) if own.number >= newest.number => Ok(Some(own.members)),
+                _ => Err("it has not heard of the latest change".to_owned()),
+            };
         }
         let own_join = MembershipChange::Join(self.id).to_string();
         if newest.change == own_join {
             begun_at.get_or_insert(newest.number);
         }
-        let is_cancelled = |roll: &RollReply| {
-            roll.cancelled.contains(&own_join) && begun_at.is_some_and(|at| at <= roll.number)
+        let is_cancelled = |configuration: &RollReply| {
+            configuration.cancelled.contains(&own_join)
+                && begun_at.is_some_and(|at| at <= configuration.number)
         };
         if is_cancelled(&newest) {
             return Ok(None);
@@ -140,22 +161,26 @@ impl Discovery {
         let registrar = newest.registrar.parse().map_err(|_| "no member is up")?;
         let advice = self.advice(&newest);
         let silent = || format!("{registrar}, which manages membership, does not answer; {advice}");
-        let roll = self.roll(registrar).await.ok_or_else(silent)?;
-        if is_cancelled(&roll) {
+        let configuration = self.configuration_of(registrar).await.ok_or_else(silent)?;
+        if is_cancelled(&configuration) {
             return Ok(None);
         }
-        if !roll.blocked_by.is_empty() {
-            let (change, blockers) = (roll.change, roll.blocked_by.join(", "));
+        if !configuration.blocked_by.is_empty() {
+            let change = configuration.change;
+            let blockers = configuration.blocked_by.join(", ");
             return Err(format!(
                 "the change {change} is blocked by {blockers}; {advice}"
             ));
         }
-        if !roll.change.is_empty() {
-            return Err(format!("the change {} is under way", roll.change));
+        if !configuration.change.is_empty() {
+            return Err(format!("the change {} is under way", configuration.change));
         }
-        let mut members = self.members_of(registrar).await.map_err(|_| silent())?;
+        let mut client = self
+            .membership_client(registrar)
+            .await
+            .map_err(|_| silent())?;
         let without = Vec::new();
-        match members.join(JoinRequest { node, without }).await {
+        match client.join(JoinRequest { node, without }).await {
             Ok(begun) => {
                 *begun_at = Some(begun.get_ref().number);
                 Err("its change has begun".to_owned())
@@ -164,10 +189,11 @@ impl Discovery {
         }
     }
 
-    /// The command with which an operator gets this node past a member that is gone for good.
-    fn advice(&self, roll: &RollReply) -> String {
-        let (id, address) = (self.id, self.own.address);
-        if roll.change.is_empty() {
+    /// Tells an operator which command lets this node join although a member is gone for good.
+    fn advice(&self, configuration: &RollReply) -> String {
+        let id = self.id;
+        let address = self.own_location.address;
+        if configuration.change.is_empty() {
             format!(
                 "to join without a member, run `tidemark cluster join {id} --without NODE --address {address}`"
             )
@@ -176,52 +202,87 @@ impl Discovery {
         }
     }
 
-    async fn roll(&self, node: NodeId) -> Option<RollReply> {
-        let reply = self.members_of(node).await.ok()?.roll(RollRequest {}).await;
+    /// Asks all known nodes for their membership configuration, because this node's own may be out of date. Returns the newest.
+    async fn newest_configuration(&self) -> Option<RollReply> {
+        let nodes: Vec<_> = self.book.borrow().locations.keys().copied().collect();
+        let mut configurations = Vec::new();
+        for node in nodes {
+            if let Some(configuration) = self.configuration_of(node).await {
+                configurations.push(configuration);
+            }
+        }
+        configurations
+            .into_iter()
+            .max_by_key(|configuration| configuration.number)
+    }
+
+    /// Asks a node for its membership configuration; `None` if it does not answer.
+    async fn configuration_of(&self, node: NodeId) -> Option<RollReply> {
+        let reply = self
+            .membership_client(node)
+            .await
+            .ok()?
+            .roll(RollRequest {})
+            .await;
         reply.ok().map(Response::into_inner)
     }
 
-    async fn members_of(&self, node: NodeId) -> Result<MembershipClient<Channel>, Status> {
-        let location = self.book.borrow().0.get(&node).copied();
+    /// Connects to a node's membership service.
+    async fn membership_client(&self, node: NodeId) -> Result<MembershipClient<Channel>, Status> {
+        let location = self.book.borrow().locations.get(&node).copied();
         let location = location.ok_or_else(|| Status::not_found("its address is unknown"))?;
         connect(location.address).await.map(MembershipClient::new)
     }
 
+    /// Subscribes to the address book, to see its content and every change.
     pub(crate) fn addresses(&self) -> watch::Receiver<AddressBook> {
         self.book.subscribe()
     }
 
+    /// True if `book` has a node that this node was not given at its start.
     fn has_unlisted(&self, book: &AddressBook) -> bool {
-        book.0.keys().any(|node| !self.listed.contains(node))
+        book.locations
+            .keys()
+            .any(|node| !self.listed.contains(node))
     }
 
-    /// Adds addresses. They are stored before they are used, since a node cannot start with a member that it does not know.
+    /// Merges a peer's addresses into the book. They are stored on disk before they are used, because a node cannot restart with a member
+    /// whose address it does not know.
     fn learn(&self, theirs: &AddressBook) -> Result<(), DiscoveryError> {
         let mut stored = Ok(());
         self.book.send_if_modified(|book| {
-            let both = book.clone().merge(theirs);
-            let is_new = both != *book;
-            if is_new {
-                stored = self.store(&both).map(|()| *book = both);
+            let merged = book.clone().merge(theirs);
+            if merged == *book {
+                return false;
             }
-            is_new && stored.is_ok()
+            stored = self.store(&merged);
+            if stored.is_err() {
+                return false;
+            }
+            *book = merged;
+            true
         });
         stored
     }
 
+    /// Writes `book` to the data folder, if there is one and the book has unlisted nodes. Fails if the book has too many nodes.
     fn store(&self, book: &AddressBook) -> Result<(), DiscoveryError> {
-        if book.0.len() > MOST_NODES {
-            return Err(DiscoveryError::TooMany(MOST_NODES));
+        if book.locations.len() > MAX_NODES {
+            return Err(DiscoveryError::TooMany(MAX_NODES));
         }
-        let Some(file) = self.file.as_ref().filter(|_| self.has_unlisted(book)) else {
+        let Some(file) = &self.file else {
             return Ok(());
         };
+        if !self.has_unlisted(book) {
+            return Ok(());
+        }
         let written = PeersFile::write(file, &self.settings, book);
         written.map_err(|error| DiscoveryError::File(file.clone(), error))
     }
 }
 
-/// Answers the exchanges of peers. `None` on a node whose addresses its parent process keeps.
+/// The gRPC service that answers the address exchanges of peers. It holds `None`, and refuses them, if the node's parent process manages
+/// the addresses.
 pub(crate) struct DiscoveryService(pub(crate) Option<Arc<Discovery>>);
 
 #[tonic::async_trait]
@@ -231,13 +292,14 @@ impl discovery_server::Discovery for DiscoveryService {
         request: Request<ExchangeRequest>,
     ) -> Result<Response<ExchangeReply>, Status> {
         let refuse = |reason: &str| status(Code::FailedPrecondition, reason.to_owned());
-        let (node, request) = (
-            self.0.as_ref().ok_or_else(|| refuse(SUPERVISED))?,
-            request.get_ref(),
-        );
+        let Self(Some(node)) = self else {
+            return Err(refuse(NO_DISCOVERY));
+        };
+        let request = request.get_ref();
         if let Some(obstacle) = &node.obstacle {
             return Err(refuse(obstacle));
         }
+        // A request without addresses only asks. It may come from a new node, which does not know the cluster's id yet.
         if !request.addresses.is_empty() && request.cluster != node.settings.origin.id {
             return Err(refuse("the sender belongs to another cluster"));
         }
@@ -253,6 +315,7 @@ impl discovery_server::Discovery for DiscoveryService {
     }
 }
 
+/// Sends addresses to a peer over a new connection, and returns the peer's addresses and settings.
 async fn exchange(peer: SocketAddr, request: ExchangeRequest) -> Result<ExchangeReply, Status> {
     let reply = DiscoveryClient::new(connect(peer).await?)
         .exchange(request)
@@ -262,17 +325,19 @@ async fn exchange(peer: SocketAddr, request: ExchangeRequest) -> Result<Exchange
 
 async fn connect(peer: SocketAddr) -> Result<Channel, Status> {
     let endpoint = Endpoint::from_shared(format!("http://{peer}")).expect("it is an address");
-    let endpoint = endpoint.connect_timeout(PATIENCE).timeout(PATIENCE);
+    let endpoint = endpoint.connect_timeout(PEER_TIMEOUT).timeout(PEER_TIMEOUT);
     let channel = endpoint.connect().await;
     channel.map_err(|_| Status::unavailable("nothing listens there"))
 }
 
 /// The time between two rounds of gossip.
-const PERIOD: Duration = Duration::from_millis(500);
+const GOSSIP_PERIOD: Duration = Duration::from_millis(500);
+/// The time between two attempts to join, or to reach the introducer.
+const RETRY_PERIOD: Duration = Duration::from_millis(100);
 /// How long a peer may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a node asks to join before it says why it waits.
 const SILENT_TRIES: u32 = 30;
-/// With their addresses, this many nodes fit into one request.
-const MOST_NODES: usize = 256;
-const SUPERVISED: &str = "it was not started with `tidemark node`; to add a node to a cluster of `cluster up`, use `tidemark cluster join`";
+/// The most nodes in a cluster. The addresses of this many still fit into one request.
+const MAX_NODES: usize = 256;
+const NO_DISCOVERY: &str = "it was not started with `tidemark node`; to add a node to a cluster of `cluster up`, use `tidemark cluster join`";

@@ -1,8 +1,11 @@
 //! How a node finds its cluster when it starts: in its data folder, by asking its introducer, or by founding one.
 
-use super::book::{AddressBook, ClusterOrigin, Location, PeersFile, SharedSettings};
-use super::{Discovery, PERIOD, exchange};
-use std::collections::BTreeMap;
+use super::book::{
+    AddressBook, ClusterOrigin, Location, PeersFile, SettingDifference, SharedSettings,
+};
+use super::{Discovery, RETRY_PERIOD, exchange};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,45 +18,45 @@ use tonic::Code;
 
 /// What a node is told about itself and its cluster.
 pub struct DiscoveryOptions<'a> {
-    /// The node.
+    /// The node's id.
     pub id: NodeId,
-    /// Its life.
+    /// The number of this life of the node.
     pub life: u32,
-    /// Where it listens.
+    /// The address at which the node listens.
     pub address: SocketAddr,
     /// The addresses of the plan's other nodes, unless there is an introducer.
     pub peers: &'a BTreeMap<NodeId, SocketAddr>,
-    /// The address of any node of the cluster. Its own address founds one.
+    /// The address of any node of the cluster. A node that is given its own address founds a new cluster.
     pub introducer: Option<SocketAddr>,
-    /// Its data folder.
+    /// The node's data folder, in which the addresses are stored.
     pub data: Option<&'a Path>,
 }
 
 /// Why a node cannot be part of its cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum DiscoveryError {
-    /// The plan allows no further nodes.
+    /// The plan does not allow further nodes to join.
     #[error("{0}; give every node of the plan with --peer")]
     Closed(String),
     /// The introducer does not answer.
-    #[error("no node answered at {0} within {s} s; the first node of a cluster gives --join its own address", s = WAITS.as_secs())]
+    #[error("no node answered at {0} within {s} s; the first node of a cluster gives --join its own address", s = INTRODUCER_TIMEOUT.as_secs())]
     Silent(SocketAddr),
-    /// The introducer refuses.
+    /// The introducer lets no node join, for the given reason.
     #[error("the node at {0} lets no other join: {1}")]
     Refused(SocketAddr, String),
-    /// The plan is not the cluster's.
+    /// The node's plan differs from the cluster's. Holds the key, its value here, and its value in the cluster.
     #[error("{0} is {1} in this node's plan, but {2} in its cluster; give all nodes the same plan")]
     OtherPlan(String, String, String),
-    /// Two processes have one name.
+    /// Another process, at the given address, runs under this node's name.
     #[error("another process is {0} at {1}; choose another --id")]
     NameTaken(NodeId, SocketAddr),
-    /// A process that may have this name still listens.
+    /// A process listens at this node's previous address but does not answer, so it may still have the node's name.
     #[error(
         "{0} was last seen at {1}, where a process still listens but does not answer; it may be paused, so end or resume it, or choose \
          another --id"
     )]
     NameInDoubt(NodeId, SocketAddr),
-    /// The introducer is not of the cluster that the data folder is from.
+    /// The introducer belongs to a different cluster than the data folder does.
     #[error(
         "--join is {0}, but the node there is not of the cluster that --data belongs to; to join it, give --data an empty folder, and to \
          return to the folder's cluster, give --join the address of one of its nodes"
@@ -65,7 +68,7 @@ pub enum DiscoveryError {
          --data an empty folder, and to return to the folder's cluster, give --join the address of one of its nodes"
     )]
     NotTheFounder(NodeId),
-    /// The cluster is at its limit.
+    /// The cluster would have more nodes than the given limit.
     #[error("a cluster has at most {0} nodes")]
     TooMany(usize),
     /// The file of addresses cannot be read or written.
@@ -89,73 +92,56 @@ impl Discovery {
             introducer,
             ..
         } = options;
-        let obstacle = obstacle(config);
+        let obstacle = join_obstacle(config);
         let file = options.data.map(|data| data.join(PeersFile::NAME));
         let stored = match &file {
             Some(file) => {
-                PeersFile::read(file).map_err(|it| DiscoveryError::File(file.clone(), it))?
+                PeersFile::read(file).map_err(|error| DiscoveryError::File(file.clone(), error))?
             }
             None => None,
         };
-        let listed = options.peers.keys().copied().chain([id]);
-        let listed = listed.filter(|_| introducer.is_none()).collect();
-        let knows_cluster = stored.is_some();
-        let known = match (introducer, stored, &obstacle) {
-            (Some(_), _, Some(obstacle)) => return Err(DiscoveryError::Closed(obstacle.clone())),
-            (_, Some(stored), _) => {
-                check_plan(config, &stored.settings)?;
-                let origin = &stored.settings.origin;
-                match introducer {
-                    Some(other) if other != address => check_introducer(other, origin).await?,
-                    Some(_) => check_founder(id, origin)?,
-                    None => {}
-                }
-                Some((stored.settings.origin, stored.addresses))
-            }
-            (Some(introducer), None, _) if introducer != address => {
-                Some(ask(introducer, config).await?)
-            }
-            (Some(_), None, _) => {
-                (config.nodes, config.gateways) = (vec![id], Vec::new());
-                None
-            }
-            (None, None, _) => None,
-        };
-        let (mut settings, mut book) = (
-            SharedSettings::of(config, introducer),
-            AddressBook::default(),
-        );
-        if let Some(known) = known {
-            (settings.origin, book) = known;
+        let mut listed = BTreeSet::new();
+        if introducer.is_none() {
+            listed.extend(options.peers.keys().copied());
+            listed.insert(id);
+        } else if let Some(obstacle) = obstacle {
+            return Err(DiscoveryError::Closed(obstacle));
+        }
+
+        let has_peers_file = stored.is_some();
+        let cluster = find_cluster(config, &options, stored).await?;
+        let mut settings = SharedSettings::of(config, introducer);
+        let mut book = AddressBook::default();
+        if let Some(cluster) = cluster {
+            settings.origin = cluster.origin;
+            book = cluster.addresses;
             config.nodes.clone_from(&settings.origin.nodes);
             config.gateways.clone_from(&settings.origin.gateways);
         }
-        if let Some(old) = book.0.get(&id).filter(|old| old.address != address) {
-            let asked = exchange(old.address, ExchangeRequest::default());
-            match timeout(SILENCE, asked).await {
-                Ok(Ok(reply)) if reply.node == id.to_string() => {
-                    return Err(DiscoveryError::NameTaken(id, old.address));
-                }
-                // The port of a dead process refuses connections at once, whereas that of a paused one accepts them. A node with its own
-                // data folder has a right to its name, and another program may have its old port by now.
-                Err(_) if !knows_cluster => {
-                    return Err(DiscoveryError::NameInDoubt(id, old.address));
-                }
-                Ok(_) | Err(_) => {}
-            }
+        if let Some(previous) = book.locations.get(&id)
+            && previous.address != address
+        {
+            check_name_is_free(id, previous.address, has_peers_file).await?;
         }
+
         let given = options.peers.iter();
         let given = given.map(|(node, &address)| (*node, Location { life: 0, address }));
-        book = book.merge(&AddressBook(given.collect()));
-        // An earlier start may have had the same life, or a greater one.
-        let life = life.max(book.0.get(&id).map_or(0, |old| old.life.saturating_add(1)));
-        let own = Location { life, address };
-        book.0.insert(id, own);
+        book = book.merge(&AddressBook {
+            locations: given.collect(),
+        });
+        // This address must win against the one in the book, which may have the same life or a greater one.
+        let life = life.max(
+            book.locations
+                .get(&id)
+                .map_or(0, |old| old.life.saturating_add(1)),
+        );
+        let own_location = Location { life, address };
+        book.locations.insert(id, own_location);
         let is_spare = |node: &NodeId| node.role() == Role::Node && !config.nodes.contains(node);
-        config.spares = book.0.keys().copied().filter(is_spare).collect();
+        config.spares = book.locations.keys().copied().filter(is_spare).collect();
         let discovery = Self {
             id,
-            own,
+            own_location,
             settings,
             book: watch::Sender::new(book.clone()),
             listed,
@@ -163,15 +149,75 @@ impl Discovery {
             file,
             obstacle,
         };
-        discovery.store(&book).map(|()| discovery)
+        discovery.store(&book)?;
+        Ok(discovery)
     }
 }
 
-/// Asks the introducer for its cluster, and checks that `config` fits it. The introducer may be starting too.
-async fn ask(
+/// A cluster that existed before this node started.
+struct ExistingCluster {
+    origin: ClusterOrigin,
+    addresses: AddressBook,
+}
+
+/// Finds the node's cluster in its stored file, or by asking its introducer. Returns `None` if the cluster is new. If the node founds it
+/// alone, `config` is changed to list only this node.
+async fn find_cluster(
+    config: &mut Config,
+    options: &DiscoveryOptions<'_>,
+    stored: Option<PeersFile>,
+) -> Result<Option<ExistingCluster>, DiscoveryError> {
+    if let Some(stored) = stored {
+        check_plan(config, &stored.settings)?;
+        let origin = stored.settings.origin;
+        match options.introducer {
+            Some(introducer) if introducer != options.address => {
+                check_introducer(introducer, &origin).await?
+            }
+            Some(_) => check_founder(options.id, &origin)?,
+            None => {}
+        }
+        let addresses = stored.addresses;
+        return Ok(Some(ExistingCluster { origin, addresses }));
+    }
+    match options.introducer {
+        Some(introducer) if introducer != options.address => {
+            ask_introducer(introducer, config).await.map(Some)
+        }
+        // A node that is its own introducer founds a cluster.
+        Some(_) => {
+            config.nodes = vec![options.id];
+            config.gateways = Vec::new();
+            Ok(None)
+        }
+        None => Ok(None),
+    }
+}
+
+/// Fails if another process may still run under the name `id` at the address where that node was last seen.
+async fn check_name_is_free(
+    id: NodeId,
+    old_address: SocketAddr,
+    has_peers_file: bool,
+) -> Result<(), DiscoveryError> {
+    let request = exchange(old_address, ExchangeRequest::default());
+    match timeout(OLD_ADDRESS_TIMEOUT, request).await {
+        Ok(Ok(reply)) if reply.node == id.to_string() => {
+            Err(DiscoveryError::NameTaken(id, old_address))
+        }
+        // The port of a dead process refuses connections at once, whereas that of a paused one accepts them. A node with its own data
+        // folder has a right to its name, and another program may have its old port by now.
+        Err(_) if !has_peers_file => Err(DiscoveryError::NameInDoubt(id, old_address)),
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Asks the introducer for its cluster, and checks that `config` fits it. It retries for a while, because the introducer may be starting
+/// too.
+async fn ask_introducer(
     introducer: SocketAddr,
     config: &Config,
-) -> Result<(ClusterOrigin, AddressBook), DiscoveryError> {
+) -> Result<ExistingCluster, DiscoveryError> {
     let refused = |reason| DiscoveryError::Refused(introducer, reason);
     let asking = async {
         loop {
@@ -185,19 +231,24 @@ async fn ask(
                         "it is no node, or one of an older version".to_owned(),
                     ));
                 }
-                Err(_) => sleep(PERIOD / 5).await,
+                Err(_) => sleep(RETRY_PERIOD).await,
             }
         }
     };
-    let reply = timeout(WAITS, asking).await;
+    let reply = timeout(INTRODUCER_TIMEOUT, asking).await;
     let reply = reply.map_err(|_| DiscoveryError::Silent(introducer))??;
-    let theirs = serde_json::from_str(&reply.settings).map_err(|it| refused(it.to_string()))?;
+    let theirs =
+        serde_json::from_str(&reply.settings).map_err(|error| refused(error.to_string()))?;
     check_plan(config, &theirs)?;
     let addresses = AddressBook::read(&reply.addresses).map_err(refused)?;
-    Ok((theirs.origin, addresses))
+    Ok(ExistingCluster {
+        origin: theirs.origin,
+        addresses,
+    })
 }
 
-/// Refuses an introducer that answers for another cluster than the stored one. It need not answer, because the peers are known.
+/// Fails if the introducer belongs to another cluster than `origin`. A silent introducer is accepted, because the node already knows its
+/// peers.
 pub(super) async fn check_introducer(
     introducer: SocketAddr,
     origin: &ClusterOrigin,
@@ -230,18 +281,25 @@ fn check_founder(id: NodeId, origin: &ClusterOrigin) -> Result<(), DiscoveryErro
 /// Refuses a configuration that differs from the cluster's.
 fn check_plan(config: &Config, cluster: &SharedSettings) -> Result<(), DiscoveryError> {
     let differences = SharedSettings::of(config, None).differences(cluster);
-    let Some((key, here, there)) = differences.into_iter().next() else {
+    let Some(SettingDifference { key, mine, theirs }) = differences.into_iter().next() else {
         return Ok(());
     };
-    let [here, there] = [here, there].map(|it| match it.is_null() {
-        true => "not set".to_owned(),
-        false => it.to_string(),
-    });
-    Err(DiscoveryError::OtherPlan(key, here, there))
+    let describe = |value: Value| {
+        if value.is_null() {
+            "not set".to_owned()
+        } else {
+            value.to_string()
+        }
+    };
+    Err(DiscoveryError::OtherPlan(
+        key,
+        describe(mine),
+        describe(theirs),
+    ))
 }
 
-/// Why a configuration has no place for a node that it does not list.
-fn obstacle(config: &Config) -> Option<String> {
+/// Why a node that the configuration does not list cannot join; `None` if it can.
+fn join_obstacle(config: &Config) -> Option<String> {
     let replication = &config.replication;
     if replication.is_protocol() || replication.stream().is_some() {
         return Some(format!("the members of {} are fixed", replication.kind));
@@ -251,6 +309,7 @@ fn obstacle(config: &Config) -> Option<String> {
 }
 
 /// How long a node waits for its introducer.
-const WAITS: Duration = Duration::from_secs(15);
-/// After how long a port counts as silent. It is shorter than the timeout of a call, which would look like any other error.
-const SILENCE: Duration = Duration::from_millis(1_500);
+const INTRODUCER_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a node waits for an answer from its previous address. It is shorter than the timeout of a call, which would look like any
+/// other error.
+const OLD_ADDRESS_TIMEOUT: Duration = Duration::from_millis(1_500);

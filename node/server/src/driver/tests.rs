@@ -4,9 +4,12 @@ use super::*;
 use bytes::Bytes;
 use serde_json::json;
 use tidemark_core::clock::Clock;
+use tidemark_core::id::NodeId;
+use tidemark_core::message::Message;
 use tidemark_core::skew::Skew;
 use tidemark_core::wire::{self, StoredVersion};
 use tidemark_replica::config::storage;
+use tidemark_replica::request::{Request, StatusCode};
 use tokio::sync::oneshot::error::TryRecvError;
 
 /// Otherwise a power loss could undo an acknowledged write.
@@ -35,7 +38,8 @@ fn what_stores_nothing_does_not_wait_for_the_sync_of_its_batch() {
         key: "k".to_owned(),
         ..Default::default()
     };
-    let [(put, _one), (get, _other)] = [asked(1, put()), asked(2, get.into())];
+    let [(put, _put_caller), (get, _get_caller)] =
+        [client_input(1, put()), client_input(2, get.into())];
     driver.handle(&mut vec![put, get]).unwrap();
     let deliveries = delivered(&driver);
     assert!(matches!(
@@ -72,7 +76,8 @@ fn the_disk_is_given_what_the_kernel_has_once_an_interval() {
     let interval = json!({ "kind": "model", "sync": "interval", "interval": "1s" });
     let mut driver = driver(interval);
     let _caller = ask_now(&mut driver, put());
-    let (replica, mut out) = (&mut driver.replica, Vec::new());
+    let replica = &mut driver.replica;
+    let mut out = Vec::new();
     let due = [0, 0, 999, 1_000, 1_000, 5_000].map(|now| {
         let due = replica.end_batch(Duration::from_millis(now), &mut out);
         (due.unwrap(), out.drain(..).count())
@@ -98,14 +103,14 @@ fn under_overload_what_has_waited_too_long_is_refused_if_a_client_asks_it() {
         ..Default::default()
     };
     // Both have waited since the machine was started.
-    let (asked, _caller) = asked(1, put());
-    let heard = QueuedInput {
-        since: Duration::ZERO,
+    let (request, _caller) = client_input(1, put());
+    let message = QueuedInput {
+        queued_at: Duration::ZERO,
         input: Input::Message(NodeId::node(2), Message::Fetch(fetch)),
         caller: None,
     };
-    let mut orders = vec![asked, heard];
-    driver.handle(&mut orders).unwrap();
+    let mut inputs = vec![request, message];
+    driver.handle(&mut inputs).unwrap();
     let deliveries = delivered(&driver);
     let [
         Delivery::Send(_, Message::FetchReply(_)),
@@ -121,13 +126,14 @@ fn under_overload_what_has_waited_too_long_is_refused_if_a_client_asks_it() {
 #[test]
 fn whoever_waits_for_a_driver_that_has_ended_learns_it() {
     let driver = driver(json!({ "kind": "memory" }));
-    let (order, mut caller) = asked(1, put());
-    assert!(driver.orders.push(order).is_ok());
-    let (orders, outbox) = (Arc::clone(&driver.orders), Arc::clone(&driver.outbox));
+    let (input, mut caller) = client_input(1, put());
+    assert!(driver.inputs.push(input).is_ok());
+    let inputs = Arc::clone(&driver.inputs);
+    let outbox = Arc::clone(&driver.outbox);
     drop(driver);
     assert!(matches!(caller.try_recv(), Err(TryRecvError::Closed)));
-    let (late, _) = asked(2, put());
-    assert!(matches!(orders.push(late), Err(TrySendError::Closed(_))));
+    let (late, _) = client_input(2, put());
+    assert!(matches!(inputs.push(late), Err(TrySendError::Closed(_))));
     assert!(!outbox.take(1, &mut Vec::new()));
 }
 
@@ -136,9 +142,9 @@ fn whoever_waits_for_a_driver_that_has_ended_learns_it() {
 fn bits_flip_once_and_are_found_by_the_next_read() {
     let mut driver = driver(json!({ "kind": "model" }));
     let keys: Vec<Bytes> = (0..100).map(|key: u32| key.to_string().into()).collect();
-    let mut damaged = |machine: MachineConditions| {
-        driver.machine.set(machine);
-        driver.look_at_machine(Duration::ZERO);
+    let mut damaged = |conditions: MachineConditions| {
+        driver.shared_conditions.set(conditions);
+        driver.refresh_conditions(Duration::ZERO);
         let disk = driver.replica.disk();
         let damaged = keys.iter().filter(|key| disk.load(key).is_err()).count();
         for key in &keys {
@@ -161,11 +167,11 @@ fn alarms_are_due_sooner_if_the_clock_of_timers_is_fast() {
     let mut driver = driver(json!({ "kind": "memory" }));
     let _caller = ask_now(&mut driver, put());
     let due = driver.replica.next_timeout().unwrap();
-    driver.machine.set(MachineConditions {
+    driver.shared_conditions.set(MachineConditions {
         skew: Skew::SteadyDrift(1.0),
         ..MachineConditions::default()
     });
-    driver.look_at_machine(Duration::ZERO);
+    driver.refresh_conditions(Duration::ZERO);
     let sooner = driver.replica.next_timeout().unwrap();
     assert!(2 * sooner - due < Duration::from_nanos(2));
 }
@@ -175,58 +181,69 @@ fn alarms_are_due_sooner_if_the_clock_of_timers_is_fast() {
 fn the_thread_sleeps_through_few_inputs_unless_they_bring_an_earlier_alarm() {
     let mut driver = driver(json!({ "kind": "memory" }));
     let _first = queue(&driver, 1..2);
-    assert!(!driver.stand_in(), "the inventory comes first");
+    assert!(!driver.try_handle_inline(), "the inventory comes first");
     assert!(delivered(&driver).is_empty());
     driver.sleeps_until = Some(Duration::MAX);
-    assert!(!driver.stand_in(), "the thread has to set its alarm");
+    assert!(
+        !driver.try_handle_inline(),
+        "the thread has to set its alarm"
+    );
     assert_eq!(delivered(&driver).len(), 2);
     driver.sleeps_until = driver.replica.next_timeout();
     let _second = queue(&driver, 2..3);
-    assert!(driver.stand_in());
+    assert!(driver.try_handle_inline());
     assert_eq!(delivered(&driver).len(), 2);
 }
 
 /// Otherwise a busy node would use one core, and a slow disk would stop its sockets too.
 #[test]
 fn many_inputs_and_slow_syncs_are_left_to_the_thread() {
-    for (count, slow_sync) in [(FEW as u64 + 1, Duration::ZERO), (1, SLOW)] {
+    for (count, slow_sync) in [
+        (MAX_INLINE_INPUTS as u64 + 1, Duration::ZERO),
+        (1, SLOW_BATCH),
+    ] {
         let mut driver = driver(json!({ "kind": "model" }));
         driver.sleeps_until = Some(Duration::ZERO);
-        driver.machine.set(MachineConditions {
+        driver.shared_conditions.set(MachineConditions {
             slow_sync,
             ..MachineConditions::default()
         });
         let _callers = queue(&driver, 0..count);
-        assert!(!driver.stand_in());
+        assert!(!driver.try_handle_inline());
         assert!(delivered(&driver).is_empty());
     }
 }
 
-/// Queues a write for each ticket.
+/// Queues a write for each call id, and returns the receivers of the replies.
 fn queue(driver: &Driver, call_ids: std::ops::Range<u64>) -> Vec<oneshot::Receiver<Reply>> {
-    let (orders, callers): (Vec<_>, _) = call_ids.map(|call_id| asked(call_id, put())).unzip();
-    for order in orders {
-        assert!(driver.orders.push(order).is_ok());
+    let (inputs, callers): (Vec<_>, _) =
+        call_ids.map(|call_id| client_input(call_id, put())).unzip();
+    for input in inputs {
+        assert!(driver.inputs.push(input).is_ok());
     }
     callers
 }
 
 /// Makes the driver handle a client request immediately.
 fn ask_now(driver: &mut Driver, request: Request) -> oneshot::Receiver<Reply> {
-    let (order, caller) = asked(1, request);
-    driver.execute(Duration::ZERO, order);
+    let (input, caller) = client_input(1, request);
+    driver.handle_queued(Duration::ZERO, input);
     caller
 }
 
-/// A client's order that has been queued since the clock's epoch.
-fn asked(call_id: u64, request: Request) -> (QueuedInput, oneshot::Receiver<Reply>) {
-    let (call_id, (reply, caller)) = (CallId(call_id), oneshot::channel());
-    let order = QueuedInput {
-        since: Duration::ZERO,
+/// A client's request that has been queued since the clock's epoch, and the receiver of its reply.
+fn client_input(call_id: u64, request: Request) -> (QueuedInput, oneshot::Receiver<Reply>) {
+    let call_id = CallId(call_id);
+    let (reply, caller) = oneshot::channel();
+    let input = QueuedInput {
+        queued_at: Duration::ZERO,
         input: Input::Request(call_id, request),
-        caller: Some((call_id, Caller::Client(reply))),
+        caller: Some(OpenCall {
+            id: call_id,
+            caller: Caller::Client(reply),
+        }),
     };
-    (order, caller)
+    (input, caller)
 }
 
 fn delivered(driver: &Driver) -> Vec<Delivery> {
@@ -263,10 +280,9 @@ fn driver(storage_choice: serde_json::Value) -> Driver {
 }
 
 fn put() -> Request {
-    let (key, value) = ("k".to_owned(), "v".into());
     wire::PutRequest {
-        key,
-        value,
+        key: "k".to_owned(),
+        value: "v".into(),
         ..Default::default()
     }
     .into()

@@ -19,23 +19,32 @@ use tonic::Code;
 
 /// The framing of a front end's protocol. Each command has one reply, and they come in order.
 pub(in crate::api) trait FrontCodec: Send {
-    /// Takes the client's next bytes, begins the commands in them, and appends what the node gets.
+    /// Takes the client's next bytes, and begins the commands that they contain. Appends the bytes for the node to `out`.
     fn on_request(&mut self, bytes: &[u8], commands: &mut OpenCommands, out: &mut Vec<u8>);
 
-    /// Reads the head at the start of a reply, and appends what the client gets of it. `None` if it is incomplete; the next
-    /// call then gets the same bytes and more.
+    /// Parses the head at the start of `reply`, and appends the part of it that the client gets to `out`. Returns `None` if the head is
+    /// incomplete; the next call then gets the same bytes and more.
     fn reply_head(&mut self, reply: &[u8], out: &mut Vec<u8>) -> Option<ReplyHead>;
 }
 
+/// What the head of a reply says. The head is the part that the proxy reads; the body passes unchanged.
 pub(in crate::api) struct ReplyHead {
     pub(in crate::api) head_bytes: usize,
     pub(in crate::api) body_bytes: usize,
-    /// The node's [records](encode_records), and the status of operations that it has not begun. `None` if the reply ends no command.
-    pub(in crate::api) result: Option<(Vec<u8>, Code)>,
+    /// `None` if the reply does not end a command, like HTTP's `100 Continue`.
+    pub(in crate::api) result: Option<CommandResult>,
+}
+
+/// What the node reports about a command's operations.
+pub(in crate::api) struct CommandResult {
+    /// The node's records, as [`encode_records`] wrote them.
+    pub(in crate::api) records: Vec<u8>,
+    /// The status of the operations without a record, which the node never began.
+    pub(in crate::api) fallback_status: Code,
 }
 
 impl ReplyHead {
-    /// The rest of the connection passes as it is.
+    /// The head for bytes that cannot be parsed. The rest of the connection then passes unchanged, as one endless body.
     pub(in crate::api) const OPAQUE: Self = Self {
         head_bytes: 0,
         body_bytes: usize::MAX,
@@ -69,26 +78,28 @@ impl OpenCommands {
     }
 }
 
+/// Follows one connection to a front end through the fault proxy, and records its calls. `C` knows the protocol.
 pub(in crate::api) struct FrontTap<C> {
     codec: C,
     commands: OpenCommands,
     replies: VecDeque<ReplyInFlight>,
     /// The incomplete head of a reply.
-    unread: Vec<u8>,
-    /// What is left of the current reply after its head.
+    partial_head: Vec<u8>,
+    /// How many bytes of the current reply's body are still to come.
     body_bytes: usize,
-    /// Bytes for the client so far, before and after the faults.
+    /// The number of bytes that the tap has passed on towards the client.
     forwarded_bytes: usize,
+    /// How many of the forwarded bytes have got past the proxy's faults.
     delivered_bytes: usize,
     is_closed: bool,
 }
 
 /// A reply that has not reached the client.
 struct ReplyInFlight {
-    /// The number of bytes for the client up to its end.
+    /// The reply has reached the client once this many bytes are delivered.
     end: usize,
     calls: Vec<OpenCall>,
-    result: (Vec<u8>, Code),
+    result: CommandResult,
 }
 
 impl<C: FrontCodec> FrontTap<C> {
@@ -101,7 +112,7 @@ impl<C: FrontCodec> FrontTap<C> {
                 calls: VecDeque::new(),
             },
             replies: VecDeque::new(),
-            unread: Vec::new(),
+            partial_head: Vec::new(),
             body_bytes: 0,
             forwarded_bytes: 0,
             delivered_bytes: 0,
@@ -109,13 +120,15 @@ impl<C: FrontCodec> FrontTap<C> {
         }
     }
 
+    /// Takes the node's next bytes, and appends them to `out` without the node's records. Each reply is matched with the oldest open
+    /// command.
     fn on_response(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
-        self.unread.extend(bytes);
-        let mut rest = &self.unread[..];
+        self.partial_head.extend(bytes);
+        let mut rest = &self.partial_head[..];
         while !rest.is_empty() {
             if self.body_bytes > 0 {
-                let body;
-                (body, rest) = rest.split_at(self.body_bytes.min(rest.len()));
+                let (body, after_body) = rest.split_at(self.body_bytes.min(rest.len()));
+                rest = after_body;
                 self.body_bytes -= body.len();
                 out.extend(body);
                 continue;
@@ -123,7 +136,8 @@ impl<C: FrontCodec> FrontTap<C> {
             let Some(head) = self.codec.reply_head(rest, out) else {
                 break;
             };
-            (rest, self.body_bytes) = (&rest[head.head_bytes..], head.body_bytes);
+            rest = &rest[head.head_bytes..];
+            self.body_bytes = head.body_bytes;
             if let Some(result) = head.result
                 && let Some(calls) = self.commands.calls.pop_front()
             {
@@ -132,8 +146,8 @@ impl<C: FrontCodec> FrontTap<C> {
             }
         }
         // A long head arrives in many pieces. Copying it for each would take quadratic time.
-        if rest.len() < self.unread.len() {
-            self.unread = rest.to_vec();
+        if rest.len() < self.partial_head.len() {
+            self.partial_head = rest.to_vec();
         }
         self.forwarded_bytes += out.len();
     }
@@ -146,6 +160,7 @@ impl<C: FrontCodec> ConnectionTap for FrontTap<C> {
             Direction::Request => self.codec.on_request(bytes, &mut self.commands, &mut out),
             Direction::Response => self.on_response(bytes, &mut out),
         }
+        // No reply can reach the client any more. Dropping the calls records them as unanswered.
         if self.is_closed {
             self.commands.calls.clear();
         }
@@ -156,7 +171,7 @@ impl<C: FrontCodec> ConnectionTap for FrontTap<C> {
         self.delivered_bytes += bytes;
         while let Some(reply) = self
             .replies
-            .pop_front_if(|it| it.end <= self.delivered_bytes)
+            .pop_front_if(|reply| reply.end <= self.delivered_bytes)
         {
             reply.record();
         }
@@ -164,6 +179,7 @@ impl<C: FrontCodec> ConnectionTap for FrontTap<C> {
 
     fn on_close(&mut self, direction: Direction) {
         self.is_closed = true;
+        // Each call is recorded when it is dropped. A reply that has not reached the client counts as missing.
         let answered = self.replies.drain(..).map(|reply| reply.calls);
         for mut call in answered.chain(self.commands.calls.drain(..)).flatten() {
             call.record.on_error(match direction {
@@ -175,8 +191,12 @@ impl<C: FrontCodec> ConnectionTap for FrontTap<C> {
 }
 
 impl ReplyInFlight {
+    /// Completes the command's calls from the node's records, with the proxy's times. They are recorded as they are dropped.
     fn record(self) {
-        let (records, otherwise) = self.result;
+        let CommandResult {
+            records,
+            fallback_status,
+        } = self.result;
         let records = decode_records(&records);
         // If one operation of a command fails, the client learns nothing of the others.
         let is_error = !records.iter().all(Operation::is_served);
@@ -200,20 +220,21 @@ impl ReplyInFlight {
                         ..record
                     };
                 }
-                None => call.record.on_error(otherwise),
+                None => call.record.on_error(fallback_status),
             }
         }
     }
 }
 
-/// A node's records of a command's operations, as one word.
+/// Encodes a node's records of a command's operations in base64, so that they fit into a line or a header.
 pub(in crate::api) fn encode_records(records: &[Operation]) -> String {
     let encode = |record| SeenOperation::from(record).encode_length_delimited_to_vec();
     STANDARD.encode(records.iter().flat_map(encode).collect::<Vec<_>>())
 }
 
-fn decode_records(word: &[u8]) -> Vec<Operation> {
-    let bytes = STANDARD.decode(word).unwrap_or_default();
+/// Decodes the result of [`encode_records`], up to the first invalid record.
+fn decode_records(text: &[u8]) -> Vec<Operation> {
+    let bytes = STANDARD.decode(text).unwrap_or_default();
     let mut rest = &bytes[..];
     std::iter::from_fn(|| {
         SeenOperation::decode_length_delimited(&mut rest)

@@ -1,11 +1,12 @@
-//! The context of an answer carries the id of its operation, so that the history can tell what a write with that context had read.
+//! Marks the context of an answer with the id of its operation. When a write brings that context back, the history can tell which read the
+//! write was based on.
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use tidemark_core::id::OperationId;
 use tidemark_replica::request::{Reply, Request, RequestKind};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Marks the context of a reply, if it has one.
+/// Appends the operation's id to the context of a reply, if the reply has one.
 pub(in crate::api) fn mark_reply(reply: &mut Reply, operation: OperationId) {
     if let Some(answer) = reply.answer_mut() {
         mark(&mut answer.context, operation);
@@ -40,7 +41,8 @@ pub(in crate::api) fn unmark(request: &mut Request) -> Option<OperationId> {
     Some(unmark_context(context).unwrap_or(OperationId::NONE))
 }
 
-/// Strips the suffix added by [`mark`]. An unmarked context is left unchanged.
+/// Strips the suffix added by [`mark`], and returns the operation id in it. Returns `None`, and changes nothing, if there is no valid
+/// mark.
 pub(super) fn unmark_context(context: &mut Bytes) -> Option<OperationId> {
     let (marked, checksum) = context.split_last_chunk::<8>()?;
     let (plain, operation) = marked.split_last_chunk::<8>()?;

@@ -1,6 +1,8 @@
-//! Manual operations: a request without an operation id comes from no client of the run, so the testbed names and records it.
+//! Records manual operations. A request without an operation id comes from no client of the run, but from a person or another program. So
+//! the testbed gives it an id, and records it in the history.
 //!
-//! The fault proxy does that if the call passes it, because it sees what the client sees. It tells the node the id. Otherwise the node does.
+//! If the call passes the fault proxy, the proxy does that, because it sees what the client sees. It tells the node the id. Otherwise the
+//! node records the call itself.
 
 mod connection;
 mod context_mark;
@@ -10,7 +12,9 @@ mod record;
 
 pub use proxy::{ProxyRecorder, RecorderSettings};
 
-pub(super) use connection::{FrontCodec, FrontTap, OpenCommands, ReplyHead, encode_records};
+pub(super) use connection::{
+    CommandResult, FrontCodec, FrontTap, OpenCommands, ReplyHead, encode_records,
+};
 pub(super) use context_mark::{mark_reply, unmark};
 pub(super) use node::NodeRecorder;
 pub(super) use record::{CallRecord, ValueForm};

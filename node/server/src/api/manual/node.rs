@@ -5,7 +5,7 @@
 //!
 //! A node may be killed at any moment, losing its buffered events. A write therefore waits until its start event would survive a crash, and
 //! an answer waits likewise for the return event. The history then includes everything that a client or another node has seen. If the
-//! observer is unavailable, operations wait for [`PATIENCE`] and then continue.
+//! observer is unavailable, operations wait for [`RECORDING_TIMEOUT`] and then continue.
 
 use super::context_mark::{mark, mark_reply};
 use super::record::{CallRecord, ValueForm};
@@ -21,13 +21,15 @@ use tokio::time::timeout;
 /// Assigns ids to one node's manual operations and records them.
 pub(in crate::api) struct NodeRecorder {
     reporter: Reporter,
+    /// The node in its current life, after which its operations are named.
     life: Actor,
     limits: Limits,
-    named: AtomicU32,
+    /// The number of the latest operation that got an id.
+    last_number: AtomicU32,
 }
 
 impl NodeRecorder {
-    /// `reserved` of the life's first numbers are left to the proxy.
+    /// Creates the recorder for one life of a node. The first `reserved` operation numbers are left to the proxy.
     pub(in crate::api) fn new(
         reporter: Reporter,
         life: u32,
@@ -38,12 +40,12 @@ impl NodeRecorder {
             life: Actor::new(reporter.id, life, 1),
             reporter,
             limits,
-            named: AtomicU32::new(reserved),
+            last_number: AtomicU32::new(reserved),
         }
     }
 
-    /// Whether events are being recorded.
-    pub(in crate::api) fn is_heard(&self) -> bool {
+    /// True if the node's events are being recorded.
+    pub(in crate::api) fn is_recording(&self) -> bool {
         self.reporter.note.is_some()
     }
 
@@ -58,7 +60,7 @@ impl NodeRecorder {
         record
     }
 
-    /// Records an operation's outcome.
+    /// Records an operation's outcome, and marks the reply's context with the operation's id.
     pub(in crate::api) async fn end(&self, mut record: CallRecord, reply: &mut Reply) {
         record.on_reply(reply);
         let operation = record.end(self.reporter.clock.elapsed(), VantagePoint::Node);
@@ -66,12 +68,13 @@ impl NodeRecorder {
         self.settle(Event::Returned(Box::new(operation))).await;
     }
 
-    /// The time of the run.
+    /// The time since the run's epoch.
     pub(in crate::api) fn now(&self) -> Duration {
         self.reporter.clock.elapsed()
     }
 
-    /// Records a read of each key for which a page has a context. The history can then tell what a write with that context supersedes.
+    /// Records a scan's page as one read for each key that has a context, and marks these contexts. The history can then tell what a write
+    /// with such a context supersedes.
     pub(in crate::api) async fn record_scan(&self, began: Duration, page: &mut ScanPage) {
         let returned = self.now();
         let mut reads = Vec::new();
@@ -108,25 +111,27 @@ impl NodeRecorder {
         }
         // Events are written in order, so waiting for the last is enough.
         if let Some(last) = reads.pop() {
-            reads.into_iter().for_each(|read| self.reporter.note(read));
+            for read in reads {
+                self.reporter.note(read);
+            }
             self.settle(last).await;
         }
     }
 
-    /// Uses the same scheme as the core does for requests without an id.
+    /// The id for the next manual operation. It uses the same scheme as the replica does for requests without an id.
     fn next_operation(&self) -> OperationId {
-        let number = 1 + self.named.fetch_add(1, Ordering::Relaxed);
+        let number = 1 + self.last_number.fetch_add(1, Ordering::Relaxed);
         OperationId::by_hand(self.life, number)
     }
 
     /// Records an event and waits until it would survive a crash of this process.
     async fn settle(&self, event: Event) {
-        if let Some(notes) = &self.reporter.note {
+        if let Some(sink) = &self.reporter.note {
             // The store works without an observer: if the node dies meanwhile, the history has a gap.
-            let _ = timeout(PATIENCE, notes.settle(event)).await;
+            let _ = timeout(RECORDING_TIMEOUT, sink.settle(event)).await;
         }
     }
 }
 
 /// How long an operation waits for an event to be recorded. Long enough for a crashed observer to restart.
-const PATIENCE: Duration = Duration::from_millis(500);
+const RECORDING_TIMEOUT: Duration = Duration::from_millis(500);

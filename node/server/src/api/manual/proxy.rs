@@ -26,25 +26,34 @@ use tonic::Code;
 pub struct RecorderSettings {
     /// The limits of the nodes.
     pub limits: Limits,
-    /// The front ends that its TCP links lead to.
+    /// The protocols of the front ends to which the proxy's TCP links lead.
     pub protocols: Vec<Protocol>,
-    /// For a proxy that was started by hand, and so cannot know the lives of nodes: its own life, which names its operations. Its times
-    /// count from 0 on CLOCK_MONOTONIC.
+    /// Set for a proxy that was started by hand, and so cannot know the lives of the nodes. It then names operations after this life of
+    /// its own, and its times count from 0 on CLOCK_MONOTONIC.
     pub own_life: Option<u32>,
 }
 
 /// Names and records the manual calls that pass the fault proxy. An operation is named after the node that was asked.
 pub struct ProxyRecorder {
     pub(in crate::api) settings: RecorderSettings,
+    /// Receives the recorded events.
     note: Box<dyn Fn(Event) + Send + Sync>,
+    /// The run's epoch, from which the times of events count.
     epoch_ns: AtomicU64,
-    /// Each node's life, and how many operations of that life were named.
-    names: Mutex<BTreeMap<NodeId, (u32, u32)>>,
-    /// Every open call has a receiver.
-    open: watch::Sender<()>,
+    /// For each node, the counter from which its operations get their ids.
+    counters: Mutex<BTreeMap<NodeId, OperationCounter>>,
+    /// Counts the open calls: each holds a receiver of this channel. Nothing is sent on it.
+    open_calls: watch::Sender<()>,
 }
 
-/// A call that is recorded when this is dropped. Unless it has learned otherwise, the connection to the node has failed.
+/// A node's current life, and the number of the latest operation that was named after it.
+#[derive(Default)]
+struct OperationCounter {
+    life: u32,
+    last_number: u32,
+}
+
+/// A call in progress, which is recorded when it is dropped. Its status is `Unavailable` unless a reply or another error has replaced it.
 pub(super) struct OpenCall {
     pub(super) record: CallRecord,
     method: Method,
@@ -53,7 +62,7 @@ pub(super) struct OpenCall {
 }
 
 impl ProxyRecorder {
-    /// How many numbers of each life the nodes of a run leave to its proxy.
+    /// How many operation numbers of each life the nodes of a run leave to its proxy.
     pub const RESERVED: u32 = 1_000_000_000;
 
     /// Creates a recorder that passes its events to `note`, which must not block.
@@ -62,86 +71,99 @@ impl ProxyRecorder {
             settings,
             note: Box::new(note),
             epoch_ns: AtomicU64::new(0),
-            names: Mutex::default(),
-            open: watch::Sender::default(),
+            counters: Mutex::default(),
+            open_calls: watch::Sender::default(),
         }
     }
 
     /// Waits until every call that has begun is recorded.
     pub async fn drain(&self) {
-        self.open.closed().await;
+        self.open_calls.closed().await;
     }
 
+    /// Sets the run's epoch. A proxy that was started by hand ignores it.
     pub(in crate::api) fn set_epoch(&self, epoch_ns: u64) {
         if self.settings.own_life.is_none() {
             self.epoch_ns.store(epoch_ns, Ordering::Relaxed);
         }
     }
 
+    /// Notes that a node has started again, so that its operations are numbered anew. A proxy that was started by hand ignores it.
     pub(in crate::api) fn begin_life(&self, node: NodeId) {
         if self.settings.own_life.is_none() {
-            let mut names = self.names();
-            let (life, named) = names.entry(node).or_default();
-            (*life, *named) = (*life + 1, 0);
+            let mut counters = self.counters();
+            let counter = counters.entry(node).or_default();
+            counter.life += 1;
+            counter.last_number = 0;
         }
     }
 
-    /// Begins a call whose request is message `k` from a client.
+    /// Begins to record a gRPC call from the client `from` to the node `to`. `k` is the request's number on its lane.
     pub(in crate::api) fn begin_grpc(
         self: &Arc<Self>,
-        (from, to): (NodeId, NodeId),
+        from: NodeId,
+        to: NodeId,
         k: u64,
         request: Request,
     ) -> Box<dyn CallTap> {
         let call = self.begin(to, request, ValueForm::Raw);
-        let (operation, method) = (call.operation(), call.method);
         (self.note)(Event::Sent {
             at: call.record.operation.invoked,
-            operation,
+            operation: call.operation(),
             from,
             to,
-            method,
+            method: call.method,
             k,
         });
         Box::new(call)
     }
 
+    /// Gives a request to `node` an operation id, and records the start of a write. The outcome is recorded when the result is dropped.
     pub(super) fn begin(
         self: &Arc<Self>,
         node: NodeId,
         mut request: Request,
         form: ValueForm,
     ) -> OpenCall {
-        request.operation = self.name(node);
+        request.operation = self.next_operation(node);
         let mut record =
             CallRecord::begin(&mut request, node, self.now(), form, &self.settings.limits);
         record.on_error(Code::Unavailable);
-        record.invoked().into_iter().for_each(&self.note);
+        if let Some(invoked) = record.invoked() {
+            (self.note)(invoked);
+        }
         OpenCall {
             record,
             method: request.method(),
             recorder: Arc::clone(self),
-            _open: self.open.subscribe(),
+            _open: self.open_calls.subscribe(),
         }
     }
 
-    fn name(&self, node: NodeId) -> OperationId {
-        let first = self
-            .settings
-            .own_life
-            .map_or((1, 0), |life| (life, LEFT_TO_NODES));
-        let mut names = self.names();
-        let (life, named) = names.entry(node).or_insert(first);
-        *named += 1;
-        OperationId::by_hand(Actor::new(node, *life, 1), *named)
+    /// The id for the next operation that is sent to `node`.
+    fn next_operation(&self, node: NodeId) -> OperationId {
+        let initial = match self.settings.own_life {
+            Some(life) => OperationCounter {
+                life,
+                last_number: NUMBERS_LEFT_TO_NODES,
+            },
+            None => OperationCounter {
+                life: 1,
+                last_number: 0,
+            },
+        };
+        let mut counters = self.counters();
+        let counter = counters.entry(node).or_insert(initial);
+        counter.last_number += 1;
+        OperationId::by_hand(Actor::new(node, counter.life, 1), counter.last_number)
     }
 
     fn now(&self) -> Duration {
         Clock::since(self.epoch_ns.load(Ordering::Relaxed)).elapsed()
     }
 
-    fn names(&self) -> MutexGuard<'_, BTreeMap<NodeId, (u32, u32)>> {
-        self.names.lock().unwrap_or_else(PoisonError::into_inner)
+    fn counters(&self) -> MutexGuard<'_, BTreeMap<NodeId, OperationCounter>> {
+        self.counters.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -171,5 +193,6 @@ impl Drop for OpenCall {
     }
 }
 
-/// A proxy and a node that are started by hand in the same second have the same life, so they share its 2^24 numbers.
-const LEFT_TO_NODES: u32 = 10_000_000;
+/// A proxy that was started by hand numbers its operations from here on. A node that was started in the same second has the same life, so
+/// the two must share that life's 2^24 numbers.
+const NUMBERS_LEFT_TO_NODES: u32 = 10_000_000;

@@ -11,7 +11,7 @@ use tidemark_core::status::CODE_NAMES;
 use tidemark_core::time::Timestamp;
 use tidemark_replica::datatype::{self, Value};
 use tidemark_replica::limits::Limits;
-use tidemark_replica::request::{Reply, Request, RequestKind, Update};
+use tidemark_replica::request::{Answer, Reply, Request, RequestKind, Update};
 use tonic::Code;
 
 /// The record of a call that has begun.
@@ -19,8 +19,9 @@ pub(in crate::api) struct CallRecord {
     pub(super) operation: Operation,
     pub(super) values: Vec<RecordedValue>,
     form: ValueForm,
+    /// The most bytes of values that are recorded.
     limit_bytes: u32,
-    /// Whether it is a delete whose context is present but empty, so that it supersedes nothing.
+    /// True for a delete whose context is present but empty, so that it supersedes nothing.
     deletes_nothing: bool,
 }
 
@@ -34,7 +35,8 @@ pub(in crate::api) enum ValueForm {
 }
 
 impl CallRecord {
-    /// Begins the record of a request that has its id, and removes the mark from its context.
+    /// Begins the record of a request that already has its operation id, and removes the mark from its context. `asked` is the node that
+    /// got it.
     pub(in crate::api) fn begin(
         request: &mut Request,
         asked: NodeId,
@@ -42,23 +44,19 @@ impl CallRecord {
         form: ValueForm,
         limits: &Limits,
     ) -> Self {
-        let source = unmark(request);
-        let ((kind, context_from), values) = match &request.call {
+        let context_source = unmark(request);
+        let (kind, context_from) = match &request.call {
             RequestKind::Get { .. }
             | RequestKind::Probe
             | RequestKind::Changes { .. }
             | RequestKind::Scan(_)
-            | RequestKind::Watch(_) => ((OperationKind::Get, None), Vec::new()),
-            RequestKind::Put { value, .. } => {
-                ((OperationKind::Put, source), form.of(vec![value.clone()]))
-            }
-            RequestKind::Delete { .. } => ((OperationKind::Delete, source), Vec::new()),
-            RequestKind::Update { update, .. } => (
-                update.recorded_as(request.operation),
-                Vec::from_iter(assigned(update)),
-            ),
+            | RequestKind::Watch(_) => (OperationKind::Get, None),
+            RequestKind::Put { .. } => (OperationKind::Put, context_source),
+            RequestKind::Delete { .. } => (OperationKind::Delete, context_source),
+            RequestKind::Update { update, .. } => update.recorded_as(request.operation),
         };
-        // A key beyond the limit is refused, however long it is.
+        let values = form.written_values(&request.call);
+        // The node refuses a key beyond the limit, so one byte more than the limit is enough for the record.
         let key = &request.key[..request.key.len().min(limits.key_bytes as usize + 1)];
         let mut record = Self {
             operation: Operation {
@@ -95,48 +93,56 @@ impl CallRecord {
         record
     }
 
-    /// The event for the start of a write.
+    /// The event for the start of the operation; `None` for a read, which has no such event.
     pub(super) fn invoked(&self) -> Option<Event> {
         let is_write = self.operation.kind != OperationKind::Get;
         is_write.then(|| Event::Invoked(Box::new(self.operation.invocation())))
     }
 
-    /// Takes in a reply whose context has no mark.
+    /// Completes the record with the node's reply. The reply's context must not have a mark.
     pub(in crate::api) fn on_reply(&mut self, reply: &Reply) {
-        let operation = &mut self.operation;
         match reply {
-            Reply::Got(answer) | Reply::Written(answer) => {
-                (operation.outcome, operation.status) = (Outcome::Ok, answer.status().into());
-                operation.coordinator = answer.coordinator;
-                operation.answered = answer.answered.clone();
-                let versions = answer.versions.iter();
-                operation.versions = versions.clone().map(|version| version.operation).collect();
-                operation.versions.extend(&answer.lapsed);
-                operation.versions.extend(&answer.covered_writes);
-                // An empty context has no source, so the row would look like that of a delete that removes whatever it finds.
-                if self.deletes_nothing {
-                    operation.versions = vec![operation.id];
-                }
-                operation.clock = answer.clock.clone();
-                operation.context_bytes = length(answer.context.len());
-                if operation.kind == OperationKind::Get {
-                    self.set_values(
-                        &self
-                            .form
-                            .of(versions.clone().map(|it| it.value.clone()).collect()),
-                    );
-                    self.operation.value_bytes = length(versions.map(|it| it.value.len()).sum());
-                }
-            }
-            Reply::Updated(updated) => updated.record(operation),
+            Reply::Got(answer) | Reply::Written(answer) => self.on_answer(answer),
+            Reply::Updated(updated) => updated.record(&mut self.operation),
             Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
-                operation.outcome = Outcome::Ok
+                self.operation.outcome = Outcome::Ok
             }
             Reply::Refused(refusal) => self.on_error(Code::from_i32(refusal.code as i32)),
         }
     }
 
-    /// Takes in the status of a call without a reply.
+    /// Completes the record of a successful read, put or delete.
+    fn on_answer(&mut self, answer: &Answer) {
+        let operation = &mut self.operation;
+        operation.outcome = Outcome::Ok;
+        operation.status = answer.status().into();
+        operation.coordinator = answer.coordinator;
+        operation.answered = answer.answered.clone();
+        operation.versions = answer
+            .versions
+            .iter()
+            .map(|version| version.operation)
+            .collect();
+        operation.versions.extend(&answer.lapsed);
+        operation.versions.extend(&answer.covered_writes);
+        // An empty context comes from no read, so the record would look like that of a delete that removes whatever it finds.
+        if self.deletes_nothing {
+            operation.versions = vec![operation.id];
+        }
+        operation.clock = answer.clock.clone();
+        operation.context_bytes = saturating_u32(answer.context.len());
+
+        if operation.kind == OperationKind::Get {
+            let stored_values = answer.versions.iter().map(|version| &version.value);
+            let visible_values = self
+                .form
+                .client_view(stored_values.clone().cloned().collect());
+            self.set_values(&visible_values);
+            self.operation.value_bytes = saturating_u32(stored_values.map(Bytes::len).sum());
+        }
+    }
+
+    /// Sets the status of a call that failed. The outcome of a write stays unknown, unless the status rules out any effect.
     pub(super) fn on_error(&mut self, code: Code) {
         let had_no_effect =
             self.operation.kind == OperationKind::Get || WITHOUT_EFFECT.contains(&code);
@@ -148,16 +154,17 @@ impl CallRecord {
         self.operation.status = CODE_NAMES[code as usize].into();
     }
 
-    /// Sets the value of a write from its first bytes. It had `bytes` so far, and more will follow unless it `is_whole`.
+    /// Sets the value of a write whose body arrives in parts. `start` is the part to record, and `bytes` the length so far. `is_whole` is
+    /// true once the body has ended.
     pub(in crate::api) fn set_value(&mut self, start: &[u8], bytes: usize, is_whole: bool) {
         self.set_values(&[Bytes::copy_from_slice(start)]);
-        self.operation.value_bytes = length(bytes);
+        self.operation.value_bytes = saturating_u32(bytes);
         for value in &mut self.values {
             value.is_cut = !is_whole || bytes > value.bytes.len();
         }
     }
 
-    /// The operation, if it returns now.
+    /// The finished operation for the history, returning at `now`. `timed_by` says whether the node or the proxy measured its times.
     pub(in crate::api) fn end(&self, now: Duration, timed_by: VantagePoint) -> Operation {
         let values = self.values.clone();
         Operation {
@@ -167,14 +174,30 @@ impl CallRecord {
         }
     }
 
+    /// Records the total length of the values, and as much of their content as the limit allows.
     fn set_values(&mut self, values: &[Bytes]) {
-        self.operation.value_bytes = length(values.iter().map(Bytes::len).sum());
+        self.operation.value_bytes = saturating_u32(values.iter().map(Bytes::len).sum());
         self.values = RecordedValue::list(values, self.limit_bytes);
     }
 }
 
 impl ValueForm {
-    fn of(self, stored: Vec<Bytes>) -> Vec<Bytes> {
+    /// The value that a request writes, as its client sees it. Empty if it writes none, or the value depends on the old one.
+    fn written_values(self, call: &RequestKind) -> Vec<Bytes> {
+        match call {
+            RequestKind::Put { value, .. } => self.client_view(vec![value.clone()]),
+            RequestKind::Update { update, .. } => Vec::from_iter(assigned_value(update)),
+            RequestKind::Get { .. }
+            | RequestKind::Probe
+            | RequestKind::Delete { .. }
+            | RequestKind::Changes { .. }
+            | RequestKind::Scan(_)
+            | RequestKind::Watch(_) => Vec::new(),
+        }
+    }
+
+    /// Converts stored values to this form.
+    fn client_view(self, stored: Vec<Bytes>) -> Vec<Bytes> {
         let string = |value| match value {
             Value::String(string) => Some(string),
             Value::Set(_) | Value::Map(_) | Value::List(_) => None,
@@ -183,14 +206,14 @@ impl ValueForm {
             Self::Raw => stored,
             // The coordinator has already dropped expired values.
             Self::Plain => (datatype::read(&stored, Timestamp(0)).into_iter())
-                .filter_map(|held| string(held.value))
+                .filter_map(|decoded| string(decoded.value))
                 .collect(),
         }
     }
 }
 
 /// The value that an update gives its key, if that does not depend on the old one.
-fn assigned(update: &Update) -> Option<Bytes> {
+fn assigned_value(update: &Update) -> Option<Bytes> {
     match update {
         Update::Put(put) | Update::Swap(put) => Some(put.value.clone()),
         Update::Register(value) => Some(value.clone()),
@@ -198,7 +221,7 @@ fn assigned(update: &Update) -> Option<Bytes> {
     }
 }
 
-fn length(bytes: usize) -> u32 {
+fn saturating_u32(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX)
 }
 

@@ -14,10 +14,10 @@ use tidemark_replica::request::{
     Expiry, Refusal, Reply, Request, RequestKind, StatusCode, Update, UpdateOutcome,
 };
 
-/// A command of the protocol.
+/// An entry in the table of Redis commands.
 pub(super) struct Command {
     pub(super) name: &'static str,
-    /// The number of its words, including the name. If negative, it has at least that many.
+    /// The number of words in the command, including its name. As in Redis, `-n` means at least `n`.
     pub(super) arity: i8,
     pub(super) parse: CommandParser,
 }
@@ -29,42 +29,45 @@ pub(super) const fn command(name: &'static str, arity: i8, parse: CommandParser)
     Command { name, arity, parse }
 }
 
+/// What has to be done to answer a command.
 #[expect(
     clippy::large_enum_variant,
     reason = "the large variant is the usual one, and a box would cost each command an allocation"
 )]
 pub(super) enum Action {
-    /// One request. It may overlap with the commands around it.
-    One(StoreRequest),
+    /// Sends one request. It may overlap with the commands before and after it.
+    Single(StoreRequest),
     /// Requests for several keys, and a function that combines their replies. The command as a whole is not atomic.
-    Each(Vec<StoreRequest>, fn(Vec<Frame>) -> Frame),
+    Multiple(Vec<StoreRequest>, fn(Vec<Frame>) -> Frame),
     /// Iterates over the keys of the cluster.
     Scan(super::keyspace::Scan),
-    /// Concerns the connection or the node.
+    /// Reads or changes the state of the connection or the node, without a request to the store.
     Session(super::session::ConnectionCommand),
-    /// The reply is known already.
+    /// Sends a reply that is already known.
     Reply(Frame),
 }
 
 impl Action {
-    /// Its requests for single keys, as far as they are known before it runs.
-    pub(super) fn steps(&mut self) -> &mut [StoreRequest] {
+    /// The action's requests for single keys. Empty for a scan, whose keys are not known in advance.
+    pub(super) fn requests(&mut self) -> &mut [StoreRequest] {
         match self {
-            Self::One(step) => std::slice::from_mut(step),
-            Self::Each(steps, _) => steps,
+            Self::Single(request) => std::slice::from_mut(request),
+            Self::Multiple(requests, _) => requests,
             Self::Scan(_) | Self::Session(_) | Self::Reply(_) => &mut [],
         }
     }
 
-    /// The time to live that it gives a key, if any.
-    pub(super) fn lifetime(&self) -> Option<Duration> {
-        let Self::One(step) = self else { return None };
-        let RequestKind::Update { update, .. } = &step.request.call else {
+    /// The time to live that the action gives a key, if any.
+    pub(super) fn time_to_live(&self) -> Option<Duration> {
+        let Self::Single(StoreRequest { request, .. }) = self else {
+            return None;
+        };
+        let RequestKind::Update { update, .. } = &request.call else {
             return None;
         };
         match update {
             Update::Expire(time) => Some(*time),
-            Update::Put(assign) | Update::Swap(assign) => match assign.expiry {
+            Update::Put(put) | Update::Swap(put) => match put.expiry {
                 Expiry::After(time) => Some(time),
                 Expiry::Never | Expiry::Keep => None,
             },
@@ -73,90 +76,103 @@ impl Action {
     }
 }
 
-/// A request to the store.
+/// A request to the store, and how to turn its reply into that of the command.
 pub(super) struct StoreRequest {
     pub(super) request: Request,
-    pub(super) shape: ReplyBuilder,
+    pub(super) reply_builder: ReplyBuilder,
 }
 
 /// Makes a command's reply from the store's reply.
 pub(super) enum ReplyBuilder {
+    /// Builds the reply from what a read found.
     Read(Box<dyn FnOnce(ReadResult) -> Result<Frame, Error> + Send>),
+    /// Builds the reply from the outcome of an update.
     Update(fn(UpdateOutcome) -> Frame),
-    /// The previous string.
+    /// Replies with the string that the key held before the update, or null.
     Previous,
-    /// The new total of a field.
+    /// Replies with the new total of a hash field, as `HINCRBY` does.
     FieldTotal,
 }
 
 /// What a read found.
 pub(super) struct ReadResult {
-    /// More than one if the key has siblings.
-    held: Vec<ExpiringValue>,
-    wall: Timestamp,
+    /// The key's values: none if it does not exist, and several if it has siblings.
+    siblings: Vec<ExpiringValue>,
+    /// The node's wall time when the read ended.
+    now: Timestamp,
     policy: SiblingPolicy,
 }
 
 impl StoreRequest {
     pub(super) fn read(
         key: &[u8],
-        show: impl FnOnce(ReadResult) -> Result<Frame, Error> + Send + 'static,
+        build_reply: impl FnOnce(ReadResult) -> Result<Frame, Error> + Send + 'static,
     ) -> Self {
         let needs = Default::default();
         Self {
-            request: request(key::stored(key), RequestKind::Get { needs }),
-            shape: ReplyBuilder::Read(Box::new(show)),
+            request: request(key::to_store_key(key), RequestKind::Get { needs }),
+            reply_builder: ReplyBuilder::Read(Box::new(build_reply)),
         }
     }
 
-    pub(super) fn update(key: &[u8], update: Update, shape: ReplyBuilder) -> Self {
+    pub(super) fn update(key: &[u8], update: Update, reply_builder: ReplyBuilder) -> Self {
         let needs = Default::default();
         Self {
-            request: request(key::stored(key), RequestKind::Update { update, needs }),
-            shape,
+            request: request(
+                key::to_store_key(key),
+                RequestKind::Update { update, needs },
+            ),
+            reply_builder,
         }
     }
 }
 
-/// Reads the command's key.
+/// The action that reads the command's key, which is its first argument.
 pub(super) fn read(
     words: CommandArguments<'_>,
-    show: impl FnOnce(ReadResult) -> Result<Frame, Error> + Send + 'static,
+    build_reply: impl FnOnce(ReadResult) -> Result<Frame, Error> + Send + 'static,
 ) -> Result<Action, Error> {
-    Ok(Action::One(StoreRequest::read(words.at(1), show)))
+    Ok(Action::Single(StoreRequest::read(words.at(1), build_reply)))
 }
 
-/// Updates the command's key.
+/// The action that updates the command's key, which is its first argument.
 pub(super) fn update(
     words: CommandArguments<'_>,
     update: Update,
-    shape: ReplyBuilder,
+    reply_builder: ReplyBuilder,
 ) -> Result<Action, Error> {
-    Ok(Action::One(StoreRequest::update(
+    Ok(Action::Single(StoreRequest::update(
         words.at(1),
         update,
-        shape,
+        reply_builder,
     )))
 }
 
-/// A command like `OR-SET.ADD key member`; `None` unless the program has added that type.
-pub(super) fn custom(words: CommandArguments<'_>) -> Option<Result<Action, Error>> {
+/// Parses a command of a custom data type, like `OR-SET.ADD key member`. `None` if the program has no such type.
+pub(super) fn custom_command(words: CommandArguments<'_>) -> Option<Result<Action, Error>> {
     let name = str::from_utf8(words.at(0)).ok()?.to_ascii_lowercase();
-    CustomType::named(name.split_once('.')?.0).ok()?;
+    let (type_name, _) = name.split_once('.')?;
+    CustomType::named(type_name).ok()?;
     if words.len() < 2 {
         return Some(Err(Error::arity(&words.quoted(0))));
     }
-    let (arguments, shape) = (
-        words.rest(2),
-        ReplyBuilder::Update(|it| Frame::list(it.values)),
-    );
-    Some(update(words, Update::Command { name, arguments }, shape))
+    let arguments = words.rest(2);
+    let reply_builder = ReplyBuilder::Update(|outcome| Frame::list(outcome.values));
+    Some(update(
+        words,
+        Update::Command { name, arguments },
+        reply_builder,
+    ))
 }
 
 impl ReplyBuilder {
+    /// Replies `OK`.
     pub(super) const OK: Self = Self::Update(|_| Frame::OK);
+    /// Replies 1 if the update was applied, and 0 if not.
     pub(super) const APPLIED: Self = Self::Update(|outcome| Frame::flag(outcome.applied));
+    /// Replies with the update's number, such as a new total or a count of elements.
     pub(super) const NUMBER: Self = Self::Update(|outcome| Frame::Integer(outcome.number));
+    /// Replies with the first element that the update returned, or null.
     pub(super) const ELEMENT: Self =
         Self::Update(|outcome| Frame::optional(outcome.values.into_iter().next()));
 
@@ -164,17 +180,25 @@ impl ReplyBuilder {
         matches!(self, Self::Read(_))
     }
 
-    pub(super) fn frame(self, reply: Reply, front: &FrontEndHandle) -> Frame {
+    /// Turns the store's reply into the command's reply, which may be an error.
+    pub(super) fn build(self, reply: Reply, front: &FrontEndHandle) -> Frame {
         let policy = front.options.siblings;
         let frame = match (self, reply) {
-            (Self::Read(show), Reply::Got(answer)) => {
-                let (values, wall) = (answer.versions.iter(), front.wall());
-                let held = datatype::read_dated(values.map(|version| &version.value), wall);
-                show(ReadResult { held, wall, policy })
+            (Self::Read(build_reply), Reply::Got(answer)) => {
+                let now = front.wall();
+                let values = answer.versions.iter().map(|version| &version.value);
+                let siblings = datatype::read_dated(values, now);
+                build_reply(ReadResult {
+                    siblings,
+                    now,
+                    policy,
+                })
             }
-            (Self::Update(show), Reply::Updated(updated)) => Ok(show(updated.outcome)),
+            (Self::Update(build_reply), Reply::Updated(updated)) => {
+                Ok(build_reply(updated.outcome))
+            }
             (Self::Previous, Reply::Updated(updated)) => {
-                // The write has happened, so an error would mislead.
+                // The first sibling is returned under any sibling policy: the write has happened, so an error would mislead.
                 Ok(Frame::optional(updated.outcome.values.into_iter().next()))
             }
             (Self::FieldTotal, Reply::Updated(updated)) => {
@@ -185,14 +209,14 @@ impl ReplyBuilder {
             {
                 Err(Error::of("ERR hash value is not an integer"))
             }
-            (_, other) => Err(unexpected(other)),
+            (_, other) => Err(error_of_reply(other)),
         };
         frame.unwrap_or_else(Frame::Error)
     }
 }
 
-/// The error for a reply without a result.
-pub(super) fn unexpected(reply: Reply) -> Error {
+/// The Redis error for a refusal, or for a reply of the wrong kind. Type errors get the texts that Redis uses.
+pub(super) fn error_of_reply(reply: Reply) -> Error {
     let refusal = refusal(reply);
     match TypeMismatch::of(&refusal) {
         Some(TypeMismatch::WrongType) => Error::WRONG_TYPE,
@@ -214,25 +238,31 @@ pub(super) fn unexpected(reply: Reply) -> Error {
 
 impl ReadResult {
     pub(super) fn exists(&self) -> bool {
-        !self.held.is_empty()
+        !self.siblings.is_empty()
     }
 
     /// The time until the key expires; `None` if it never does.
     pub(super) fn remaining(&self) -> Option<Duration> {
-        self.held.first()?.remaining(self.wall)
+        self.siblings.first()?.remaining(self.now)
     }
 
+    /// The key's type as `TYPE` reports it: the name of a custom data type, a Redis type, or `none`.
     pub(super) fn kind(&self) -> &'static str {
-        self.held.first().map_or("none", |it| {
-            let mut added = CustomType::all().iter().map(|custom| custom.entry.name);
-            (added.find(|name| *name == it.held.kind)).unwrap_or_else(|| kind(&it.held.value))
-        })
+        let Some(first) = self.siblings.first() else {
+            return "none";
+        };
+        let mut custom_names = CustomType::all().iter().map(|custom| custom.entry.name);
+        custom_names
+            .find(|name| *name == first.held.kind)
+            .unwrap_or_else(|| type_name(&first.held.value))
     }
 
+    /// All values of the key, whatever the sibling policy.
     pub(super) fn siblings(self) -> impl Iterator<Item = Value> {
-        self.held.into_iter().map(|it| it.held.value)
+        self.siblings.into_iter().map(|sibling| sibling.held.value)
     }
 
+    /// The key's string; `None` if the key does not exist. Fails if it has another type.
     pub(super) fn string(self) -> Result<Option<Bytes>, Error> {
         match self.value()? {
             None => Ok(None),
@@ -241,7 +271,7 @@ impl ReadResult {
         }
     }
 
-    /// The members, sorted.
+    /// The sorted members of the key's set; empty if the key does not exist. Fails if it has another type.
     pub(super) fn set(self) -> Result<Vec<Bytes>, Error> {
         match self.value()? {
             None => Ok(Vec::new()),
@@ -250,7 +280,7 @@ impl ReadResult {
         }
     }
 
-    /// The fields, sorted, and their values.
+    /// The fields of the key's hash with their values, sorted by field; empty if the key does not exist. Fails if it has another type.
     pub(super) fn map(self) -> Result<Vec<(Bytes, Bytes)>, Error> {
         match self.value()? {
             None => Ok(Vec::new()),
@@ -259,6 +289,7 @@ impl ReadResult {
         }
     }
 
+    /// The elements of the key's list; empty if the key does not exist. Fails if it has another type.
     pub(super) fn list(self) -> Result<Vec<Bytes>, Error> {
         match self.value()? {
             None => Ok(Vec::new()),
@@ -267,8 +298,9 @@ impl ReadResult {
         }
     }
 
+    /// The one value that a command sees. If the key has siblings, the policy picks the first, or refuses.
     fn value(self) -> Result<Option<Value>, Error> {
-        match (self.held.len(), self.policy) {
+        match (self.siblings.len(), self.policy) {
             (count @ 2.., SiblingPolicy::Refuse) => Err(format!(
                 "CONFLICT the key has {count} siblings; read them with SIBLINGS, and replace them with SET"
             )
@@ -279,7 +311,7 @@ impl ReadResult {
 }
 
 /// What Redis calls the value's type.
-fn kind(value: &Value) -> &'static str {
+fn type_name(value: &Value) -> &'static str {
     match value {
         Value::String(_) => "string",
         Value::Set(_) => "set",
@@ -298,10 +330,10 @@ pub(super) fn sum(frames: Vec<Frame>) -> Frame {
 }
 
 /// The indexes from `first` through `last`, clamped to `length`. Negative indexes count from the end.
-pub(super) fn places(first: i64, last: i64, length: usize) -> Range<usize> {
+pub(super) fn index_range(first: i64, last: i64, length: usize) -> Range<usize> {
     let length = length as i64;
-    let place = |index: i64| if index < 0 { index + length } else { index };
-    let start = place(first).clamp(0, length);
-    let end = place(last).saturating_add(1).clamp(start, length);
+    let from_start = |index: i64| if index < 0 { index + length } else { index };
+    let start = from_start(first).clamp(0, length);
+    let end = from_start(last).saturating_add(1).clamp(start, length);
     start as usize..end as usize
 }

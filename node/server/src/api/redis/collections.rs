@@ -1,6 +1,8 @@
 //! Redis commands for hashes, lists and sets.
 
-use super::action::{Action, Command, ReplyBuilder, StoreRequest, command, places, read, update};
+use super::action::{
+    Action, Command, ReplyBuilder, StoreRequest, command, index_range, read, update,
+};
 use super::frame::{Error, Frame};
 use super::parser::CommandArguments;
 use bytes::Bytes;
@@ -34,8 +36,8 @@ pub(super) const HASHES: &[Command] = &[
     }),
     command("hmget", -3, |words| {
         let names = words.rest(2);
-        read(words, move |found| {
-            let fields = found.map()?;
+        read(words, move |result| {
+            let fields = result.map()?;
             let values = names
                 .iter()
                 .map(|name| Frame::optional(field(&fields, name)));
@@ -43,22 +45,22 @@ pub(super) const HASHES: &[Command] = &[
         })
     }),
     command("hgetall", 2, |words| {
-        read(words, |found| Ok(map(found.map()?)))
+        read(words, |result| Ok(hash_reply(result.map()?)))
     }),
     command("hkeys", 2, |words| {
-        read(words, |found| {
-            Ok(Frame::list(found.map()?.into_iter().map(|(name, _)| name)))
+        read(words, |result| {
+            Ok(Frame::list(result.map()?.into_iter().map(|(name, _)| name)))
         })
     }),
     command("hvals", 2, |words| {
-        read(words, |found| {
+        read(words, |result| {
             Ok(Frame::list(
-                found.map()?.into_iter().map(|(_, value)| value),
+                result.map()?.into_iter().map(|(_, value)| value),
             ))
         })
     }),
     command("hlen", 2, |words| {
-        read(words, |found| Ok(Frame::count(found.map()?.len())))
+        read(words, |result| Ok(Frame::count(result.map()?.len())))
     }),
 ];
 
@@ -80,21 +82,26 @@ pub(super) const LISTS: &[Command] = &[
         update(words, Update::List(trim), ReplyBuilder::OK)
     }),
     command("llen", 2, |words| {
-        read(words, |found| Ok(Frame::count(found.list()?.len())))
+        read(words, |result| Ok(Frame::count(result.list()?.len())))
     }),
     command("lindex", 3, |words| {
         let index = words.integer(2)?;
-        read(words, move |found| {
-            let mut list = found.list()?;
-            let element = list.drain(places(index, index, list.len())).next();
+        read(words, move |result| {
+            let mut list = result.list()?;
+            let element = list.drain(index_range(index, index, list.len())).next();
             Ok(Frame::optional(element))
         })
     }),
     command("lrange", 4, |words| {
-        let (first, last) = (words.integer(2)?, words.integer(3)?);
-        read(words, move |found| {
-            let mut list = found.list()?;
-            Ok(Frame::list(list.drain(places(first, last, list.len()))))
+        let first = words.integer(2)?;
+        let last = words.integer(3)?;
+        read(words, move |result| {
+            let mut list = result.list()?;
+            Ok(Frame::list(list.drain(index_range(
+                first,
+                last,
+                list.len(),
+            ))))
         })
     }),
 ];
@@ -117,47 +124,58 @@ pub(super) const SETS: &[Command] = &[
     command("spop", -2, |words| match words.len() {
         2 => update(words, Update::Set(SetUpdate::Pop(1)), ReplyBuilder::ELEMENT),
         3 => {
-            let shape = ReplyBuilder::Update(|outcome| Frame::Set(outcome.values));
-            update(words, Update::Set(SetUpdate::Pop(count(words)?)), shape)
+            let reply_builder = ReplyBuilder::Update(|outcome| Frame::Set(outcome.values));
+            update(
+                words,
+                Update::Set(SetUpdate::Pop(pop_count(words)?)),
+                reply_builder,
+            )
         }
         _ => Err(Error::SYNTAX),
     }),
     command("smembers", 2, |words| {
-        read(words, |found| found.set().map(Frame::Set))
+        read(words, |result| result.set().map(Frame::Set))
     }),
     command("scard", 2, |words| {
-        read(words, |found| Ok(Frame::count(found.set()?.len())))
+        read(words, |result| Ok(Frame::count(result.set()?.len())))
     }),
     command("sismember", 3, |words| {
         let member = words.bytes(2);
-        read(words, move |found| {
-            Ok(Frame::flag(has(&found.set()?, &member)))
+        read(words, move |result| {
+            Ok(Frame::flag(contains(&result.set()?, &member)))
         })
     }),
     command("smismember", -3, |words| {
         let members = words.rest(2);
-        read(words, move |found| {
-            let set = found.set()?;
-            let flags = members.iter().map(|member| Frame::flag(has(&set, member)));
+        read(words, move |result| {
+            let set = result.set()?;
+            let flags = members
+                .iter()
+                .map(|member| Frame::flag(contains(&set, member)));
             Ok(Frame::Array(flags.collect()))
         })
     }),
     command("sinter", -2, |words| {
         read_sets(words, |sets| {
-            fold(sets, |all, set| all.retain(|member| has(&set, member)))
+            combine_sets(sets, |combined, set| {
+                combined.retain(|member| contains(&set, member))
+            })
         })
     }),
     command("sdiff", -2, |words| {
         read_sets(words, |sets| {
-            fold(sets, |all, set| all.retain(|member| !has(&set, member)))
+            combine_sets(sets, |combined, set| {
+                combined.retain(|member| !contains(&set, member))
+            })
         })
     }),
     command("sunion", -2, |words| {
-        read_sets(words, |sets| fold(sets, Vec::extend))
+        read_sets(words, |sets| combine_sets(sets, Vec::extend))
     }),
 ];
 
-pub(super) fn map(fields: Vec<(Bytes, Bytes)>) -> Frame {
+/// The reply that lists a hash's fields with their values.
+pub(super) fn hash_reply(fields: Vec<(Bytes, Bytes)>) -> Frame {
     let fields = fields.into_iter();
     Frame::Map(
         fields
@@ -166,28 +184,39 @@ pub(super) fn map(fields: Vec<(Bytes, Bytes)>) -> Frame {
     )
 }
 
-fn put_fields(words: CommandArguments<'_>, shape: ReplyBuilder) -> Result<Action, Error> {
+/// Parses `HSET` or `HMSET`: a key, followed by pairs of a field and its value.
+fn put_fields(words: CommandArguments<'_>, reply_builder: ReplyBuilder) -> Result<Action, Error> {
     if !words.len().is_multiple_of(2) {
         return Err(Error::arity(&words.quoted(0).to_lowercase()));
     }
-    let places = (2..words.len()).step_by(2);
-    let fields = places.map(|index| (words.bytes(index), words.bytes(index + 1)));
-    update(words, Update::Map(MapUpdate::Put(fields.collect())), shape)
+    let name_indices = (2..words.len()).step_by(2);
+    let fields = name_indices.map(|index| (words.bytes(index), words.bytes(index + 1)));
+    update(
+        words,
+        Update::Map(MapUpdate::Put(fields.collect())),
+        reply_builder,
+    )
 }
 
+/// Parses a command of the form `NAME key field`, which reads one field of a hash.
 fn read_field(
     words: CommandArguments<'_>,
-    show: fn(Option<Bytes>) -> Frame,
+    build_reply: fn(Option<Bytes>) -> Frame,
 ) -> Result<Action, Error> {
     let name = words.bytes(2);
-    read(words, move |found| Ok(show(field(&found.map()?, &name))))
+    read(words, move |result| {
+        Ok(build_reply(field(&result.map()?, &name)))
+    })
 }
 
+/// The value of a field, among fields that are sorted by name.
 fn field(fields: &[(Bytes, Bytes)], name: &Bytes) -> Option<Bytes> {
     let index = fields.binary_search_by_key(&name, |(name, _)| name).ok()?;
-    Some(fields[index].1.clone())
+    let (_, value) = &fields[index];
+    Some(value.clone())
 }
 
+/// Parses `LPUSH` or `RPUSH key element...`.
 fn push(words: CommandArguments<'_>, end: ListEnd) -> Result<Action, Error> {
     update(
         words,
@@ -196,10 +225,14 @@ fn push(words: CommandArguments<'_>, end: ListEnd) -> Result<Action, Error> {
     )
 }
 
+/// Parses `LPOP` or `RPOP key [count]`. Without a count, the reply is one element; with one, it is an array.
 fn pop(words: CommandArguments<'_>, end: ListEnd) -> Result<Action, Error> {
-    let several = ReplyBuilder::Update(|outcome| match outcome.applied {
-        true => Frame::list(outcome.values),
-        false => Frame::NullArray,
+    let list_reply = ReplyBuilder::Update(|outcome| {
+        if outcome.applied {
+            Frame::list(outcome.values)
+        } else {
+            Frame::NullArray
+        }
     });
     match words.len() {
         2 => update(
@@ -209,41 +242,48 @@ fn pop(words: CommandArguments<'_>, end: ListEnd) -> Result<Action, Error> {
         ),
         3 => update(
             words,
-            Update::List(ListUpdate::Pop(end, count(words)?)),
-            several,
+            Update::List(ListUpdate::Pop(end, pop_count(words)?)),
+            list_reply,
         ),
         _ => Err(Error::arity(&words.quoted(0).to_lowercase())),
     }
 }
 
-/// How many elements to pop.
-fn count(words: CommandArguments<'_>) -> Result<u32, Error> {
+/// Parses the number of elements to pop, which follows the key.
+fn pop_count(words: CommandArguments<'_>) -> Result<u32, Error> {
     let count = integer(words.at(2)).filter(|count| *count >= 0);
     let count = count.ok_or(Error::of("ERR value is out of range, must be positive"))?;
     Ok(u32::try_from(count).unwrap_or(u32::MAX))
 }
 
-fn has(set: &[Bytes], member: &Bytes) -> bool {
+/// True if a sorted set has this member.
+fn contains(set: &[Bytes], member: &Bytes) -> bool {
     set.binary_search(member).is_ok()
 }
 
+/// The action that reads each argument as a set, and passes the sets to `combine`.
 fn read_sets(
     words: CommandArguments<'_>,
     combine: fn(Vec<Frame>) -> Frame,
 ) -> Result<Action, Error> {
-    let read = |index| StoreRequest::read(words.at(index), |found| found.set().map(Frame::Set));
-    Ok(Action::Each((1..words.len()).map(read).collect(), combine))
+    let read = |index| StoreRequest::read(words.at(index), |result| result.set().map(Frame::Set));
+    Ok(Action::Multiple(
+        (1..words.len()).map(read).collect(),
+        combine,
+    ))
 }
 
 /// Combines the first set with each of the others, using `apply`.
-fn fold(sets: Vec<Frame>, apply: fn(&mut Vec<Bytes>, Vec<Bytes>)) -> Frame {
+fn combine_sets(sets: Vec<Frame>, apply: fn(&mut Vec<Bytes>, Vec<Bytes>)) -> Frame {
     let mut sets = sets.into_iter().map(|set| match set {
         Frame::Set(members) => members,
         _ => Vec::new(),
     });
-    let mut all = sets.next().unwrap_or_default();
-    sets.for_each(|set| apply(&mut all, set));
-    all.sort_unstable();
-    all.dedup();
-    Frame::Set(all)
+    let mut combined = sets.next().unwrap_or_default();
+    for set in sets {
+        apply(&mut combined, set);
+    }
+    combined.sort_unstable();
+    combined.dedup();
+    Frame::Set(combined)
 }

@@ -12,7 +12,7 @@ pub(super) enum Frame {
     Error(Error),
     Integer(i64),
     Bulk(Bytes),
-    /// Lines for people to read.
+    /// Text for people to read. Version 3 sends it as a verbatim string.
     Text(String),
     Null,
     NullArray,
@@ -39,10 +39,12 @@ impl Frame {
         Self::Integer(i64::try_from(count).unwrap_or(i64::MAX))
     }
 
+    /// The integer 1 or 0, as Redis reports a boolean.
     pub(super) fn flag(is_set: bool) -> Self {
         Self::Integer(is_set.into())
     }
 
+    /// A bulk string, or null for `None`.
     pub(super) fn optional(value: Option<Bytes>) -> Self {
         value.map_or(Self::Null, Self::Bulk)
     }
@@ -51,64 +53,74 @@ impl Frame {
         Self::Bulk(value.into())
     }
 
+    /// An array of bulk strings.
     pub(super) fn list(values: impl IntoIterator<Item = Bytes>) -> Self {
         Self::Array(values.into_iter().map(Self::Bulk).collect())
     }
 
-    /// About how much memory it takes, in bytes.
+    /// The approximate memory that the frame takes, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        let inside = match self {
+        let content_bytes = match self {
             Self::Simple(_) | Self::Error(_) | Self::Integer(_) | Self::Null | Self::NullArray => 0,
             Self::Bulk(value) => value.len(),
             Self::Text(text) => text.len(),
             Self::Array(items) => items.iter().map(Self::bytes).sum(),
             Self::Set(members) => members
                 .iter()
-                .map(|one| size_of::<Bytes>() + one.len())
+                .map(|member| size_of::<Bytes>() + member.len())
                 .sum(),
-            Self::Map(pairs) => pairs.iter().map(|(a, b)| a.bytes() + b.bytes()).sum(),
+            Self::Map(pairs) => pairs
+                .iter()
+                .map(|(key, value)| key.bytes() + value.bytes())
+                .sum(),
         };
-        size_of::<Self>() + inside
+        size_of::<Self>() + content_bytes
     }
 
+    /// Appends the frame to `out`. Version 2 of the protocol has no sets, maps or verbatim strings, and gets arrays and bulk strings
+    /// instead.
     pub(super) fn write(&self, version: Version, out: &mut BytesMut) {
         match (self, version) {
             (Self::Simple(text), _) => {
                 out.put_u8(b'+');
-                line(text.as_bytes(), out);
+                write_line(text.as_bytes(), out);
             }
             (Self::Error(Error(text)), _) => {
                 out.put_u8(b'-');
                 // Errors quote the client's input, so line breaks in it must not end the reply early.
-                line(text.replace(['\r', '\n'], " ").as_bytes(), out);
+                write_line(text.replace(['\r', '\n'], " ").as_bytes(), out);
             }
             (Self::Integer(number), _) => {
                 out.put_slice(if *number < 0 { b":-" } else { b":" });
-                digits(number.unsigned_abs(), out);
+                write_number(number.unsigned_abs(), out);
             }
-            (Self::Bulk(value), _) => bulk(value, out),
-            (Self::Text(text), Version::Two) => bulk(text.as_bytes(), out),
+            (Self::Bulk(value), _) => write_bulk(value, out),
+            (Self::Text(text), Version::Two) => write_bulk(text.as_bytes(), out),
             (Self::Text(text), Version::Three) => {
-                header(b'=', PLAIN.len() + text.len(), out);
-                out.put_slice(PLAIN);
-                line(text.as_bytes(), out);
+                write_header(b'=', PLAIN_TEXT_FORMAT.len() + text.len(), out);
+                out.put_slice(PLAIN_TEXT_FORMAT);
+                write_line(text.as_bytes(), out);
             }
-            (Self::Null, Version::Two) => line(b"$-1", out),
-            (Self::NullArray, Version::Two) => line(b"*-1", out),
-            (Self::Null | Self::NullArray, Version::Three) => line(b"_", out),
+            (Self::Null, Version::Two) => write_line(b"$-1", out),
+            (Self::NullArray, Version::Two) => write_line(b"*-1", out),
+            (Self::Null | Self::NullArray, Version::Three) => write_line(b"_", out),
             (Self::Array(items), _) => {
-                header(b'*', items.len(), out);
-                items.iter().for_each(|item| item.write(version, out));
+                write_header(b'*', items.len(), out);
+                for item in items {
+                    item.write(version, out);
+                }
             }
             (Self::Set(members), _) => {
                 let kind = if version == Version::Two { b'*' } else { b'~' };
-                header(kind, members.len(), out);
-                members.iter().for_each(|member| bulk(member, out));
+                write_header(kind, members.len(), out);
+                for member in members {
+                    write_bulk(member, out);
+                }
             }
             (Self::Map(pairs), _) => {
                 match version {
-                    Version::Two => header(b'*', 2 * pairs.len(), out),
-                    Version::Three => header(b'%', pairs.len(), out),
+                    Version::Two => write_header(b'*', 2 * pairs.len(), out),
+                    Version::Three => write_header(b'%', pairs.len(), out),
                 }
                 for (key, value) in pairs {
                     key.write(version, out);
@@ -129,6 +141,7 @@ impl Error {
         Self(Cow::Borrowed(text))
     }
 
+    /// The error for a command with the wrong number of arguments.
     pub(super) fn arity(command: &str) -> Self {
         format!("ERR wrong number of arguments for '{command}' command").into()
     }
@@ -140,18 +153,20 @@ impl From<String> for Error {
     }
 }
 
-fn bulk(value: &[u8], out: &mut BytesMut) {
-    header(b'$', value.len(), out);
-    line(value, out);
+fn write_bulk(value: &[u8], out: &mut BytesMut) {
+    write_header(b'$', value.len(), out);
+    write_line(value, out);
 }
 
-fn header(kind: u8, length: usize, out: &mut BytesMut) {
+/// Writes the line that begins a string or a collection: its type byte and its length.
+fn write_header(kind: u8, length: usize, out: &mut BytesMut) {
     out.put_u8(kind);
-    digits(length as u64, out);
+    write_number(length as u64, out);
 }
 
 /// Writes a number and ends the line, several times faster than `write!`.
-fn digits(mut number: u64, out: &mut BytesMut) {
+fn write_number(mut number: u64, out: &mut BytesMut) {
+    // Room for the 20 digits of the largest `u64`. They are filled in from the right.
     let mut text = *b"....................\r\n";
     let mut start = text.len() - 2;
     loop {
@@ -164,9 +179,10 @@ fn digits(mut number: u64, out: &mut BytesMut) {
     }
 }
 
-fn line(text: &[u8], out: &mut BytesMut) {
+fn write_line(text: &[u8], out: &mut BytesMut) {
     out.extend_from_slice(text);
     out.extend_from_slice(b"\r\n");
 }
 
-const PLAIN: &[u8] = b"txt:";
+/// The prefix that marks a verbatim string as plain text.
+const PLAIN_TEXT_FORMAT: &[u8] = b"txt:";

@@ -1,14 +1,15 @@
 //! Redis commands for keys of any type: deleting, expiry, siblings, and listing all keys.
 
 use super::action::{
-    Action, Command, ReadResult, ReplyBuilder, StoreRequest, command, read, sum, unexpected, update,
+    Action, Command, ReadResult, ReplyBuilder, StoreRequest, command, error_of_reply, read, sum,
+    update,
 };
-use super::collections::map;
+use super::collections::hash_reply;
 use super::frame::{Error, Frame};
 use super::parser::CommandArguments;
 use super::pattern::matches;
-use super::pipeline::{Pipeline, fits};
-use super::strings::lifetime;
+use super::pipeline::{Pipeline, check_reply_size};
+use super::strings::time_to_live;
 use crate::api::front::{FrontEndHandle, request};
 use crate::api::key;
 use bytes::Bytes;
@@ -19,12 +20,12 @@ pub(super) const COMMANDS: &[Command] = &[
     command("del", -2, delete),
     command("unlink", -2, delete),
     command("exists", -2, |words| {
-        let step =
-            |index| StoreRequest::read(words.at(index), |found| Ok(Frame::flag(found.exists())));
-        Ok(counted((1..words.len()).map(step).collect()))
+        let read_exists =
+            |index| StoreRequest::read(words.at(index), |result| Ok(Frame::flag(result.exists())));
+        Ok(sum_of_replies((1..words.len()).map(read_exists).collect()))
     }),
     command("type", 2, |words| {
-        read(words, |found| Ok(Frame::Simple(found.kind())))
+        read(words, |result| Ok(Frame::Simple(result.kind())))
     }),
     command("expire", -3, |words| expire(words, 1_000)),
     command("pexpire", -3, |words| expire(words, 1)),
@@ -32,14 +33,14 @@ pub(super) const COMMANDS: &[Command] = &[
         update(words, Update::Persist, ReplyBuilder::APPLIED)
     }),
     command("ttl", 2, |words| {
-        read(words, |found| Ok(remaining(&found, 1_000)))
+        read(words, |result| Ok(ttl_reply(&result, 1_000)))
     }),
     command("pttl", 2, |words| {
-        read(words, |found| Ok(remaining(&found, 1)))
+        read(words, |result| Ok(ttl_reply(&result, 1)))
     }),
     command("siblings", 2, |words| {
-        read(words, |found| {
-            Ok(Frame::Array(found.siblings().map(whole).collect()))
+        read(words, |result| {
+            Ok(Frame::Array(result.siblings().map(value_reply).collect()))
         })
     }),
     command("scan", -2, scan),
@@ -53,6 +54,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// A command that iterates over the keys of the cluster.
 pub(super) enum Scan {
+    /// Lists one page of keys, for `SCAN`.
     Page {
         cursor: u64,
         limit: u32,
@@ -60,33 +62,42 @@ pub(super) enum Scan {
     },
     /// Lists all keys that match a pattern.
     Keys(Bytes),
+    /// Counts all keys.
     Count,
     /// Deletes all keys.
     Flush,
 }
 
 impl Scan {
+    /// Scans the cluster page by page, and returns the command's reply.
     pub(super) async fn run(
         self,
         front: &FrontEndHandle,
         pipeline: &mut Pipeline,
     ) -> Result<Frame, Error> {
-        // Matching takes time for every pair of a byte in the pattern and one in the key.
-        let most = front.limits.key_bytes as usize;
+        // The time to match a key grows with the pattern's length times the key's, so the pattern is limited like a key.
+        let max_bytes = front.limits.key_bytes as usize;
         if let Self::Page { pattern, .. } | Self::Keys(pattern) = &self
-            && pattern.len() > most
+            && pattern.len() > max_bytes
         {
             let length = pattern.len();
-            return Err(format!("ERR the pattern has {length} bytes; the limit is {most}").into());
+            return Err(
+                format!("ERR the pattern has {length} bytes; the limit is {max_bytes}").into(),
+            );
         }
         let (mut cursor, limit) = match self {
             Self::Page { cursor, limit, .. } => (cursor, limit),
-            Self::Keys(_) | Self::Count | Self::Flush => (0, PAGE),
+            Self::Keys(_) | Self::Count | Self::Flush => (0, MAX_PAGE_KEYS),
         };
-        let (mut listed, mut bytes, mut count) = (Vec::new(), 0, 0);
+        let mut matching_keys = Vec::new();
+        let mut bytes = 0;
+        let mut count = 0;
         loop {
-            let mut keys;
-            (keys, cursor) = page(front, cursor, limit).await?;
+            let KeyPage {
+                mut keys,
+                next_cursor,
+            } = read_page(front, cursor, limit).await?;
+            cursor = next_cursor;
             match &self {
                 Self::Page { pattern, .. } => {
                     keep_matching(&mut keys, pattern).await;
@@ -99,13 +110,13 @@ impl Scan {
                         .iter()
                         .map(|key| size_of::<Frame>() + key.len())
                         .sum::<usize>();
-                    fits(bytes, front)?;
-                    listed.append(&mut keys);
+                    check_reply_size(bytes, front)?;
+                    matching_keys.append(&mut keys);
                 }
                 Self::Count => count += keys.len(),
                 Self::Flush => {
                     pipeline
-                        .each(keys.iter().map(|key| deletion(key)).collect())
+                        .run_all(keys.iter().map(|key| deletion(key)).collect())
                         .await?;
                 }
             }
@@ -114,15 +125,22 @@ impl Scan {
             }
         }
         Ok(match self {
-            Self::Page { .. } | Self::Keys(_) => Frame::list(listed),
+            Self::Page { .. } | Self::Keys(_) => Frame::list(matching_keys),
             Self::Count => Frame::count(count),
             Self::Flush => Frame::OK,
         })
     }
 }
 
-/// Returns some keys and the next cursor, which is 0 at the end.
-async fn page(front: &FrontEndHandle, cursor: u64, limit: u32) -> Result<(Vec<Bytes>, u64), Error> {
+/// One page of a scan.
+struct KeyPage {
+    keys: Vec<Bytes>,
+    /// Where the next page begins; 0 after the last page.
+    next_cursor: u64,
+}
+
+/// Reads at most `limit` keys, in the order of their hashes. The cursor is the hash at which to begin.
+async fn read_page(front: &FrontEndHandle, cursor: u64, limit: u32) -> Result<KeyPage, Error> {
     let scan = request::Scan {
         from: ScanFrom::Hash(cursor),
         limit,
@@ -130,38 +148,45 @@ async fn page(front: &FrontEndHandle, cursor: u64, limit: u32) -> Result<(Vec<By
         quorum: None,
     };
     let pending = front.begin(request(Bytes::new(), RequestKind::Scan(scan)));
-    let scanned = match pending.reply().await.0 {
+    let (reply, _) = pending.reply().await;
+    let scanned = match reply {
         Reply::Scanned(scanned) => scanned,
-        other => return Err(unexpected(other)),
+        other => return Err(error_of_reply(other)),
     };
-    let next = match scanned.next {
+    let next_cursor = match scanned.next {
         Some(ScanFrom::Hash(next)) => next,
         Some(ScanFrom::Key { .. }) | None => 0,
     };
     let entries = scanned.entries.into_iter();
-    Ok((entries.map(|entry| key::shown(entry.key)).collect(), next))
+    let keys = entries.map(|entry| key::to_client_key(entry.key)).collect();
+    Ok(KeyPage { keys, next_cursor })
 }
 
-/// Matching a long pattern is slow, so this yields to other connections.
+/// Removes the keys that do not match the pattern. Matching a long pattern is slow, so it lets other connections run in between.
 async fn keep_matching(keys: &mut Vec<Bytes>, pattern: &[u8]) {
     for key in std::mem::take(keys) {
-        keys.extend(matches(pattern, &key).then_some(key));
+        if matches(pattern, &key) {
+            keys.push(key);
+        }
         tokio::task::consume_budget().await;
     }
 }
 
+/// Parses `SCAN cursor [MATCH pattern] [COUNT count]`.
 fn scan(words: CommandArguments<'_>) -> Result<Action, Error> {
     let cursor = str::from_utf8(words.at(1))
         .ok()
         .and_then(|cursor| cursor.parse().ok());
     let cursor = cursor.ok_or(Error::of("ERR invalid cursor"))?;
-    let (mut limit, mut pattern) = (10, Bytes::from_static(b"*"));
+    let mut limit = DEFAULT_PAGE_KEYS;
+    let mut pattern = Bytes::from_static(b"*");
     for index in (2..words.len()).step_by(2) {
         let has_value = index + 1 < words.len();
         if has_value && words.is(index, "match") {
             pattern = words.bytes(index + 1);
         } else if has_value && words.is(index, "count") && words.integer(index + 1)? > 0 {
-            limit = u32::try_from(words.integer(index + 1)?).map_or(PAGE, |count| count.min(PAGE));
+            limit = u32::try_from(words.integer(index + 1)?)
+                .map_or(MAX_PAGE_KEYS, |count| count.min(MAX_PAGE_KEYS));
         } else {
             return Err(Error::SYNTAX);
         }
@@ -173,6 +198,7 @@ fn scan(words: CommandArguments<'_>) -> Result<Action, Error> {
     }))
 }
 
+/// Parses `FLUSHDB` or `FLUSHALL`. The option `SYNC` or `ASYNC` is accepted and ignored.
 fn flush(words: CommandArguments<'_>) -> Result<Action, Error> {
     let has_mode = words.is(1, "sync") || words.is(1, "async");
     if words.len() > 1 + usize::from(has_mode) {
@@ -181,8 +207,9 @@ fn flush(words: CommandArguments<'_>) -> Result<Action, Error> {
     Ok(Action::Scan(Scan::Flush))
 }
 
+/// Parses `DEL` or `UNLINK key...`, which reply with the number of keys that existed.
 fn delete(words: CommandArguments<'_>) -> Result<Action, Error> {
-    Ok(counted(
+    Ok(sum_of_replies(
         (1..words.len())
             .map(|index| deletion(words.at(index)))
             .collect(),
@@ -193,41 +220,48 @@ fn deletion(key: &[u8]) -> StoreRequest {
     StoreRequest::update(key, Update::Delete, ReplyBuilder::APPLIED)
 }
 
-/// Sums the replies of the steps. A single step becomes [`Action::One`], so it need not wait for earlier commands.
-fn counted(steps: Vec<StoreRequest>) -> Action {
-    match <[StoreRequest; 1]>::try_from(steps) {
-        Ok([step]) => Action::One(step),
-        Err(steps) => Action::Each(steps, sum),
+/// The action that adds up the replies to `requests`. One request becomes [`Action::Single`], so that it need not wait for earlier
+/// commands.
+fn sum_of_replies(requests: Vec<StoreRequest>) -> Action {
+    match <[StoreRequest; 1]>::try_from(requests) {
+        Ok([only]) => Action::Single(only),
+        Err(requests) => Action::Multiple(requests, sum),
     }
 }
 
+/// Parses `EXPIRE` or `PEXPIRE key time`. `unit_ms` is the unit of the time in milliseconds.
 fn expire(words: CommandArguments<'_>, unit_ms: i64) -> Result<Action, Error> {
     if words.len() > 3 {
         return Err(format!("ERR Unsupported option {}", words.quoted(3)).into());
     }
     update(
         words,
-        Update::Expire(lifetime(words, 2, unit_ms)?),
+        Update::Expire(time_to_live(words, 2, unit_ms)?),
         ReplyBuilder::APPLIED,
     )
 }
 
-fn remaining(found: &ReadResult, unit_ms: u128) -> Frame {
-    match found.remaining() {
+/// The reply to `TTL` or `PTTL`: the time to live, rounded to `unit_ms`. As in Redis, it is -1 if the key never expires, and -2 if the key
+/// does not exist.
+fn ttl_reply(result: &ReadResult, unit_ms: u128) -> Frame {
+    match result.remaining() {
         Some(time) => Frame::Integer(((time.as_millis() + unit_ms / 2) / unit_ms) as i64),
-        None if found.exists() => Frame::Integer(-1),
+        None if result.exists() => Frame::Integer(-1),
         None => Frame::Integer(-2),
     }
 }
 
-fn whole(value: Value) -> Frame {
+/// The reply that shows a whole value of any type.
+fn value_reply(value: Value) -> Frame {
     match value {
         Value::String(string) => Frame::Bulk(string),
         Value::Set(members) => Frame::Set(members),
-        Value::Map(fields) => map(fields),
+        Value::Map(fields) => hash_reply(fields),
         Value::List(elements) => Frame::list(elements),
     }
 }
 
+/// The number of keys that `SCAN` asks for without `COUNT`, as in Redis.
+const DEFAULT_PAGE_KEYS: u32 = 10;
 /// The most keys that one request to the store lists.
-const PAGE: u32 = 1_000;
+const MAX_PAGE_KEYS: u32 = 1_000;

@@ -18,7 +18,7 @@ use action::{Action, Command};
 use bytes::{Buf as _, BytesMut};
 use frame::{Error, Frame};
 use parser::{CommandArguments, Parser};
-use pipeline::{Pipeline, fits};
+use pipeline::{Pipeline, check_reply_size};
 use session::{ServerStats, Session};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
@@ -35,28 +35,30 @@ use tokio::net::TcpListener;
 /// Serves Redis clients until the future is dropped.
 pub(crate) async fn serve(front: Arc<FrontEndHandle>, listener: TcpListener) {
     let port = listener.local_addr().map_or(0, |address| address.port());
-    let totals = Arc::new(ServerStats::new(port, front.reporter.clock.elapsed()));
-    let converse = |socket, connection| {
-        let conversation = ClientConnection {
+    let stats = Arc::new(ServerStats::new(port, front.reporter.clock.elapsed()));
+    let serve_connection = |socket, connection| {
+        let client = ClientConnection {
             socket,
             connection,
-            parser: parser(&front.limits),
+            parser: new_parser(&front.limits),
             pipeline: Pipeline::new(Arc::clone(&front)),
-            session: Session::new(Arc::clone(&totals)),
+            session: Session::new(Arc::clone(&stats)),
             front: Arc::clone(&front),
             output: BytesMut::new(),
-            owed: None,
-            announced: None,
+            buffer_permit: None,
+            announced_ids: None,
             is_tapped: false,
         };
         // An error means that the client has gone, or has exceeded its limits.
-        async move { drop(conversation.run().await) }
+        async move { drop(client.run().await) }
     };
-    front.accept(listener, converse).await;
+    front.accept(listener, serve_connection).await;
 }
 
+/// The connection of one Redis client.
 struct ClientConnection {
     socket: Socket,
+    /// Accounts for the memory that this client uses.
     connection: Arc<Connection>,
     front: Arc<FrontEndHandle>,
     parser: Parser,
@@ -64,20 +66,25 @@ struct ClientConnection {
     session: Session,
     /// Replies that have yet to be sent.
     output: BytesMut,
-    /// The room that the buffers take, as of the last count.
-    owed: Option<MessagePermit>,
+    /// The memory reserved for unsent replies and an unfinished command; `None` if there were none at the last count.
+    buffer_permit: Option<MessagePermit>,
     /// The ids that the proxy has given the operations of the next command.
-    announced: Option<Vec<OperationId>>,
-    /// Whether the proxy records the calls of this connection.
+    announced_ids: Option<Vec<OperationId>>,
+    /// True if the fault proxy records the calls of this connection.
     is_tapped: bool,
 }
 
 impl ClientConnection {
+    /// Reads and answers commands until the client quits or closes its side, and then sends the remaining replies.
     async fn run(mut self) -> io::Result<()> {
-        while !self.session.has_quit && poll_fn(|context| self.poll_exchange(context)).await? > 0 {
-            self.answer().await?;
+        while !self.session.has_quit {
+            let received_bytes = poll_fn(|context| self.poll_exchange(context)).await?;
+            if received_bytes == 0 {
+                break;
+            }
+            self.run_commands().await?;
         }
-        self.owe()?;
+        self.reserve_buffers()?;
         let mut written = pin!(self.socket.write_all(&self.output));
         poll_fn(|context| match self.connection.poll_closed(context) {
             Poll::Ready(()) => Poll::Ready(Ok(())),
@@ -95,77 +102,86 @@ impl ClientConnection {
         {
             self.output.advance(sent?);
         }
-        if self.output.is_empty() && unsent > 0 && self.owed.is_some() {
-            // A buffer that has grown is given back.
+        if self.output.is_empty() && unsent > 0 && self.buffer_permit.is_some() {
+            // Replies had piled up, so the buffer may have grown. Replacing it frees that memory.
             self.output = BytesMut::new();
         }
-        self.owe()?;
+        self.reserve_buffers()?;
         let input = &mut self.parser.input;
-        input.reserve(AT_ONCE / 4);
+        input.reserve(BUFFER_BYTES / 4);
         pin!(self.socket.read_buf(input)).poll(context)
     }
 
-    /// Counts unsent replies and an unfinished command towards the limits on connections.
-    fn owe(&mut self) -> io::Result<()> {
-        self.owed = None;
+    /// Counts unsent replies and an unfinished command towards the memory limits of connections. Fails if they exceed a limit.
+    fn reserve_buffers(&mut self) -> io::Result<()> {
+        self.buffer_permit = None;
         let bytes = self.output.len() + self.parser.unfinished();
-        let owed = (bytes > 0).then(|| self.connection.owe(bytes));
-        self.owed = owed.transpose().map_err(io::Error::other)?;
+        if bytes > 0 {
+            self.buffer_permit = Some(self.connection.owe(bytes).map_err(io::Error::other)?);
+        }
         Ok(())
     }
 
     /// Runs every complete command of the input.
-    async fn answer(&mut self) -> io::Result<()> {
+    async fn run_commands(&mut self) -> io::Result<()> {
         while !self.session.has_quit {
             let mut action = match self.parser.next() {
                 Ok(None) => break,
-                Ok(Some(words))
-                    if self.announced.is_none()
-                        && let Some(ids) = tap::announced(words) =>
-                {
-                    (self.announced, self.is_tapped) = (Some(ids), true);
-                    continue;
-                }
                 Ok(Some(words)) => {
-                    (self.session.intercept(words)).unwrap_or_else(|| parse(words, &self.front))
+                    // The proxy announces the ids of a command's operations in an extra command before it, which gets no reply.
+                    if self.announced_ids.is_none()
+                        && let Some(ids) = tap::announced_ids(words)
+                    {
+                        self.announced_ids = Some(ids);
+                        self.is_tapped = true;
+                        continue;
+                    }
+                    let intercepted = self.session.intercept(words);
+                    intercepted.unwrap_or_else(|| parse(words, &self.front))
                 }
+                // After a protocol error, the start of the next command cannot be found. The error is the last reply.
                 Err(error) => {
                     self.session.has_quit = true;
                     Err(error)
                 }
             };
-            if let (Some(ids), Ok(action)) = (self.announced.take(), &mut action) {
-                for (step, id) in action.steps().iter_mut().zip(ids) {
-                    step.request.operation = id;
+            if let (Some(ids), Ok(action)) = (self.announced_ids.take(), &mut action) {
+                for (store_request, id) in action.requests().iter_mut().zip(ids) {
+                    store_request.request.operation = id;
                 }
             }
-            self.session.count();
+            self.session.count_command();
             self.execute(action).await?;
         }
         self.drain().await
     }
 
+    /// Carries out one command, or replies with the error from parsing it. A single request is only begun; its reply is written later.
     async fn execute(&mut self, action: Result<Action, Error>) -> io::Result<()> {
-        if !matches!(action, Ok(Action::One(_))) {
+        // Replies must keep the order of their commands, and only single requests pass through the pipeline.
+        if !matches!(action, Ok(Action::Single(_))) {
             self.drain().await?;
         }
         let frame = match action {
-            Ok(Action::One(step)) => {
-                while !self.pipeline.admits(&step) {
+            Ok(Action::Single(request)) => {
+                while !self.pipeline.admits(&request) {
                     self.finish_oldest().await?;
                 }
-                self.pipeline.begin(step);
+                self.pipeline.begin(request);
                 return Ok(());
             }
-            Ok(Action::Each(steps, combine)) => self.pipeline.each(steps).await.map(combine),
+            Ok(Action::Multiple(requests, combine)) => {
+                self.pipeline.run_all(requests).await.map(combine)
+            }
             Ok(Action::Scan(scan)) => scan.run(&self.front, &mut self.pipeline).await,
-            Ok(Action::Session(order)) => Ok(self.session.obey(order, &self.front)),
+            Ok(Action::Session(command)) => Ok(self.session.execute(command, &self.front)),
             Ok(Action::Reply(frame)) => Ok(frame),
             Err(error) => Err(error),
         };
         self.write(&frame.unwrap_or_else(Frame::Error))
     }
 
+    /// Waits for all requests in the pipeline, and writes their replies.
     async fn drain(&mut self) -> io::Result<()> {
         while !self.pipeline.is_empty() {
             self.finish_oldest().await?;
@@ -173,12 +189,13 @@ impl ClientConnection {
         Ok(())
     }
 
+    /// Waits for the oldest request in the pipeline, and writes its reply.
     async fn finish_oldest(&mut self) -> io::Result<()> {
-        let frame = self.pipeline.next().await;
+        let frame = self.pipeline.next_reply().await;
         frame.map_or(Ok(()), |frame| self.write(&frame))
     }
 
-    /// Like Redis, it gives up on a client that lets too many replies pile up.
+    /// Appends a reply to the output. Like Redis, it fails, and so ends the connection, if the client lets too many replies pile up.
     fn write(&mut self, frame: &Frame) -> io::Result<()> {
         if self.output.len() >= self.front.limits.connections.bytes as usize
             || self.connection.is_closed()
@@ -186,20 +203,21 @@ impl ClientConnection {
             return Err(ErrorKind::OutOfMemory.into());
         }
         let start = self.output.len();
-        match fits(frame.bytes(), &self.front) {
+        match check_reply_size(frame.bytes(), &self.front) {
             Ok(()) => frame.write(self.session.version, &mut self.output),
             Err(error) => Frame::Error(error).write(self.session.version, &mut self.output),
         }
         if self.is_tapped {
             tap::insert_records(&self.pipeline.take_records(), start, &mut self.output);
         }
-        if self.output.len() > AT_ONCE {
-            self.owe()?;
+        if self.output.len() > BUFFER_BYTES {
+            self.reserve_buffers()?;
         }
         Ok(())
     }
 }
 
+/// All built-in commands.
 fn commands() -> impl Iterator<Item = &'static Command> {
     let families = [
         strings::COMMANDS,
@@ -212,23 +230,26 @@ fn commands() -> impl Iterator<Item = &'static Command> {
     families.into_iter().flatten()
 }
 
-fn parser(limits: &Limits) -> Parser {
+fn new_parser(limits: &Limits) -> Parser {
     // With headroom, so that the node itself can refuse a value that is too long and say by how much.
-    Parser::new(2 * (limits.value_bytes as usize + limits.key_bytes as usize) + MANY_WORDS)
+    Parser::new(
+        2 * (limits.value_bytes as usize + limits.key_bytes as usize) + COMMAND_OVERHEAD_BYTES,
+    )
 }
 
+/// Parses a command, and checks its expiry time against the node's clock.
 fn parse(words: CommandArguments<'_>, front: &FrontEndHandle) -> Result<Action, Error> {
-    let action = action(words)?;
-    if let Some(time) = action.lifetime() {
-        strings::check_end(words, time, front.wall())?;
+    let action = parse_action(words)?;
+    if let Some(time) = action.time_to_live() {
+        strings::check_expiry_time(words, time, front.wall())?;
     }
     Ok(action)
 }
 
-/// What a command asks for, whatever the node's state.
-fn action(words: CommandArguments<'_>) -> Result<Action, Error> {
+/// Parses a command. The result does not depend on the node's state, so the fault proxy gets the same one.
+fn parse_action(words: CommandArguments<'_>) -> Result<Action, Error> {
     let Some(command) = commands().find(|command| words.is(0, command.name)) else {
-        if let Some(action) = action::custom(words) {
+        if let Some(action) = action::custom_command(words) {
             return action;
         }
         let arguments = (1..words.len()).take(3);
@@ -240,14 +261,15 @@ fn action(words: CommandArguments<'_>) -> Result<Action, Error> {
             format!("ERR unknown command '{name}', with args beginning with: {arguments}").into(),
         );
     };
-    let least = usize::from(command.arity.unsigned_abs());
-    if words.len() < least || command.arity > 0 && words.len() > least {
+    let min_words = usize::from(command.arity.unsigned_abs());
+    let has_fixed_arity = command.arity > 0;
+    if words.len() < min_words || (has_fixed_arity && words.len() > min_words) {
         return Err(Error::arity(command.name));
     }
     (command.parse)(words)
 }
 
 /// The usual size of a connection's buffers, in bytes.
-const AT_ONCE: usize = 16 << 10;
-/// Bytes allowed for commands with many short words.
-const MANY_WORDS: usize = 1 << 20;
+const BUFFER_BYTES: usize = 16 << 10;
+/// The bytes that a command may have besides its key and value, enough for one with many short words.
+const COMMAND_OVERHEAD_BYTES: usize = 1 << 20;

@@ -1,7 +1,7 @@
 //! Splits the bytes from a Redis client into commands: arrays of bulk strings, or inline commands as people type them.
 
 use super::frame::Error;
-use crate::api::front::hexadecimal;
+use crate::api::front::parse_hex_byte;
 use bytes::{Buf as _, Bytes, BytesMut};
 use std::ops::Range;
 use tidemark_replica::datatype::integer;
@@ -11,13 +11,14 @@ pub(super) struct Parser {
     /// Received bytes, beginning with the current command.
     pub(super) input: BytesMut,
     /// The longest command in bytes.
-    most: usize,
+    max_command_bytes: usize,
     /// How many bytes of the current command have been read.
-    read: usize,
-    /// How many of its words have yet to be read.
-    missing: usize,
+    position: usize,
+    /// How many words of the current command have yet to be read.
+    missing_words: usize,
+    /// Where the words that have been read are in `input`.
     words: Vec<Range<usize>>,
-    /// Whether a long command has enlarged the buffer. If so, the buffer is freed afterwards.
+    /// True if a long command has enlarged the buffer, which is then freed after the command.
     has_grown: bool,
 }
 
@@ -28,13 +29,21 @@ pub(super) struct CommandArguments<'a> {
     words: &'a [Range<usize>],
 }
 
+/// The place of a line in the parser's input.
+struct Line {
+    /// The line without its line end.
+    text: Range<usize>,
+    /// Where the next line begins.
+    end: usize,
+}
+
 impl Parser {
-    pub(super) fn new(most: usize) -> Self {
+    pub(super) fn new(max_command_bytes: usize) -> Self {
         Self {
             input: BytesMut::new(),
-            most,
-            read: 0,
-            missing: 0,
+            max_command_bytes,
+            position: 0,
+            missing_words: 0,
             words: Vec::new(),
             has_grown: false,
         }
@@ -42,57 +51,90 @@ impl Parser {
 
     /// Returns the next command; `None` if more input is needed. The connection cannot go on after an error.
     pub(super) fn next(&mut self) -> Result<Option<CommandArguments<'_>>, Error> {
-        while self.missing == 0 {
-            self.input.advance(std::mem::take(&mut self.read));
-            self.words.clear();
-            if self.input.is_empty() && std::mem::take(&mut self.has_grown) {
-                self.input = BytesMut::new();
-            }
-            self.words.shrink_to(KEPT_WORDS);
-            let Some((line, end)) = self.line()? else {
+        if self.missing_words == 0 && !self.begin_command()? {
+            return Ok(None);
+        }
+        while self.missing_words > 0 {
+            if !self.read_bulk_string()? {
                 return Ok(None);
+            }
+        }
+        Ok(Some(CommandArguments {
+            input: &self.input,
+            words: &self.words,
+        }))
+    }
+
+    /// Reads the first line of the next command: the length of an array, or a whole inline command. Empty commands are skipped. Returns
+    /// `false` if more input is needed.
+    fn begin_command(&mut self) -> Result<bool, Error> {
+        loop {
+            self.discard_previous_command();
+            let Some(line) = self.next_line()? else {
+                return Ok(false);
             };
-            if let Some(count) = self.input[line.clone()].strip_prefix(b"*") {
+            if let Some(count) = self.input[line.text.clone()].strip_prefix(b"*") {
+                // A null array counts as an empty one.
                 let count = if count == b"-1" {
                     Some(0)
                 } else {
-                    length(count)
+                    parse_length(count)
                 };
-                self.missing = count.ok_or_else(|| broken("invalid multibulk length"))?;
-                self.read = end;
-                continue;
+                self.missing_words =
+                    count.ok_or_else(|| protocol_error("invalid multibulk length"))?;
+                self.position = line.end;
+            } else {
+                self.position = line.end;
+                split_inline(&mut self.input[line.text], &mut self.words)?;
             }
-            self.read = end;
-            inline(&mut self.input[line], &mut self.words)?;
-            if !self.words.is_empty() {
-                break;
+            if self.missing_words > 0 || !self.words.is_empty() {
+                return Ok(true);
             }
         }
-        while self.missing > 0 {
-            let Some((line, start)) = self.line()? else {
-                return Ok(None);
-            };
-            let digits = self.input[line].strip_prefix(b"$");
-            let length = length(digits.ok_or_else(|| broken("expected '$'"))?);
-            let end = start.saturating_add(length.ok_or_else(|| broken("invalid bulk length"))?);
-            if end > self.most {
-                let most = self.most;
-                return Err(broken(&format!("the command has more than {most} bytes")));
-            }
-            self.has_grown |= end > LINE;
-            if self.input.len() < end + 2 {
-                return Ok(None);
-            }
-            self.words.push(start..end);
-            (self.read, self.missing) = (end + 2, self.missing - 1);
+    }
+
+    /// Drops the bytes and words of the previous command, and frees the memory that an unusually large one has taken.
+    fn discard_previous_command(&mut self) {
+        self.input.advance(std::mem::take(&mut self.position));
+        self.words.clear();
+        if self.input.is_empty() && self.has_grown {
+            self.has_grown = false;
+            self.input = BytesMut::new();
         }
-        let (input, words) = (&self.input[..], &self.words[..]);
-        Ok(Some(CommandArguments { input, words }))
+        self.words.shrink_to(KEPT_WORDS);
+    }
+
+    /// Reads one word of an array: a line with `$` and its length, then its bytes and a line end. Returns `false` if more input is needed.
+    fn read_bulk_string(&mut self) -> Result<bool, Error> {
+        let Some(line) = self.next_line()? else {
+            return Ok(false);
+        };
+        let digits = self.input[line.text].strip_prefix(b"$");
+        let digits = digits.ok_or_else(|| protocol_error("expected '$'"))?;
+        let length = parse_length(digits).ok_or_else(|| protocol_error("invalid bulk length"))?;
+        let start = line.end;
+        let end = start.saturating_add(length);
+        let limit = self.max_command_bytes;
+        if end > limit {
+            return Err(protocol_error(&format!(
+                "the command has more than {limit} bytes"
+            )));
+        }
+        self.has_grown |= end > MAX_LINE_BYTES;
+
+        let after_line_end = end + b"\r\n".len();
+        if self.input.len() < after_line_end {
+            return Ok(false);
+        }
+        self.words.push(start..end);
+        self.position = after_line_end;
+        self.missing_words -= 1;
+        Ok(true)
     }
 
     /// How many bytes of the input follow the command that was just returned.
     pub(super) fn unread(&self) -> usize {
-        self.input.len() - self.read
+        self.input.len() - self.position
     }
 
     /// The memory in bytes that an unfinished command takes.
@@ -100,15 +142,22 @@ impl Parser {
         self.input.len() + size_of_val(&self.words[..])
     }
 
-    /// Finds the next line. Returns its text, and where the line after it begins.
-    fn line(&self) -> Result<Option<(Range<usize>, usize)>, Error> {
-        let rest = &self.input[self.read..];
-        match rest.iter().take(LINE).position(|byte| *byte == b'\n') {
+    /// Finds the line that begins at the current position; `None` if it is incomplete.
+    fn next_line(&self) -> Result<Option<Line>, Error> {
+        let rest = &self.input[self.position..];
+        match rest
+            .iter()
+            .take(MAX_LINE_BYTES)
+            .position(|byte| *byte == b'\n')
+        {
             Some(end) => {
                 let length = end - usize::from(rest[..end].ends_with(b"\r"));
-                Ok(Some((self.read..self.read + length, self.read + end + 1)))
+                Ok(Some(Line {
+                    text: self.position..self.position + length,
+                    end: self.position + end + 1,
+                }))
             }
-            None if rest.len() >= LINE => Err(broken("too big inline request")),
+            None if rest.len() >= MAX_LINE_BYTES => Err(protocol_error("too big inline request")),
             None => Ok(None),
         }
     }
@@ -138,45 +187,53 @@ impl<'a> CommandArguments<'a> {
     /// The start of a word, to be quoted in an error.
     pub(super) fn quoted(self, index: usize) -> String {
         let word = self.at(index);
-        String::from_utf8_lossy(&word[..word.len().min(QUOTED)]).into_owned()
+        String::from_utf8_lossy(&word[..word.len().min(MAX_QUOTED_BYTES)]).into_owned()
     }
 
+    /// True if the word at `index` is `name`, ignoring case.
     pub(super) fn is(self, index: usize, name: &str) -> bool {
         self.at(index).eq_ignore_ascii_case(name.as_bytes())
     }
 
+    /// The word at `index` as an integer, or the error that Redis gives for anything else.
     pub(super) fn integer(self, index: usize) -> Result<i64, Error> {
         integer(self.at(index)).ok_or(Error::NOT_AN_INTEGER)
     }
 }
 
-fn length(digits: &[u8]) -> Option<usize> {
+/// Parses a decimal number without a sign; `None` if it is empty, has another character, or overflows.
+fn parse_length(digits: &[u8]) -> Option<usize> {
+    if digits.is_empty() {
+        return None;
+    }
     let append = |number: usize, digit: &u8| {
         let digit = char::from(*digit).to_digit(10)?;
         number.checked_mul(10)?.checked_add(digit as usize)
     };
-    digits
-        .iter()
-        .try_fold(0, append)
-        .filter(|_| !digits.is_empty())
+    digits.iter().try_fold(0, append)
 }
 
-/// Splits a typed line at blanks. Quotes and escapes are removed in place.
-fn inline(line: &mut [u8], words: &mut Vec<Range<usize>>) -> Result<(), Error> {
-    let unbalanced = || broken("unbalanced quotes in request");
+/// Splits an inline command at blanks, and adds the range of each word to `words`. Quotes and escapes are removed in place.
+fn split_inline(line: &mut [u8], words: &mut Vec<Range<usize>>) -> Result<(), Error> {
+    let unbalanced = || protocol_error("unbalanced quotes in request");
     let mut read = 0;
     while read < line.len() {
         if line[read].is_ascii_whitespace() {
             read += 1;
             continue;
         }
-        let (start, mut end, mut quote) = (read, read, None);
+        // The word is rewritten from `start` to `end`. Unescaping only shortens it, so `end` never overtakes `read`.
+        let start = read;
+        let mut end = read;
+        let mut quote = None;
         loop {
+            // The word's next byte, and how many bytes of the line stand for it.
             let (byte, length) = match (quote, &line[read..]) {
                 (None, []) => break,
                 (None, [blank, ..]) if blank.is_ascii_whitespace() => break,
                 (None, [opening @ (b'"' | b'\''), ..]) => {
-                    (quote, read) = (Some(*opening), read + 1);
+                    quote = Some(*opening);
+                    read += 1;
                     continue;
                 }
                 (Some(_), []) => return Err(unbalanced()),
@@ -187,12 +244,13 @@ fn inline(line: &mut [u8], words: &mut Vec<Range<usize>>) -> Result<(), Error> {
                     read += 1;
                     break;
                 }
-                (Some(b'"'), [b'\\', letter, rest @ ..]) => escaped(*letter, rest),
+                (Some(b'"'), [b'\\', letter, rest @ ..]) => unescape(*letter, rest),
                 (Some(b'\''), [b'\\', b'\'', ..]) => (b'\'', 2),
                 (_, [byte, ..]) => (*byte, 1),
             };
             line[end] = byte;
-            (end, read) = (end + 1, read + length);
+            end += 1;
+            read += length;
         }
         words.push(start..end);
     }
@@ -200,8 +258,8 @@ fn inline(line: &mut [u8], words: &mut Vec<Range<usize>>) -> Result<(), Error> {
 }
 
 /// The byte that a backslash and `letter` stand for, and the length of the whole escape.
-fn escaped(letter: u8, rest: &[u8]) -> (u8, usize) {
-    match (letter, hexadecimal(rest)) {
+fn unescape(letter: u8, rest: &[u8]) -> (u8, usize) {
+    match (letter, parse_hex_byte(rest)) {
         (b'x', Some(byte)) => (byte, 4),
         (b'n', _) => (b'\n', 2),
         (b'r', _) => (b'\r', 2),
@@ -212,14 +270,14 @@ fn escaped(letter: u8, rest: &[u8]) -> (u8, usize) {
     }
 }
 
-fn broken(reason: &str) -> Error {
+fn protocol_error(reason: &str) -> Error {
     format!("ERR Protocol error: {reason}").into()
 }
 
 /// The longest line in bytes, as in Redis.
-const LINE: usize = 64 << 10;
+const MAX_LINE_BYTES: usize = 64 << 10;
 /// How many bytes of a word an error quotes, as in Redis.
-const QUOTED: usize = 128;
+const MAX_QUOTED_BYTES: usize = 128;
 /// Room for this many words is kept between commands.
 const KEPT_WORDS: usize = 64;
 
@@ -231,8 +289,9 @@ mod tests {
     use proptest::prelude::*;
 
     /// Feeds the input in pieces. Returns the commands, and whether the input was refused.
-    fn parse(input: &[u8], piece: usize, most: usize) -> (Vec<Vec<Bytes>>, bool) {
-        let (mut parser, mut commands) = (Parser::new(most), Vec::new());
+    fn parse(input: &[u8], piece: usize, max_command_bytes: usize) -> (Vec<Vec<Bytes>>, bool) {
+        let mut parser = Parser::new(max_command_bytes);
+        let mut commands = Vec::new();
         for piece in input.chunks(piece) {
             parser.input.extend_from_slice(piece);
             loop {
@@ -253,7 +312,8 @@ mod tests {
             sent in vec((vec(vec(any::<u8>(), 0..9), 1..5), any::<bool>()), 1..5),
             piece in 1_usize..40,
         ) {
-            let (mut input, mut commands) = (BytesMut::new(), Vec::new());
+            let mut input = BytesMut::new();
+            let mut commands = Vec::new();
             for (words, is_typed) in sent {
                 let words: Vec<Bytes> = words.into_iter().map(Bytes::from).collect();
                 if is_typed {
@@ -281,7 +341,11 @@ mod tests {
     #[test]
     fn endless_commands_are_refused() {
         let words = "*99999999\r\n".to_owned() + &"$0\r\n\r\n".repeat(200);
-        for endless in [words, "*1\r\n$1001\r\n".to_owned(), "a".repeat(LINE)] {
+        for endless in [
+            words,
+            "*1\r\n$1001\r\n".to_owned(),
+            "a".repeat(MAX_LINE_BYTES),
+        ] {
             assert_eq!(parse(endless.as_bytes(), 4_096, 1_000), (Vec::new(), true));
         }
     }

@@ -10,21 +10,22 @@ use std::sync::Arc;
 use tidemark_core::event::Operation;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The requests of one connection that are in progress. Their replies are taken in the order of the requests.
 pub(super) struct Pipeline {
     front: Arc<FrontEndHandle>,
-    /// The oldest comes first.
+    /// The requests in progress, oldest first.
     running: VecDeque<PendingCommand>,
-    /// The records for the proxy of the requests that have ended since the last reply.
+    /// The records of the requests that have ended since the last reply, for the fault proxy.
     records: Vec<Operation>,
     /// The length of all values in `records`.
     recorded_bytes: usize,
 }
 
 struct PendingCommand {
-    /// The hash of its key. A collision only makes a request wait.
-    key: u64,
+    /// The hash of the request's key. A collision only makes a request wait.
+    key_hash: u64,
     pending: PendingReply,
-    shape: ReplyBuilder,
+    reply_builder: ReplyBuilder,
 }
 
 impl Pipeline {
@@ -42,32 +43,44 @@ impl Pipeline {
         self.running.is_empty()
     }
 
-    /// Whether the step may begin now.
-    pub(super) fn admits(&self, step: &StoreRequest) -> bool {
-        let key = xxh3_64(&step.request.key);
+    /// True if `next` may begin now: the pipeline has room, and no request in progress conflicts with it.
+    pub(super) fn admits(&self, next: &StoreRequest) -> bool {
+        let key_hash = xxh3_64(&next.request.key);
         let is_independent = |other: &PendingCommand| {
-            other.key != key || other.shape.is_read() && step.shape.is_read()
+            other.key_hash != key_hash
+                || (other.reply_builder.is_read() && next.reply_builder.is_read())
         };
         self.running.len() < self.front.options.pipeline.max(1) as usize
             && self.running.iter().all(is_independent)
     }
 
-    pub(super) fn begin(&mut self, StoreRequest { request, shape }: StoreRequest) {
+    /// Sends a request to the store. Check [`Self::admits`] first.
+    pub(super) fn begin(
+        &mut self,
+        StoreRequest {
+            request,
+            reply_builder,
+        }: StoreRequest,
+    ) {
         self.running.push_back(PendingCommand {
-            key: xxh3_64(&request.key),
+            key_hash: xxh3_64(&request.key),
             pending: self.front.begin(request),
-            shape,
+            reply_builder,
         });
     }
 
-    /// Waits for the oldest request, and returns its reply.
-    pub(super) async fn next(&mut self) -> Option<Frame> {
-        let PendingCommand { pending, shape, .. } = self.running.pop_front()?;
+    /// Waits for the oldest request, and returns its reply; `None` if the pipeline is empty.
+    pub(super) async fn next_reply(&mut self) -> Option<Frame> {
+        let PendingCommand {
+            pending,
+            reply_builder,
+            ..
+        } = self.running.pop_front()?;
         let (reply, record) = pending.reply().await;
         if let Some(record) = record {
             self.keep_record(record);
         }
-        Some(shape.frame(reply, &self.front))
+        Some(reply_builder.build(reply, &self.front))
     }
 
     /// Returns the records that belong to the next reply.
@@ -76,10 +89,10 @@ impl Pipeline {
         std::mem::take(&mut self.records)
     }
 
-    /// Truncates the record's values once its command has used up [`MOST_RECORDED_BYTES`].
+    /// Keeps a record for the proxy. Its values are truncated once the command has used up [`MAX_RECORDED_BYTES`].
     fn keep_record(&mut self, mut record: Operation) {
         for value in record.manual.iter_mut().flat_map(|call| &mut call.values) {
-            let room = MOST_RECORDED_BYTES - self.recorded_bytes;
+            let room = MAX_RECORDED_BYTES - self.recorded_bytes;
             if value.bytes.len() > room {
                 // A copy, so that the longer buffer is freed.
                 value.bytes = Bytes::copy_from_slice(&value.bytes[..room]);
@@ -90,15 +103,20 @@ impl Pipeline {
         self.records.push(record);
     }
 
-    /// Runs the steps of one command in an empty pipeline, and returns their replies. It begins no more steps after an error.
-    pub(super) async fn each(&mut self, steps: Vec<StoreRequest>) -> Result<Vec<Frame>, Error> {
-        let (mut frames, mut bytes) = (Vec::new(), 0);
-        let mut steps = steps.into_iter().peekable();
+    /// Runs the requests of one command, and returns their replies. The pipeline must be empty. After the first error, it begins no more
+    /// requests, and returns that error.
+    pub(super) async fn run_all(
+        &mut self,
+        requests: Vec<StoreRequest>,
+    ) -> Result<Vec<Frame>, Error> {
+        let mut frames = Vec::new();
+        let mut bytes = 0;
+        let mut requests = requests.into_iter().peekable();
         let error = loop {
-            while let Some(step) = steps.next_if(|step| self.admits(step)) {
-                self.begin(step);
+            while let Some(next) = requests.next_if(|next| self.admits(next)) {
+                self.begin(next);
             }
-            match self.next().await {
+            match self.next_reply().await {
                 None => return Ok(frames),
                 Some(Frame::Error(error)) => break error,
                 Some(frame) => {
@@ -106,27 +124,28 @@ impl Pipeline {
                     frames.push(frame);
                 }
             }
-            if let Err(error) = fits(bytes, &self.front) {
+            if let Err(error) = check_reply_size(bytes, &self.front) {
                 break error;
             }
         };
-        while self.next().await.is_some() {}
+        // The remaining replies are discarded, so that none is taken for the reply to a later command.
+        while self.next_reply().await.is_some() {}
         Err(error)
     }
 }
 
 /// Refuses a reply that is larger than what a connection may hold.
-pub(super) fn fits(bytes: usize, front: &FrontEndHandle) -> Result<(), Error> {
-    let most = front.limits.connections.bytes;
-    if bytes <= most as usize {
+pub(super) fn check_reply_size(bytes: usize, front: &FrontEndHandle) -> Result<(), Error> {
+    let limit = front.limits.connections.bytes;
+    if bytes <= limit as usize {
         return Ok(());
     }
     Err(format!(
-        "ERR the reply exceeds limits.connections.bytes, which is {most}; ask for less at once"
+        "ERR the reply exceeds limits.connections.bytes, which is {limit}; ask for less at once"
     )
     .into())
 }
 
 /// The most bytes of values that are recorded for one command. Its records go to the proxy before its reply does, and a command like
 /// `EXISTS` can read far more than it returns.
-const MOST_RECORDED_BYTES: usize = 1 << 20;
+const MAX_RECORDED_BYTES: usize = 1 << 20;

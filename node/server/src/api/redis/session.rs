@@ -26,12 +26,8 @@ pub(super) const COMMANDS: &[Command] = &[
     }),
     command("hello", -1, hello),
     command("client", -2, client),
-    command("command", -1, describe),
-    command("config", -2, |words| match words.is(1, "get") {
-        true if words.len() == 2 => Err(Error::arity("config|get")),
-        true => Ok(Action::Session(ConnectionCommand::Settings(words.rest(2)))),
-        false => Err(unknown(words, "GET")),
-    }),
+    command("command", -1, describe_commands),
+    command("config", -2, config),
     command("info", -1, |words| {
         Ok(Action::Session(ConnectionCommand::Info(words.rest(1))))
     }),
@@ -52,13 +48,13 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// What a client can ask about its connection or the node.
 pub(super) enum ConnectionCommand {
-    /// Chooses a version of the protocol and a name.
+    /// Sets the protocol version and the client's name, if they are given, and describes the server.
     Hello(Option<Version>, Option<Bytes>),
-    Rename(Bytes),
-    Name,
-    Number,
+    SetName(Bytes),
+    GetName,
+    GetId,
     /// Lists the settings that match one of the patterns.
-    Settings(Vec<Bytes>),
+    GetConfig(Vec<Bytes>),
     /// Describes the node, in the named sections.
     Info(Vec<Bytes>),
     /// Begins a transaction, which is refused.
@@ -70,18 +66,20 @@ pub(super) enum ConnectionCommand {
 pub(super) struct Session {
     pub(super) version: Version,
     pub(super) has_quit: bool,
-    /// Whether a refused transaction has yet to end.
+    /// True between a refused `MULTI` and its `EXEC` or `DISCARD`.
     is_in_transaction: bool,
     name: Bytes,
-    number: u64,
-    totals: Arc<ServerStats>,
+    client_id: u64,
+    server_stats: Arc<ServerStats>,
 }
 
 /// The statistics over all connections that INFO reports.
 pub(super) struct ServerStats {
     port: u16,
     started: Duration,
+    /// The number of connections accepted so far.
     accepted: AtomicU64,
+    /// The number of connections that are open.
     open: AtomicU64,
     commands: AtomicU64,
 }
@@ -99,21 +97,21 @@ impl ServerStats {
 }
 
 impl Session {
-    pub(super) fn new(totals: Arc<ServerStats>) -> Self {
-        totals.open.fetch_add(1, Relaxed);
+    pub(super) fn new(server_stats: Arc<ServerStats>) -> Self {
+        server_stats.open.fetch_add(1, Relaxed);
         Self {
             version: Version::Two,
             has_quit: false,
             is_in_transaction: false,
             name: Bytes::new(),
-            number: 1 + totals.accepted.fetch_add(1, Relaxed),
-            totals,
+            client_id: 1 + server_stats.accepted.fetch_add(1, Relaxed),
+            server_stats,
         }
     }
 
-    /// Counts a command.
-    pub(super) fn count(&self) {
-        self.totals.commands.fetch_add(1, Relaxed);
+    /// Counts a command for the statistics of `INFO`.
+    pub(super) fn count_command(&self) {
+        self.server_stats.commands.fetch_add(1, Relaxed);
     }
 
     /// Answers a command of a refused transaction; `None` if the command may run. Clients send a whole transaction before they read
@@ -137,32 +135,37 @@ impl Session {
         Some(reply)
     }
 
-    pub(super) fn obey(&mut self, order: ConnectionCommand, front: &FrontEndHandle) -> Frame {
-        let number = Frame::Integer(self.number.cast_signed());
-        match order {
+    /// Carries out a command about the connection or the node, and returns its reply.
+    pub(super) fn execute(&mut self, command: ConnectionCommand, front: &FrontEndHandle) -> Frame {
+        let client_id = Frame::Integer(self.client_id.cast_signed());
+        match command {
             ConnectionCommand::Hello(version, name) => {
                 self.version = version.unwrap_or(self.version);
                 self.name = name.unwrap_or_else(|| self.name.clone());
-                let facts = [
+                let properties = [
                     ("server", Frame::bulk("tidemark")),
-                    ("version", Frame::bulk(LIKE)),
+                    ("version", Frame::bulk(REDIS_VERSION)),
                     ("proto", Frame::Integer(self.version as i64)),
-                    ("id", number),
+                    ("id", client_id),
                     ("mode", Frame::bulk("standalone")),
                     ("role", Frame::bulk("master")),
                     ("modules", Frame::Array(Vec::new())),
                 ];
-                Frame::Map(facts.map(|(name, fact)| (Frame::bulk(name), fact)).into())
+                Frame::Map(
+                    properties
+                        .map(|(name, value)| (Frame::bulk(name), value))
+                        .into(),
+                )
             }
-            ConnectionCommand::Rename(name) => {
+            ConnectionCommand::SetName(name) => {
                 self.name = name;
                 Frame::OK
             }
-            ConnectionCommand::Name => {
+            ConnectionCommand::GetName => {
                 Frame::optional(Some(self.name.clone()).filter(|name| !name.is_empty()))
             }
-            ConnectionCommand::Number => number,
-            ConnectionCommand::Settings(patterns) => settings(&patterns, front),
+            ConnectionCommand::GetId => client_id,
+            ConnectionCommand::GetConfig(patterns) => settings(&patterns, front),
             ConnectionCommand::Info(sections) => Frame::Text(self.info(&sections, front)),
             ConnectionCommand::Multi => {
                 self.is_in_transaction = true;
@@ -175,18 +178,19 @@ impl Session {
         }
     }
 
-    fn info(&self, asked: &[Bytes], front: &FrontEndHandle) -> String {
+    /// The text of `INFO`, with the requested sections, or all if none is named.
+    fn info(&self, requested: &[Bytes], front: &FrontEndHandle) -> String {
         let ServerStats {
             port,
             started,
             accepted,
             open,
             commands,
-        } = &*self.totals;
+        } = &*self.server_stats;
         let [accepted, open, commands] =
             [accepted, open, commands].map(|total| total.load(Relaxed));
         let server = [
-            format!("redis_version:{LIKE}"),
+            format!("redis_version:{REDIS_VERSION}"),
             "redis_mode:standalone".to_owned(),
             format!("tidemark_version:{}", env!("CARGO_PKG_VERSION")),
             format!("tidemark_node:{}", front.reporter.id),
@@ -209,13 +213,18 @@ impl Session {
             ("Replication", "role:master".to_owned()),
             ("Cluster", "cluster_enabled:0".to_owned()),
         ];
-        let is_asked = |name: &str| {
-            asked
+        let is_requested = |name: &str| {
+            requested
                 .iter()
-                .any(|asked| asked.eq_ignore_ascii_case(name.as_bytes()))
+                .any(|requested| requested.eq_ignore_ascii_case(name.as_bytes()))
         };
-        let all = asked.is_empty() || ["all", "default", "everything"].into_iter().any(is_asked);
-        let sections = sections.iter().filter(|(name, _)| all || is_asked(name));
+        let wants_all = requested.is_empty()
+            || ["all", "default", "everything"]
+                .into_iter()
+                .any(is_requested);
+        let sections = sections
+            .iter()
+            .filter(|(name, _)| wants_all || is_requested(name));
         let sections: Vec<_> = sections
             .map(|(name, lines)| format!("# {name}\r\n{lines}\r\n"))
             .collect();
@@ -225,11 +234,12 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.totals.open.fetch_sub(1, Relaxed);
+        self.server_stats.open.fetch_sub(1, Relaxed);
     }
 }
 
-/// The node has none of Redis' own persistence; the plan's storage decides what is durable.
+/// The reply to `CONFIG GET`: the settings whose names match a pattern. Redis' own persistence is reported as off, because the plan's
+/// storage decides what is durable.
 fn settings(patterns: &[Bytes], front: &FrontEndHandle) -> Frame {
     let settings = [
         ("save", String::new()),
@@ -238,18 +248,30 @@ fn settings(patterns: &[Bytes], front: &FrontEndHandle) -> Frame {
         ("maxclients", front.options.connections.to_string()),
         ("proto-max-bulk-len", front.limits.value_bytes.to_string()),
     ];
-    let is_asked = |name: &str| {
+    let is_requested = |name: &str| {
         let mut patterns = patterns.iter();
         patterns.any(|pattern| matches(&pattern.to_ascii_lowercase(), name.as_bytes()))
     };
-    let asked = settings.into_iter().filter(|(name, _)| is_asked(name));
+    let requested = settings.into_iter().filter(|(name, _)| is_requested(name));
     Frame::Map(
-        asked
+        requested
             .map(|(name, value)| (Frame::bulk(name), Frame::bulk(value)))
             .collect(),
     )
 }
 
+/// Parses `CONFIG GET pattern...`, the only subcommand of `CONFIG` that is supported.
+fn config(words: CommandArguments<'_>) -> Result<Action, Error> {
+    if !words.is(1, "get") {
+        return Err(unknown_subcommand(words, "GET"));
+    }
+    if words.len() == 2 {
+        return Err(Error::arity("config|get"));
+    }
+    Ok(Action::Session(ConnectionCommand::GetConfig(words.rest(2))))
+}
+
+/// Parses `HELLO [version [SETNAME name]]`.
 fn hello(words: CommandArguments<'_>) -> Result<Action, Error> {
     let version = match integer(words.at(1)) {
         None if words.len() == 1 => None,
@@ -264,27 +286,29 @@ fn hello(words: CommandArguments<'_>) -> Result<Action, Error> {
     };
     let name = match words.len() {
         1 | 2 => None,
-        4 if words.is(2, "setname") => Some(name(words, 3)?),
+        4 if words.is(2, "setname") => Some(parse_client_name(words, 3)?),
         _ => return Err(format!("ERR Syntax error in HELLO option '{}'", words.quoted(2)).into()),
     };
     Ok(Action::Session(ConnectionCommand::Hello(version, name)))
 }
 
+/// Parses `CLIENT ID`, `CLIENT GETNAME` or `CLIENT SETNAME name`.
 fn client(words: CommandArguments<'_>) -> Result<Action, Error> {
-    let order = match words.len() {
-        2 if words.is(1, "id") => ConnectionCommand::Number,
-        2 if words.is(1, "getname") => ConnectionCommand::Name,
-        3 if words.is(1, "setname") => ConnectionCommand::Rename(name(words, 2)?),
-        _ => return Err(unknown(words, "ID, GETNAME, SETNAME name")),
+    let command = match words.len() {
+        2 if words.is(1, "id") => ConnectionCommand::GetId,
+        2 if words.is(1, "getname") => ConnectionCommand::GetName,
+        3 if words.is(1, "setname") => ConnectionCommand::SetName(parse_client_name(words, 2)?),
+        _ => return Err(unknown_subcommand(words, "ID, GETNAME, SETNAME name")),
     };
-    Ok(Action::Session(order))
+    Ok(Action::Session(command))
 }
 
-fn name(words: CommandArguments<'_>, index: usize) -> Result<Bytes, Error> {
+/// Takes the word at `index` as a client's name, which must be short and printable.
+fn parse_client_name(words: CommandArguments<'_>, index: usize) -> Result<Bytes, Error> {
     let name = words.at(index);
-    if name.len() > NAME_BYTES {
+    if name.len() > MAX_NAME_BYTES {
         return Err(format!(
-            "ERR the name has {} bytes; the limit is {NAME_BYTES}",
+            "ERR the name has {} bytes; the limit is {MAX_NAME_BYTES}",
             name.len()
         )
         .into());
@@ -297,8 +321,9 @@ fn name(words: CommandArguments<'_>, index: usize) -> Result<Bytes, Error> {
     Ok(words.bytes(index))
 }
 
-/// Lists names and arities, with empty flags, key positions and categories: only clients of Redis Cluster need those.
-fn describe(words: CommandArguments<'_>) -> Result<Action, Error> {
+/// Answers `COMMAND`, `COMMAND COUNT` and `COMMAND LIST`. Flags, key positions and categories are left empty: only clients of Redis
+/// Cluster need them.
+fn describe_commands(words: CommandArguments<'_>) -> Result<Action, Error> {
     let entry = |command: &Command| {
         Frame::Array(vec![
             Frame::bulk(command.name),
@@ -310,16 +335,16 @@ fn describe(words: CommandArguments<'_>) -> Result<Action, Error> {
             Frame::Set(Vec::new()),
         ])
     };
-    let all = super::commands();
+    let commands = super::commands();
     Ok(Action::Reply(match words.len() {
-        1 => Frame::Array(all.map(entry).collect()),
-        2 if words.is(1, "count") => Frame::count(all.count()),
-        2 if words.is(1, "list") => Frame::list(all.map(|command| command.name.into())),
-        _ => return Err(unknown(words, "COUNT, LIST")),
+        1 => Frame::Array(commands.map(entry).collect()),
+        2 if words.is(1, "count") => Frame::count(commands.count()),
+        2 if words.is(1, "list") => Frame::list(commands.map(|command| command.name.into())),
+        _ => return Err(unknown_subcommand(words, "COUNT, LIST")),
     }))
 }
 
-fn unknown(words: CommandArguments<'_>, choices: &str) -> Error {
+fn unknown_subcommand(words: CommandArguments<'_>, choices: &str) -> Error {
     format!(
         "ERR unknown subcommand '{}'; choose from: {choices}",
         words.quoted(1)
@@ -328,8 +353,8 @@ fn unknown(words: CommandArguments<'_>, choices: &str) -> Error {
 }
 
 /// The version of Redis whose commands the front end follows.
-const LIKE: &str = "7.0.0";
-const NAME_BYTES: usize = 1 << 10;
+const REDIS_VERSION: &str = "7.0.0";
+const MAX_NAME_BYTES: usize = 1 << 10;
 const NO_TRANSACTIONS: Error = Error::of(
     "ERR transactions are not supported, so no command runs until EXEC or DISCARD; use a pipeline without a transaction",
 );

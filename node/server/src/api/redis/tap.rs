@@ -5,26 +5,27 @@
 
 use super::frame::{Frame, Version};
 use super::parser::{CommandArguments, Parser};
-use crate::api::manual::{FrontCodec, OpenCommands, ReplyHead, encode_records};
+use crate::api::manual::{CommandResult, FrontCodec, OpenCommands, ReplyHead, encode_records};
 use bytes::BytesMut;
 use tidemark_core::event::Operation;
 use tidemark_core::id::OperationId;
 use tidemark_replica::limits::Limits;
 use tonic::Code;
 
+/// Follows a Redis connection in the fault proxy.
 pub(in crate::api) struct RedisCodec {
-    /// `None` after a protocol error, at which the node closes the connection.
+    /// Parses the client's commands. `None` after a protocol error, at which the node closes the connection.
     parser: Option<Parser>,
-    /// An incomplete command, as it was sent.
+    /// The client's bytes that have not been forwarded, because their command is incomplete.
     unsent: Vec<u8>,
-    /// How many bytes of an incomplete head of a reply have been searched for its end.
+    /// How many bytes of an incomplete reply head have been searched for its line end.
     searched_bytes: usize,
 }
 
 impl RedisCodec {
     pub(in crate::api) fn new(limits: &Limits) -> Self {
         Self {
-            parser: Some(super::parser(limits)),
+            parser: Some(super::new_parser(limits)),
             unsent: Vec::new(),
             searched_bytes: 0,
         }
@@ -38,29 +39,30 @@ impl FrontCodec for RedisCodec {
         };
         parser.input.extend_from_slice(bytes);
         self.unsent.extend(bytes);
+        // Each complete command is forwarded as the client sent it, after an announcement. `start` is where the next one begins in
+        // `unsent`.
         let mut start = 0;
-        let kept = loop {
+        let incomplete_bytes = loop {
             let mut action = match parser.next() {
-                Ok(Some(words)) => super::action(words),
+                Ok(Some(words)) => super::parse_action(words),
                 Ok(None) => break parser.input.len(),
                 Err(_) => {
                     self.parser = None;
                     break 0;
                 }
             };
-            let steps = action.iter_mut().flat_map(|action| action.steps());
-            let ids = commands.begin(steps.map(|step| step.request.clone()));
-            let ids: Vec<u8> = ids.iter().flat_map(|id| id.bits().to_be_bytes()).collect();
-            let mut announcement = BytesMut::new();
-            Frame::list([ANNOUNCEMENT.into(), ids.into()]).write(Version::Two, &mut announcement);
+            let requests = action.iter_mut().flat_map(|action| action.requests());
+            let ids = commands.begin(requests.map(|store_request| store_request.request.clone()));
+
             let end = self.unsent.len() - parser.unread();
-            out.extend_from_slice(&announcement);
+            out.extend_from_slice(&announcement(&ids));
             out.extend(&self.unsent[start..end]);
             start = end;
         };
-        let end = self.unsent.len() - kept;
+        // Bytes that belong to no command, like empty lines or everything after a protocol error, are forwarded unchanged.
+        let end = self.unsent.len() - incomplete_bytes;
         out.extend(self.unsent.drain(..end).skip(start));
-        if kept == 0 {
+        if incomplete_bytes == 0 {
             self.unsent = Vec::new();
         }
     }
@@ -70,35 +72,48 @@ impl FrontCodec for RedisCodec {
         let searched = std::mem::replace(&mut self.searched_bytes, reply.len());
         let length = searched + reply[searched..].iter().position(|byte| *byte == b'\n')?;
         self.searched_bytes = 0;
-        let line = &reply[..length];
-        let head = || {
-            let (length, records) = str::from_utf8(line)
-                .ok()?
-                .strip_prefix('@')?
-                .split_once(' ')?;
-            // The node has refused the whole command, or has stopped at the first operation that failed.
-            let otherwise = if records.is_empty() {
-                Code::InvalidArgument
-            } else {
-                Code::FailedPrecondition
-            };
-            Some(ReplyHead {
-                head_bytes: line.len() + 1,
-                body_bytes: length.parse().ok()?,
-                result: Some((records.into(), otherwise)),
-            })
-        };
-        Some(head().unwrap_or(ReplyHead::OPAQUE))
+        Some(parse_reply_head(&reply[..length]).unwrap_or(ReplyHead::OPAQUE))
     }
 }
 
+/// Parses the line that [`insert_records`] wrote, given without its line end.
+fn parse_reply_head(line: &[u8]) -> Option<ReplyHead> {
+    let text = str::from_utf8(line).ok()?.strip_prefix('@')?;
+    let (length, records) = text.split_once(' ')?;
+    // Without records, the node has refused the whole command. With some missing, it has stopped at the first operation that failed.
+    let fallback_status = if records.is_empty() {
+        Code::InvalidArgument
+    } else {
+        Code::FailedPrecondition
+    };
+    Some(ReplyHead {
+        head_bytes: line.len() + 1,
+        body_bytes: length.parse().ok()?,
+        result: Some(CommandResult {
+            records: records.into(),
+            fallback_status,
+        }),
+    })
+}
+
+/// Encodes the command that announces the ids of the next command's operations.
+fn announcement(ids: &[OperationId]) -> BytesMut {
+    let id_bytes: Vec<u8> = ids.iter().flat_map(|id| id.bits().to_be_bytes()).collect();
+    let mut command = BytesMut::new();
+    Frame::list([ANNOUNCEMENT.into(), id_bytes.into()]).write(Version::Two, &mut command);
+    command
+}
+
 /// The ids in an announcement; `None` for any other command.
-pub(super) fn announced(words: CommandArguments<'_>) -> Option<Vec<OperationId>> {
-    let ids = words.at(1).as_chunks().0.iter();
-    let ids = ids.map(|id| OperationId::from_bits(u64::from_be_bytes(*id)));
-    words
-        .is(0, ANNOUNCEMENT)
-        .then(|| ids.filter(|id| id.is_known()).collect())
+pub(super) fn announced_ids(words: CommandArguments<'_>) -> Option<Vec<OperationId>> {
+    if !words.is(0, ANNOUNCEMENT) {
+        return None;
+    }
+    let (encoded_ids, _) = words.at(1).as_chunks();
+    let ids = encoded_ids
+        .iter()
+        .map(|id| OperationId::from_bits(u64::from_be_bytes(*id)));
+    Some(ids.filter(|id| id.is_known()).collect())
 }
 
 /// Inserts the line for the proxy before the reply that begins at `start`.
@@ -109,4 +124,5 @@ pub(super) fn insert_records(records: &[Operation], start: usize, out: &mut Byte
     out.extend_from_slice(&reply);
 }
 
+/// The name of the command with which the proxy announces operation ids.
 const ANNOUNCEMENT: &str = "tidemark.operations";

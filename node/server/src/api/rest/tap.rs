@@ -4,9 +4,9 @@
 //!
 //! Reference: RFC 9112 §6 and §7.1, for the length of a body.
 
-use super::{CONTEXT, HEAD_BYTES, context, unescaped, write};
+use super::{CONTEXT_HEADER, MAX_HEAD_BYTES, decode_key, parse_context, write_request};
 use crate::api::front::request;
-use crate::api::manual::{FrontCodec, OpenCommands, ReplyHead};
+use crate::api::manual::{CommandResult, FrontCodec, OpenCommands, ReplyHead};
 use bytes::Bytes;
 use httparse::{EMPTY_HEADER, Header, Status};
 use hyper::Uri;
@@ -16,25 +16,51 @@ use tidemark_replica::limits::Limits;
 use tidemark_replica::request::{Request, RequestKind};
 use tonic::Code;
 
+/// Follows an HTTP connection in the fault proxy.
 pub(in crate::api) struct RestCodec {
     limits: Limits,
     part: RequestPart,
     /// An incomplete head or line.
     unread: Vec<u8>,
-    /// For a POST: the start of its body, and the body's length so far.
-    value: Option<(Vec<u8>, usize)>,
+    /// Set while the body of a POST is being read.
+    value: Option<PostedValue>,
     /// For each request without a response: whether it is a HEAD, whose response has a length but no body.
     is_head: VecDeque<bool>,
+}
+
+/// The body of a POST, as far as it has arrived.
+#[derive(Default)]
+struct PostedValue {
+    /// The first bytes, up to the limit for recorded values.
+    start: Vec<u8>,
+    length: usize,
+}
+
+/// The result of forwarding a part of a request.
+struct Forwarded {
+    /// How many bytes of the input were consumed.
+    length: usize,
+    next: RequestPart,
+}
+
+impl Forwarded {
+    /// Gives up on parsing: the rest of the connection passes unchanged.
+    const UNPARSABLE: Self = Self {
+        length: 0,
+        next: RequestPart::Opaque,
+    };
 }
 
 /// What the client sends next.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RequestPart {
     Head,
-    /// This many bytes, at least one.
+    /// The rest of a body with a known length: this many bytes, at least one.
     Body(usize),
     ChunkSize,
+    /// The rest of a chunk: this many bytes.
     Chunk(usize),
+    /// The line end after a chunk.
     ChunkEnd,
     Trailer,
     /// Anything, after an error at which the node closes the connection.
@@ -52,23 +78,26 @@ impl RestCodec {
         }
     }
 
-    /// Forwards a head. Returns its length and what follows it; `None` if it is incomplete.
-    fn head(
+    /// Begins the call whose request head is at the start of `bytes`, and forwards the head with the call's operation id. Returns `None`
+    /// if the head is incomplete.
+    fn forward_head(
         &mut self,
         bytes: &[u8],
         commands: &mut OpenCommands,
         out: &mut Vec<u8>,
-    ) -> Option<(usize, RequestPart)> {
-        let mut headers = [EMPTY_HEADER; MOST_HEADERS];
+    ) -> Option<Forwarded> {
+        let mut headers = [EMPTY_HEADER; MAX_HEADERS];
         let mut head = httparse::Request::new(&mut headers);
         let length = match head.parse(bytes) {
             Ok(Status::Complete(length)) => length,
             Ok(Status::Partial) => return None,
-            Err(_) => return Some((0, RequestPart::Opaque)),
+            Err(_) => return Some(Forwarded::UNPARSABLE),
         };
-        let blank = bytes.len() - bytes.trim_ascii_start().len();
-        let (first, rest) = bytes[..length].split_at(blank + line(&bytes[blank..])?.len());
-        out.extend(first);
+        // The header with the id goes right after the request line, which blank lines may precede.
+        let leading_blanks = bytes.len() - bytes.trim_ascii_start().len();
+        let (request_line, rest) =
+            bytes[..length].split_at(leading_blanks + line(&bytes[leading_blanks..])?.len());
+        out.extend(request_line);
         for id in commands.begin(self.request(&head)) {
             out.extend(format!("{OPERATION_HEADER}: {}\r\n", id.bits()).bytes());
         }
@@ -81,19 +110,24 @@ impl RestCodec {
         ) {
             (Some(_), _) => RequestPart::ChunkSize,
             (None, 0) => RequestPart::Head,
-            (None, left) => RequestPart::Body(left),
+            (None, remaining) => RequestPart::Body(remaining),
         };
-        Some((length, next))
+        Some(Forwarded { length, next })
     }
 
-    /// The same for any other part.
-    fn body(&mut self, bytes: &[u8], out: &mut Vec<u8>) -> Option<(usize, RequestPart)> {
+    /// Forwards the next part of a request's body, and keeps the start of a posted value. Returns `None` if a line is incomplete.
+    fn forward_body_part(&mut self, bytes: &[u8], out: &mut Vec<u8>) -> Option<Forwarded> {
         use RequestPart::{Body, Chunk, ChunkEnd, ChunkSize, Head, Opaque, Trailer};
+        // How many bytes belong to this part, and which part follows.
         let (length, next) = match self.part {
-            Body(left) if left > bytes.len() => (bytes.len(), Body(left - bytes.len())),
-            Body(left) => (left, Head),
-            Chunk(left) if left > bytes.len() => (bytes.len(), Chunk(left - bytes.len())),
-            Chunk(left) => (left, ChunkEnd),
+            Body(remaining) if remaining > bytes.len() => {
+                (bytes.len(), Body(remaining - bytes.len()))
+            }
+            Body(remaining) => (remaining, Head),
+            Chunk(remaining) if remaining > bytes.len() => {
+                (bytes.len(), Chunk(remaining - bytes.len()))
+            }
+            Chunk(remaining) => (remaining, ChunkEnd),
             ChunkEnd => (line(bytes)?.len(), ChunkSize),
             ChunkSize => match httparse::parse_chunk_size(bytes) {
                 Ok(Status::Complete((length, 0))) => (length, Trailer),
@@ -105,29 +139,29 @@ impl RestCodec {
             Trailer => (line(bytes)?.len(), Trailer),
             Head | Opaque => (bytes.len(), Opaque),
         };
-        if let (Body(_) | Chunk(_), Some((start, total))) = (self.part, &mut self.value) {
-            let room = self.limits.recorded_value_bytes as usize - start.len();
-            start.extend(&bytes[..length.min(room)]);
-            *total += length;
+        if let (Body(_) | Chunk(_), Some(value)) = (self.part, &mut self.value) {
+            let room = self.limits.recorded_value_bytes as usize - value.start.len();
+            value.start.extend(&bytes[..length.min(room)]);
+            value.length += length;
         }
         out.extend(&bytes[..length]);
-        Some((length, next))
+        Some(Forwarded { length, next })
     }
 
-    /// The request to the store, without its value and its quorum; `None` if the head asks for none.
+    /// The store's request that an HTTP head asks for, without its value and its quorum; `None` if the head is not a call on a key.
     fn request(&self, head: &httparse::Request<'_, '_>) -> Option<Request> {
         let uri: Uri = head.path?.parse().ok()?;
         let key = uri
             .path()
             .strip_prefix("/d/")
             .filter(|key| !key.is_empty())?;
-        let context = context(header(head.headers, CONTEXT)).unwrap_or_default();
+        let context = parse_context(header(head.headers, CONTEXT_HEADER)).unwrap_or_default();
         let needs = Default::default();
         let call = match head.method? {
             "GET" => RequestKind::Get {
                 needs: Default::default(),
             },
-            "POST" => write(Bytes::new(), context, needs),
+            "POST" => write_request(Bytes::new(), context, needs),
             "DELETE" => RequestKind::Delete {
                 context,
                 read_quorum: None,
@@ -135,7 +169,7 @@ impl RestCodec {
             },
             _ => return None,
         };
-        Some(request(unescaped(key, u32::MAX).ok()?, call))
+        Some(request(decode_key(key, u32::MAX).ok()?, call))
     }
 }
 
@@ -145,24 +179,31 @@ impl FrontCodec for RestCodec {
         let mut rest = &input[..];
         while !rest.is_empty() {
             let step = match self.part {
-                RequestPart::Head => self.head(rest, commands, out),
-                _ => self.body(rest, out),
+                RequestPart::Head => self.forward_head(rest, commands, out),
+                _ => self.forward_body_part(rest, out),
             };
-            let too_long = (rest.len() > HEAD_BYTES).then_some((0, RequestPart::Opaque));
-            let Some((length, next)) = step.or(too_long) else {
-                break;
+            let Forwarded { length, next } = match step {
+                Some(forwarded) => forwarded,
+                // The node refuses a head or a line of this length, so there is no point in waiting for its end.
+                None if rest.len() > MAX_HEAD_BYTES => Forwarded::UNPARSABLE,
+                None => break,
             };
-            (rest, self.part) = (&rest[length..], next);
-            if let (Some((start, total)), Some(record)) = (&self.value, commands.last()) {
-                record.set_value(start, *total, next == RequestPart::Head);
+            rest = &rest[length..];
+            self.part = next;
+
+            let is_request_complete = next == RequestPart::Head;
+            if let (Some(value), Some(record)) = (&self.value, commands.last()) {
+                record.set_value(&value.start, value.length, is_request_complete);
             }
-            self.value.take_if(|_| next == RequestPart::Head);
+            if is_request_complete {
+                self.value = None;
+            }
         }
         self.unread = rest.to_vec();
     }
 
     fn reply_head(&mut self, reply: &[u8], out: &mut Vec<u8>) -> Option<ReplyHead> {
-        let mut headers = [EMPTY_HEADER; MOST_HEADERS];
+        let mut headers = [EMPTY_HEADER; MAX_HEADERS];
         let mut head = httparse::Response::new(&mut headers);
         let head_bytes = match head.parse(reply) {
             Ok(Status::Complete(length)) => length,
@@ -175,7 +216,8 @@ impl FrontCodec for RestCodec {
         };
         let lines = reply[..head_bytes].split_inclusive(|byte| *byte == b'\n');
         out.extend(lines.filter(|line| !is_record(line)).flatten());
-        let otherwise = match head.code? {
+        let fallback_status = match head.code? {
+            // An interim response, such as `100 Continue`, does not end the call.
             100..200 => {
                 return Some(ReplyHead {
                     head_bytes,
@@ -195,7 +237,10 @@ impl FrontCodec for RestCodec {
             } else {
                 0
             },
-            result: Some((records.to_vec(), otherwise)),
+            result: Some(CommandResult {
+                records: records.to_vec(),
+                fallback_status,
+            }),
         })
     }
 }
@@ -205,22 +250,23 @@ fn line(bytes: &[u8]) -> Option<&[u8]> {
     Some(&bytes[..=bytes.iter().position(|byte| *byte == b'\n')?])
 }
 
+/// The value of the first header with this name, ignoring case.
 fn header<'a>(headers: &[Header<'a>], name: &str) -> Option<&'a [u8]> {
-    Some(
-        headers
-            .iter()
-            .find(|it| it.name.eq_ignore_ascii_case(name))?
-            .value,
-    )
+    let header = headers
+        .iter()
+        .find(|header| header.name.eq_ignore_ascii_case(name))?;
+    Some(header.value)
 }
 
+/// The body length that the headers announce; 0 if they announce none.
 fn content_length(headers: &[Header<'_>]) -> usize {
     let length = header(headers, "content-length");
     length
-        .and_then(|it| str::from_utf8(it).ok()?.parse().ok())
+        .and_then(|digits| str::from_utf8(digits).ok()?.parse().ok())
         .unwrap_or(0)
 }
 
+/// The response header in which the node sends the proxy its record of a call.
 pub(super) const RECORD_HEADER: &str = "tidemark-record";
-/// As many as the node accepts.
-const MOST_HEADERS: usize = 100;
+/// The most headers that the proxy parses in one head: as many as the node accepts.
+const MAX_HEADERS: usize = 100;
